@@ -292,7 +292,8 @@ Deno.test("on TCP, a certificate has its account's rights; without one, all of t
   await root("POST", "/fleet/users/ann/update", { Disabled: true });
   assert.match(await send("ann", "GET", "/info"), /ann is disabled/);
   assert.match(await send(undefined, "GET", "/info", Token), /ann is disabled/);
-  // While no manager can identify the client, only reading and unlocking must work.
+  // While no manager can identify the client, reading and unlocking still work. Other requests are
+  // refused.
   backend.findPerson = () => Promise.reject(new FleetError("unavailable", "no manager answers"));
   assert.equal(await send("ann", "GET", "/info"), "served");
   assert.equal(await send("ops", "POST", "/swarm/unlock"), "served");

@@ -4,9 +4,9 @@ const BUFFER = 65_536;
 const SLAB = 64;
 
 /**
- * Receive buffers for datagrams. Many buffers are allocated at a time, because the system only
- * provides the written pages of such a large allocation: a page or two for the usual datagram. An
- * allocation for a single buffer would be zeroed, and so use all of its 64 KiB.
+ * Receive buffers for datagrams, allocated many at a time to save memory. In a large allocation,
+ * only written pages take memory, and a usual datagram fills one or two. A buffer that is allocated
+ * alone is zeroed, and so takes all of its 64 KiB.
  */
 export class ReceiveBuffers {
   readonly #free: Uint8Array<ArrayBuffer>[] = [];

@@ -32,7 +32,8 @@ export function eventsOf(change: Applied, nowMs: number): ClusterEvent[] {
 }
 
 /**
- * Events for scheduled runs that a change of their service records as failed, missed or skipped.
+ * Returns an event for each scheduled run that is newly marked as failed, missed or skipped in this
+ * service update.
  */
 function runEvents(change: Applied, event: ClusterEvent): ClusterEvent[] {
   if (change.table !== "service" || change.op !== "update") return [];

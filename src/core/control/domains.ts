@@ -93,7 +93,8 @@ function ensureProxy({ tx, newId }: Context, wanted: ServiceSpec, wantedId: stri
     );
   }
   const id = newId();
-  // Ignore the stored ports of the service `wantedId`: its new ports are checked below.
+  // Check that the proxy's ports are free. Skip the service `wantedId`: its stored ports are being
+  // replaced, and its new ports are checked below.
   checkPublishedPorts(tx, spec, wantedId);
   tx.create("service", {
     ID: id,

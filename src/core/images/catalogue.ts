@@ -150,8 +150,8 @@ const SMALL_CLUSTER = 3;
 
 /**
  * The nodes that get the layers of an image while it is still being pushed, in order of preference.
- * In a small cluster these are all nodes except the pusher, in a larger one only the node that will
- * store the image. After some hours, nodes remove the files that they do not need.
+ * A small cluster uses all nodes that can store images, except the pusher. A larger cluster uses
+ * only the node that will store the image. After some hours, nodes delete unneeded layers.
  */
 export function earlyPlaces(
   view: View,

@@ -292,9 +292,9 @@ function platformName({ Description }: Node): string {
 }
 
 /**
- * Returns a function that tells whether the waiting `task` may take over the host ports of `other`.
- * It may if `other` belongs to another service and has a waiting successor that fits on no node
- * yet. Without this, two services that exchange their ports would block each other.
+ * Lets two services swap host ports without blocking each other. The returned function tells
+ * whether the given task may take the host ports of `other`. This is true if `other` belongs to
+ * another service, and its replacement is still pending because no node fits.
  */
 function swapsWith(
   view: View,

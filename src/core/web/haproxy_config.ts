@@ -278,8 +278,8 @@ function serversOf(site: WebSite, { servers }: ProxyState): BackendServer[] {
 }
 
 /**
- * The comment that marks the place of a backend's servers. It contains their port and scheme, so
- * that a change of these changes {@link ProxyFiles.structure} and causes a reload.
+ * The comment that marks the place of a backend's servers. It contains their port and scheme, so a
+ * new port or scheme changes {@link ProxyFiles.structure} and causes a reload.
  */
 const serversMark = (name: string, { Port, Scheme = "http" }: WebSite): string =>
   `  # servers of ${name} at ${Scheme} ${Port}`;

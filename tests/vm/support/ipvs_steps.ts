@@ -19,9 +19,9 @@ import { waiting } from "./waiting.ts";
 const CHANGES = 25;
 const MOST_REPLICAS = 4;
 /**
- * Time limit for the removal of a dead task from IPVS. It is shorter than the 10 s between two
- * audits, because an audit would also remove the task: the agent then compares the kernel with the
- * desired state.
+ * Time limit for removing a dead task from IPVS. Every 10 s, the agent compares the kernel with the
+ * desired state, which would also remove the task. The limit is shorter, so that the test does not
+ * simply wait for this comparison.
  */
 const AT_ONCE_MS = 9_000;
 const SERVE = "/busybox sh -c '/busybox hostname >/index.html; exec /busybox httpd -f -p 80 -h /'";
