@@ -18,6 +18,30 @@ export const UserSpec = obj({
 });
 export type UserSpec = Infer<typeof UserSpec>;
 
+/** A change of an account. Omitted fields keep their values; an empty list or text clears a field. */
+export const UserChange = obj({
+  Role: opt(oneOf(ROLES)),
+  Stacks: opt(list(str)),
+  SignOn: opt(str),
+  Disabled: opt(bool),
+});
+export type UserChange = Infer<typeof UserChange>;
+
+/** The spec after a change, without empty fields. */
+export function changedUserSpec(spec: UserSpec, change: UserChange): UserSpec {
+  // Viewers and administrators have no stacks, so remove those of the old role.
+  const old = change.Role === "viewer" || change.Role === "administrator"
+    ? { ...spec, Stacks: [] }
+    : spec;
+  const { Stacks = [], SignOn = "", Disabled, ...rest } = { ...old, ...change };
+  return {
+    ...rest,
+    ...(Stacks.length > 0 ? { Stacks } : {}),
+    ...(SignOn === "" ? {} : { SignOn }),
+    ...(Disabled ? { Disabled } : {}),
+  };
+}
+
 /** A token for programs. The cluster stores only a hash of the token's text. */
 const UserToken = obj({
   ID: str,

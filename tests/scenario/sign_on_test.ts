@@ -40,7 +40,7 @@ async function world() {
     const { state } = await signOns.begin("https://h1:2380/");
     return (await signOns.finish(`?code=x&state=${state}`, SIGNAL)).Spec;
   };
-  return { clock, signOns, post, set, logIn, store };
+  return { clock, signOns, post, set, logIn, store, backend };
 }
 
 Deno.test("an account is found by its subject, or by an address that the provider confirms", async () => {
@@ -112,6 +112,20 @@ Deno.test("rules give roles, which follow the claims at each login", async () =>
   assert.equal((await olga(["web"])).Disabled, true);
   await post("/fleet/users/olga@id.example.com/update", { Disabled: false });
   assert.equal((await olga(["web"])).Disabled, undefined);
+});
+
+Deno.test("a login with a new role does not enable an account that is disabled meanwhile", async () => {
+  const { logIn, post, backend } = await world();
+  const olga = (groups: unknown) => logIn({ sub: "7", preferred_username: "olga", groups });
+  const { Name } = await olga(["web"]);
+  const { call } = backend;
+  backend.call = async (...args) => {
+    backend.call = call;
+    await post(`/fleet/users/${Name}/update`, { Disabled: true });
+    return await call(...args);
+  };
+  const expected = { Name, Role: "administrator", SignOn: "7", Disabled: true };
+  assert.deepEqual(await olga(["ops"]), expected);
 });
 
 Deno.test("a login at the provider can be finished once, within ten minutes, and only if it was begun here", async () => {

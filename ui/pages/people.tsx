@@ -3,6 +3,7 @@ import { ROLES } from "../../src/model/roles.ts";
 import type { Role } from "../../src/model/roles.ts";
 import type { ShownUser } from "../../src/model/user.ts";
 import { getJson, send } from "../api.ts";
+import { changedRights } from "../changed_rights.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
 import { Dialog, Empty, Name, Table, VERBATIM, WhenLoaded } from "../parts/basics.tsx";
 import { OnlyOnce } from "../parts/new_token.tsx";
@@ -121,7 +122,8 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
   const save = async () => {
     const rights = { Role: role, Stacks: patterns, SignOn: signOn.trim() };
     if (user) {
-      await send("POST", `${PATH}/${user.ID}/update`, { ...rights, Disabled: disabled });
+      const change = changedRights(user, { ...rights, Disabled: disabled });
+      await send("POST", `${PATH}/${user.ID}/update`, change);
       return;
     }
     const made = await send<{ Password: string }>("POST", PATH, { Name: name, ...rights });

@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
-import { isUserName } from "../../core/control/users.ts";
+import { isUserName, updateArgs } from "../../core/control/users.ts";
 import type { SignOn, SignOnRule, User, UserSpec } from "../../model/user.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
@@ -107,7 +107,7 @@ export class SignOns<Begun> {
     if (!rule && user) {
       // Disable the account instead of removing it: without an account, a client certificate with
       // this name would have all rights.
-      const args = { id: user.ID, spec: { ...user.Spec, Disabled: true } };
+      const args = updateArgs(user, { Disabled: true });
       await this.#backend.call("user.update", args, signal, ACTOR);
       throw new FleetError("forbidden", `${signOn.Name} no longer gives ${name} a role here`);
     }
@@ -127,8 +127,11 @@ export class SignOns<Begun> {
     if (user === undefined) {
       ({ id } = await this.#backend.call("user.create", { spec, byRule: true }, signal, ACTOR));
     } else if (!hasRights(user.Spec, spec)) {
-      const Disabled = user.Spec.Disabled ? { Disabled: true } : {};
-      const args = { id: user.ID, spec: { ...spec, ...Disabled } };
+      const args = updateArgs(user, {
+        Role: rule.Role,
+        Stacks: rule.Stacks ?? [],
+        SignOn: subject,
+      });
       await this.#backend.call("user.update", args, signal, ACTOR);
     }
     const { value: now } = await this.#backend.read((view) => view.get("user", id!));

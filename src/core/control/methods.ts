@@ -9,7 +9,7 @@ import type { Repo, RepoSecret, RepoSpec, RepoStack } from "../../model/repo.ts"
 import type { SecretSpec } from "../../model/secret.ts";
 import type { UpdateOrder } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
-import type { SignOn, UserSpec } from "../../model/user.ts";
+import type { SignOn, UserChange, UserSpec } from "../../model/user.ts";
 import type { CopyPlan, MoveResult, VolumeCopy, VolumeMove } from "../../model/volume.ts";
 import type { BackupPlan, JobKind, JobResult, VolumeJob } from "../../model/volume_backup.ts";
 
@@ -286,11 +286,21 @@ export interface ControlMethods {
     args: { spec: UserSpec; password?: string; byRule?: true };
     result: { id: string };
   };
-  /** Replaces an account's spec, except for its name, and ends its sessions. */
-  "user.update": { args: { id: string; spec: UserSpec }; result: null };
+  /**
+   * Changes an account, except for its name, and ends its sessions. The leader applies `change` to
+   * the newest spec, so that two changes at the same time both take effect. Without `change`, and
+   * on a leader of an older version, `spec` replaces the whole spec.
+   */
+  "user.update": { args: { id: string; spec: UserSpec; change?: UserChange }; result: null };
   "user.remove": { args: { id: string }; result: null };
-  /** `password` is a hash. All sessions of the account end, except the one with the id `keep`. */
-  "user.set-password": { args: { id: string; password: string; keep?: string }; result: null };
+  /**
+   * `password` is a hash. All sessions of the account end, except the one with the id `keep`.
+   * `replaces` is the hash that the person's old password was checked against.
+   */
+  "user.set-password": {
+    args: { id: string; password: string; keep?: string; replaces?: string };
+    result: null;
+  };
   "user.create-token": {
     args: { id: string; name: string; hash: string; ttlMs: number };
     result: { id: string };

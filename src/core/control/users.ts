@@ -1,8 +1,8 @@
 import { FleetError } from "../../base/errors.ts";
 import { globMatcher } from "../../base/glob.ts";
 import { timeText } from "../../model/meta.ts";
-import { isCurrent, personOf } from "../../model/user.ts";
-import type { Person, User, UserSpec } from "../../model/user.ts";
+import { changedUserSpec, isCurrent, personOf } from "../../model/user.ts";
+import type { Person, User, UserChange, UserSpec } from "../../model/user.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
@@ -108,13 +108,18 @@ function issuerOf(view: View, { SignOn }: UserSpec): Pick<User, "Issuer"> {
   return SignOn === undefined || issuer === undefined ? {} : { Issuer: issuer };
 }
 
+/** The arguments of `user.update` for a change of `user`, for leaders of every version. */
+export function updateArgs({ ID, Spec }: User, change: UserChange): ControlArgs<"user.update"> {
+  return { id: ID, spec: changedUserSpec(Spec, change), change };
+}
+
 /** Changes an account, except its name. Its sessions end, because they have the old rights. */
 export function updateUser(
   { tx }: ControlContext,
-  { id, spec }: ControlArgs<"user.update">,
+  { id, spec, change }: ControlArgs<"user.update">,
 ): null {
   const user = find(tx, "user", id);
-  const next = { ...spec, Name: user.Spec.Name };
+  const next = { ...(change ? changedUserSpec(user.Spec, change) : spec), Name: user.Spec.Name };
   checkUser(tx, next, id);
   const { Issuer, ...rest } = user;
   const issuer = next.SignOn !== user.Spec.SignOn
@@ -135,12 +140,19 @@ export function removeUser({ tx }: ControlContext, { id }: ControlArgs<"user.rem
 /**
  * Sets a password's hash. Ends all sessions except `keep`, in which the person changes the
  * password.
+ * @throws FleetError not-found; conflict if the account's hash is no longer `replaces`
  */
 export function setPassword(
   { tx }: ControlContext,
-  { id, password, keep }: ControlArgs<"user.set-password">,
+  { id, password, keep, replaces }: ControlArgs<"user.set-password">,
 ): null {
   const user = find(tx, "user", id);
+  if (replaces !== undefined && user.Password !== replaces) {
+    throw new FleetError(
+      "conflict",
+      `the password of ${user.Spec.Name} has just been changed: log in with the new one`,
+    );
+  }
   const Sessions = user.Sessions.filter(({ ID }) => ID === keep);
   tx.update("user", { ...user, Password: password, Sessions });
   return null;

@@ -34,9 +34,16 @@ export function accountRoutes(
     const { id, name, session } = ownLogin(own(), "change the password");
     const { value: hash } = await backend.read((view) => findUser(view, id).Password);
     const isRight = await passwords.check(Old, { name, address: `account ${id}`, hash });
-    if (!isRight) throw new FleetError("invalid", "the old password is wrong");
+    if (!isRight || hash === undefined) {
+      throw new FleetError("invalid", "the old password is wrong");
+    }
     const password = await passwords.hash(New);
-    const args = { id, password, ...(session === undefined ? {} : { keep: session }) };
+    const args = {
+      id,
+      password,
+      replaces: hash,
+      ...(session === undefined ? {} : { keep: session }),
+    };
     await backend.call("user.set-password", args, c.req.raw.signal);
     return c.body(null, 204);
   });

@@ -1,10 +1,11 @@
 import type { Context, Hono } from "hono";
 import { NS_PER_MS } from "../../../base/duration.ts";
 import { FleetError } from "../../../base/errors.ts";
-import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import { updateArgs } from "../../../core/control/users.ts";
+import { int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
 import { ROLES } from "../../../model/roles.ts";
-import { isCurrent } from "../../../model/user.ts";
-import type { ShownUser, User, UserSpec } from "../../../model/user.ts";
+import { changedUserSpec, isCurrent, UserChange } from "../../../model/user.ts";
+import type { ShownUser, User } from "../../../model/user.ts";
 import type { View } from "../../../model/view.ts";
 import { base36 } from "../../../base/ids.ts";
 import { hashOfToken, TOKEN_PREFIX } from "../../access/identify.ts";
@@ -23,13 +24,6 @@ const CreateBody = obj({
    * only uses single sign-on.
    */
   Password: opt(str),
-});
-/** Omitted fields keep their values; an empty list or text clears a field. */
-const UpdateBody = obj({
-  Role: opt(oneOf(ROLES)),
-  Stacks: opt(list(str)),
-  SignOn: opt(str),
-  Disabled: opt(bool),
 });
 const PasswordBody = obj({ Password: opt(str) });
 /** `TTL` is in nanoseconds, like all durations in Docker's API. */
@@ -57,8 +51,8 @@ export function userRoutes(app: Hono, backend: Backend, passwords: Passwords): v
       ),
   );
   app.post("/fleet/users", async (c) => {
-    const { Password, ...given } = await bodyOf(c, CreateBody, "user");
-    const spec = specOf({ Role: "viewer", ...given });
+    const { Name, Password, ...given } = await bodyOf(c, CreateBody, "user");
+    const spec = changedUserSpec({ Name, Role: "viewer" }, given);
     const made = Password ?? newPassword();
     const { id } = await backend.call("user.create", {
       spec,
@@ -67,14 +61,8 @@ export function userRoutes(app: Hono, backend: Backend, passwords: Passwords): v
     return c.json({ ID: id, ...(Password === undefined ? { Password: made } : {}) }, 201);
   });
   app.post("/fleet/users/:name/update", async (c) => {
-    const change = await bodyOf(c, UpdateBody, "user");
-    const { ID, Spec } = await userOf(c);
-    // Viewers and administrators have no stacks, so remove those of the old role.
-    const old = change.Role === "viewer" || change.Role === "administrator"
-      ? { ...Spec, Stacks: [] }
-      : Spec;
-    const spec = specOf({ ...old, ...change });
-    await backend.call("user.update", { id: ID, spec }, c.req.raw.signal);
+    const change = await bodyOf(c, UserChange, "user");
+    await backend.call("user.update", updateArgs(await userOf(c), change), c.req.raw.signal);
     return c.body(null, 200);
   });
   app.delete("/fleet/users/:name", async (c) => {
@@ -132,16 +120,6 @@ export function shownUser(user: User, session?: string): ShownUser {
     Tokens: user.Tokens.map(({ Hash: _, ...token }) => token),
     Sessions: user.Sessions.filter((one) => isCurrent(one, now))
       .map((one) => one.ID === session ? { ...one, Current: true } : one),
-  };
-}
-
-/** Leaves out empty fields. */
-function specOf({ Stacks = [], SignOn = "", Disabled, ...rest }: UserSpec): UserSpec {
-  return {
-    ...rest,
-    ...(Stacks.length > 0 ? { Stacks } : {}),
-    ...(SignOn === "" ? {} : { SignOn }),
-    ...(Disabled ? { Disabled } : {}),
   };
 }
 
