@@ -49,7 +49,18 @@ export const WebSettings = obj({
   /** Users' additions to the proxy's configuration. */
   Config: opt(str),
   /** Internal: accounts at authorities, each with the address of the authority's directory. */
-  Accounts: opt(list(obj({ Authority: str, Key: str, URL: str, Thumbprint: str }))),
+  Accounts: opt(
+    list(
+      obj({
+        Authority: str,
+        Key: str,
+        URL: str,
+        Thumbprint: str,
+        /** The mail address that the authority has: empty for none, absent if unknown. */
+        Email: opt(str),
+      }),
+    ),
+  ),
   /** Internal: root certificate (PEM) with which the cluster signs certificates for domains. */
   RootCert: opt(str),
   RootKey: opt(str),

@@ -15,6 +15,7 @@ export const domainTools: DomainTools = {
   createRoot: createWebRoot,
   signHost,
   register: async (...args) => (await import("../adapters/acme/client.ts")).register(...args),
+  setContact: async (...args) => (await import("../adapters/acme/client.ts")).setContact(...args),
   order: async (...args) => (await import("../adapters/acme/client.ts")).order(...args),
   renewalTime: async (...args) => (await import("../adapters/acme/client.ts")).renewalTime(...args),
   look: async (...args) => (await import("../adapters/web_proxy/name_look.ts")).lookAtName(...args),

@@ -45,6 +45,26 @@ export async function register(
 }
 
 /**
+ * Replaces or removes the mail address of an account (RFC 8555, 7.3.2).
+ * @throws AcmeError, FleetError
+ */
+export async function setContact(
+  { directory: address, root }: Authority,
+  account: Account,
+  email: string | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  const requests = new SignedRequests(account.Key, { root, signal });
+  requests.account = account.URL;
+  try {
+    const contact = email === undefined ? [] : [`mailto:${email}`];
+    await requests.post(await requests.directory(address), account.URL, { contact });
+  } finally {
+    requests.close();
+  }
+}
+
+/**
  * Orders a certificate for one host (RFC 8555, 7.4). The authority checks the host by DNS if there
  * is `setRecord`, otherwise over HTTP. The cluster's proxies make the answer over HTTP themselves,
  * from the challenge's token and the account's thumbprint.

@@ -38,6 +38,14 @@ interface Known {
   answered?: boolean;
 }
 
+/** A mail address that could not be sent to the authority's account at `url`. */
+interface UnsentEmail {
+  readonly url: string;
+  readonly email: string;
+  readonly failures: number;
+  readonly retryMs: number;
+}
+
 /** Starts to order certificates for the cluster's domains. */
 export function startDomains(group: Group, options: LeaderDomainsOptions): void {
   const domains = new LeaderDomains(options);
@@ -53,6 +61,7 @@ class LeaderDomains {
   readonly #known = new Map<string, Known>();
   /** When the authority was last asked about each certificate. */
   readonly #planned = new Map<string, number>();
+  #unsent: UnsentEmail | undefined;
   #wake: () => void = () => {};
 
   constructor(options: LeaderDomainsOptions) {
@@ -108,7 +117,12 @@ class LeaderDomains {
       signal.throwIfAborted();
     }
     await this.#replan(signal);
-    const soonest = Math.min(plan.nextMs, ...[...this.#known.values()].map(({ nextMs }) => nextMs));
+    const emailMs = await this.#sendEmail(signal);
+    const soonest = Math.min(
+      plan.nextMs,
+      emailMs,
+      ...[...this.#known.values()].map(({ nextMs }) => nextMs),
+    );
     return Math.max(MIN_REST_MS, soonest - clock.now());
   }
 
@@ -116,7 +130,7 @@ class LeaderDomains {
    * While an order runs, which can take minutes, signs the cluster's own certificates for new
    * names. Without a certificate, the proxies would not answer these names.
    */
-  async #signDuring<T>(order: Promise<T>, ordered: string): Promise<T> {
+  async #signDuring<T>(order: Promise<T>, ordered?: string): Promise<T> {
     const { store, clock, logger } = this.#options;
     const ended = new AbortController();
     const sign = async () => {
@@ -245,9 +259,42 @@ class LeaderDomains {
     const { Web } = clusterOf(store) ?? {};
     const known = Web?.Accounts?.find(({ Authority }) => Authority === authority.directory);
     if (known) return known;
-    const account = await tools.register(authority, Web?.Email, signal);
+    const Email = Web?.Email ?? "";
+    const account = { ...await tools.register(authority, Web?.Email, signal), Email };
     await perform("web.keep", { account });
     return account;
+  }
+
+  /**
+   * Sends a changed mail address to the authority. Returns the time of the next attempt after a
+   * failure, otherwise infinity.
+   */
+  async #sendEmail(signal: AbortSignal): Promise<number> {
+    const { store, clock, tools, perform, logger } = this.#options;
+    const { Web = {} } = clusterOf(store) ?? {};
+    const authority = { directory: authorityOf(Web), root: Web.AuthorityRoot };
+    const account = Web.Accounts?.find(({ Authority }) => Authority === authority.directory);
+    const { Email = "" } = Web;
+    if (this.#unsent?.email !== Email || this.#unsent.url !== account?.URL) {
+      this.#unsent = undefined;
+    }
+    if (!account || account.Email === Email) return Infinity;
+    if (this.#unsent && this.#unsent.retryMs > clock.now()) return this.#unsent.retryMs;
+    try {
+      await this.#signDuring(tools.setContact(authority, account, Web.Email, signal));
+    } catch (error) {
+      signal.throwIfAborted();
+      logger.log("warn", "the authority does not have the mail address yet", {
+        error: messageOf(error),
+      });
+      const failures = this.#unsent?.failures ?? 0;
+      const retryMs = clock.now() +
+        Math.max(retryDelayMs({ Failures: failures }), retryMsOf(error));
+      this.#unsent = { url: account.URL, email: Email, failures: failures + 1, retryMs };
+      return retryMs;
+    }
+    await perform("web.keep", { account: { ...account, Email } });
+    return Infinity;
   }
 
   /**

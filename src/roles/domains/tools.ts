@@ -14,6 +14,13 @@ import type {
 /** The effects that certificates need; `src/wiring` provides them. */
 export interface DomainTools {
   register(authority: Authority, email: string | undefined, signal: AbortSignal): Promise<Account>;
+  /** Replaces or removes the account's mail address. @throws FleetError */
+  setContact(
+    authority: Authority,
+    account: Account,
+    email: string | undefined,
+    signal: AbortSignal,
+  ): Promise<void>;
   /**
    * @throws FleetError; its `retryMs` is the pause that the authority demands before the next
    * request
