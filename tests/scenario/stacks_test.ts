@@ -95,6 +95,35 @@ Deno.test("new content makes a new version of a config, and the service uses it"
   assert.equal(store.get("config", used()!)!.Spec.Data, btoa("two"));
 });
 
+Deno.test("a config or secret gets the changed labels of the file, and keeps its data", async () => {
+  for (const [kind, source] of [["config", "content: one"], ["secret", "file: ./page"]] as const) {
+    const { ask, deploy, store } = cluster();
+    const file = (labels: string, data: string = source) =>
+      web("nginx", `    ${kind}s: [page]\n${kind}s:\n  page: {${data}, labels: {${labels}}}\n`);
+    const lines = async (File: string) =>
+      (await ask("POST", "/fleet/stacks/shop/plan", { File })).body.Lines;
+    await deploy(file("team: a, old: x", "content: one"));
+    const before = store.byName(kind, "shop_page")!;
+    assert.deepEqual(await lines(file("team: b")), [
+      `${kind} shop_page: gets other labels`,
+      "service shop_web: no change",
+    ]);
+    assert.equal((await deploy(file("team: b"))).status, 200);
+    assert.deepEqual(store.get(kind, before.ID)?.Spec, {
+      ...before.Spec,
+      Labels: { team: "b", "com.docker.stack.namespace": "shop" },
+    });
+    assert.deepEqual(await lines(file("team: b")), ["service shop_web: no change"]);
+  }
+});
+
+Deno.test("a secret that was created outside the stack keeps its labels", async () => {
+  const { ask, deploy, store } = cluster();
+  await ask("POST", "/secrets/create", { Name: "shop_pw", Data: btoa("x"), Labels: { a: "b" } });
+  assert.equal((await deploy(web("nginx", SECRET))).status, 200);
+  assert.deepEqual(store.byName("secret", "shop_pw")?.Spec.Labels, { a: "b" });
+});
+
 Deno.test("kept compose files are not listed as configs, and are removed with the stack", async () => {
   const { ask, deploy, store } = cluster();
   for (let i = 0; i < MAX_STACK_VERSIONS + 3; i++) await deploy(web(`nginx:${i}`));

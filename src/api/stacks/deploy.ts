@@ -95,7 +95,7 @@ async function checkNewest(backend: Backend, stack: string, after: number): Prom
   );
 }
 
-/** Creates a secret or config, or replaces its data, as `step` says. */
+/** Creates a secret or config, or replaces its labels or data, as `step` says. */
 async function applyFile(
   ask: Ask,
   stack: string,
@@ -116,6 +116,9 @@ async function applyFile(
         ? {}
         : { Templating: { Name: entry.template_driver } }),
     });
+  } else if (step === "labels") {
+    const path = `/${kind}s/${current!.ID}/update?version=${current!.Version.Index}`;
+    await ask("POST", path, { Name: name, Labels });
   } else if (step === "rotate") {
     // Update only other services here: the deployment itself updates those in `own` later.
     const path = `/fleet/${kind}s/${current!.ID}/rotate?version=${current!.Version.Index}`;

@@ -16,7 +16,7 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { serviceSpecJson } from "../projection/service.ts";
-import { plannedFile } from "./planned_file.ts";
+import { plannedFile, withLabelStep } from "./planned_file.ts";
 import type { PlannedFile } from "./planned_file.ts";
 import { refusalsOf } from "./refusals.ts";
 
@@ -81,7 +81,9 @@ export async function prepareStack(
   checkStackName(stack);
   const { desired, notes } = await readPasted(stack, text);
   const { value } = await backend.read((view) => {
-    const files = desired.files.map((file) => plannedFile(view, file, person));
+    const files = desired.files.map((file) =>
+      withLabelStep(view, stack, plannedFile(view, file, person))
+    );
     const plan = planStack(desired, observe(view, stack, files), "changed");
     const missing = [
       ...files.flatMap((file) => missingData(file)),

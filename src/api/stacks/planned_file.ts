@@ -1,4 +1,5 @@
 import type { FileRequest } from "../../core/stack/convert_files.ts";
+import { STACK_LABEL } from "../../core/stack/naming.ts";
 import type { FileStep } from "../../core/stack/plan.ts";
 import { isRepoSecret } from "../../model/repo.ts";
 import { coversStack } from "../../model/user.ts";
@@ -24,6 +25,18 @@ export function plannedFile(view: View, file: FileRequest, person?: Person): Pla
     coversStack(person, stackOf(current.Spec.Labels)) && !isRepoSecret(file.name);
   const same = content === undefined || (isOpen && current.Spec.Data === encoded(content));
   return { ...file, step: same ? "none" : "rotate", current };
+}
+
+/**
+ * Plans new labels for an otherwise unchanged secret or config of `stack`. An object from outside
+ * the stack keeps its labels: with the stack's label, it would be removed together with the stack.
+ */
+export function withLabelStep(view: View, stack: string, file: PlannedFile): PlannedFile {
+  const now = view.byName(file.kind, file.name)?.Spec.Labels ?? {};
+  if (file.step !== "none" || stackOf(now) !== stack) return file;
+  const labels: typeof now = { ...file.entry.labels, [STACK_LABEL]: stack };
+  const same = Object.keys({ ...now, ...labels }).every((key) => now[key] === labels[key]);
+  return same ? file : { ...file, step: "labels" };
 }
 
 export function encoded(text: string): string {

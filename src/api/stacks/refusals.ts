@@ -35,7 +35,10 @@ export function refusalsOf(
   for (const { kind, name, entry, step, current } of files) {
     const labels = { ...entry.labels, [STACK_LABEL]: stack };
     if (step === "create") check(`${kind}.create`, { spec: { Name: name, Labels: labels } });
-    else if (step === "rotate") {
+    else if (step === "labels") {
+      const { ID: id, Version } = current!;
+      check(`${kind}.update`, { id, version: Version.Index, spec: { Name: name, Labels: labels } });
+    } else if (step === "rotate") {
       const { ID: id, Version } = current!;
       check(`${kind}.rotate`, { id, version: Version.Index, data: "", labels, except: [] });
     }

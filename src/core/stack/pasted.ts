@@ -132,9 +132,12 @@ export async function keptText(
 }
 
 /**
- * A text that is equal for equal stacks. Secrets and configs only count by name, because their data
- * stays in the cluster.
+ * A text that is equal for equal stacks. Data from files and the values of secrets do not count,
+ * because they stay in the cluster.
  */
 function meaning({ files, ...rest }: DesiredStack): string {
-  return JSON.stringify({ ...rest, files: files.map(({ kind, name }) => `${kind} ${name}`) });
+  const counted = files.map((
+    { kind, name, entry: { labels, content } },
+  ) => [kind, name, labels, kind === "config" ? content : undefined]);
+  return JSON.stringify({ ...rest, files: counted });
 }

@@ -32,6 +32,14 @@ Deno.test("variables, relative paths and other files are resolved in the kept te
   for (const text of [image, mount, env]) await readPasted("shop", text);
 });
 
+Deno.test("variables in the labels and the content of a config are resolved in the kept text", async () => {
+  for (const entry of ["content: x, labels: {team: '${A:-a}'}", "content: '${A:-a}'"]) {
+    const text = `${PLAIN}    configs: [page]\nconfigs:\n  page: {${entry}}\n`;
+    assert.match(await kept(text, { A: "blue" }), /: blue/);
+    assert.equal(await kept(text), text);
+  }
+});
+
 Deno.test("services that share a built image still share it in the kept text", async () => {
   const text = await kept(
     "services:\n  web: {build: ., image: app}\n  worker: {image: 'app:latest'}\n  db: {image: 'db:${TAG}'}\n",
