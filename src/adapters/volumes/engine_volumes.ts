@@ -23,7 +23,8 @@ interface EngineVolume {
 }
 
 /** The engine's messages for a container that needs no change, or that has ended. */
-const NOTHING_TO_DO = /is not running|is not paused|is already paused|is already being removed/;
+const NOTHING_TO_DO = /is not running|is not paused|is already being removed/;
+const ALREADY_PAUSED = /is already paused/;
 
 export class EngineVolumes {
   readonly #engine: EngineApi;
@@ -110,12 +111,20 @@ export class EngineVolumes {
       .map(({ Names }) => (Names?.[0] ?? "").replace(/^\//, ""));
   }
 
-  /** Pauses or unpauses a container. An ended container is ignored. */
-  async freeze(id: string, verb: "pause" | "unpause", signal: AbortSignal): Promise<void> {
+  /**
+   * Pauses or unpauses a container. An ended container is ignored. Returns `was-paused` if the
+   * container to pause was paused already.
+   */
+  async freeze(
+    id: string,
+    verb: "pause" | "unpause",
+    signal: AbortSignal,
+  ): Promise<"was-paused" | void> {
     try {
       await engineCall(this.#engine, "POST", `/containers/${id}/${verb}`, { signal });
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
+      if (ALREADY_PAUSED.test(error.message)) return "was-paused";
       if (error.status !== 404 && !NOTHING_TO_DO.test(error.message)) throw error;
     }
   }

@@ -43,7 +43,8 @@ export class FrozenContainers {
 
   /**
    * Runs `work` while these containers are frozen. Calls run one after the other, because the end
-   * of one call would unfreeze the containers of another.
+   * of one call would unfreeze the containers of another. A container that a person has paused
+   * stays paused.
    * @throws the engine's error if a container cannot be frozen; `work` then does not run, because
    * it would see files that change
    */
@@ -54,19 +55,34 @@ export class FrozenContainers {
   }
 
   async #during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
+    // An earlier agent has frozen these containers, so they count as fleet's own although they are
+    // paused already.
+    const leftFrozen = new Set(this.#frozen);
+    const own = new Set(ids);
     for (const id of ids) this.#frozen.add(id);
     try {
       await this.#save();
+    } catch (error) {
+      for (const id of ids) if (!leftFrozen.has(id)) this.#frozen.delete(id);
+      throw error;
+    }
+    try {
       const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
       const paused = await Promise.allSettled(
-        ids.map((id) => this.#volumes.freeze(id, "pause", signal)),
+        [...own].map(async (id) => {
+          const answer = await this.#volumes.freeze(id, "pause", signal);
+          if (answer !== "was-paused" || leftFrozen.has(id)) return;
+          own.delete(id);
+          this.#frozen.delete(id);
+        }),
       );
       // Throw only after the engine has answered for all containers. A container that the engine
       // pauses after `#thaw` would stay frozen.
       for (const each of paused) if (each.status === "rejected") throw each.reason;
+      if (own.size < ids.length) await this.#save();
       return await work();
     } finally {
-      await this.#thaw(ids);
+      await this.#thaw([...own]);
     }
   }
 
