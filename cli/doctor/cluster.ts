@@ -54,6 +54,14 @@ export function nodeStates(nodes: readonly ApiNode[], ownId: string | undefined)
           : `start its agent (systemctl start fleet), or fleet node rm --force ${reference}`,
       );
     }
+    const managerAddr = node.ManagerStatus?.Addr ?? "";
+    if (/^(0\.0\.0\.0|\[::\]):/.test(managerAddr)) {
+      return trouble(
+        name,
+        `its address as a manager is ${managerAddr}, where no other node can reach it`,
+        `fleet node demote ${reference}, wait until fleet doctor on ${name} calls it a worker, then fleet node promote ${reference}`,
+      );
+    }
     const availability = node.Spec.Availability ?? "active";
     return availability === "active" ? ok(name, "ready") : warning(
       name,

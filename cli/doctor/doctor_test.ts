@@ -266,3 +266,15 @@ Deno.test("a task that fitted no node is no problem once another has replaced it
   assert.equal(said("running"), "error: 1 of its tasks fit no node: no suitable node");
   assert.equal(said("shutdown"), "ok: 1 of 1 run");
 });
+
+Deno.test("a manager with the address 0.0.0.0 is reported with the way to a real address", () => {
+  const finding = (Addr: string) => {
+    const node = { ID: "a1", Spec: { Name: "h2" }, Status: { State: "ready" } };
+    return nodeStates([{ ...node, ManagerStatus: { Addr } } as ApiNode], "c1")[0]!;
+  };
+  for (const address of ["0.0.0.0:2377", "[::]:2377"]) {
+    assert.equal(finding(address).level, "error");
+    assert.match(finding(address).fix!, /^fleet node demote h2, .* fleet node promote h2$/);
+  }
+  assert.equal(finding("10.0.0.0:2377").level, "ok");
+});

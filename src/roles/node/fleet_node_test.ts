@@ -321,6 +321,30 @@ Deno.test("a promoted worker tells the managers an address at which they reach i
   }
 });
 
+Deno.test("a manager with the address 0.0.0.0 gets a real one by a demotion and a promotion", () =>
+  withMachine(async (machine) => {
+    let node = await machine.boot();
+    machine.role = "manager";
+    await machine.settled(
+      node.join({ RemoteAddrs: [MANAGER_ELSEWHERE], JoinToken: machine.token }),
+    );
+    await node.stop();
+    const identity = JSON.parse(Deno.readTextFileSync(machine.path("node.json")));
+    const edited = JSON.stringify({ ...identity, advertiseAddr: "0.0.0.0:2377" });
+    Deno.writeTextFileSync(machine.path("node.json"), edited);
+    machine.managerAddress = "0.0.0.0:2377";
+    node = await machine.boot();
+    for (const role of ["worker", "manager"] as const) {
+      machine.role = role;
+      machine.agentHost!.onSession({ managers: [], role, renewCertificate: false });
+      await machine.settled(machine.clock.advance(60_000));
+      assert.equal(node.localState().manager, role === "manager");
+    }
+    assert.equal(machine.managerAddress, "10.0.0.1:2377");
+    assert.equal(node.localState().nodeAddr, "10.0.0.1");
+    await node.stop();
+  }));
+
 Deno.test("a failed join tells the managers, so that no entry of this node stays", async (t) => {
   const failures = [
     { what: "a manager without a choice of its address", role: "manager", leaves: "raft.leave" },
