@@ -92,6 +92,8 @@ export interface FleetInfo {
   readonly LeaderID?: string;
   readonly Nodes?: number;
   readonly Managers?: number;
+  /** Managers that count for the majority: all that have caught up. Absent from older agents. */
+  readonly Voters?: number;
   readonly ManagersReachable?: number;
   /** One sentence: how many managers may fail. */
   readonly Tolerance?: string;

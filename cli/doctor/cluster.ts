@@ -14,6 +14,8 @@ const NAMED_TASKS = 3;
 
 export interface Members extends FleetInfo {
   readonly Managers?: number;
+  /** Managers that count for the majority: all that have caught up. Absent from older agents. */
+  readonly Voters?: number;
   readonly ManagersReachable?: number;
 }
 
@@ -22,8 +24,8 @@ export const nodeNameOf = ({ Spec, Description, ID }: ApiNode): string =>
 
 /** Whether enough managers are reachable for a majority. */
 export function quorum(info: Members): Finding {
-  const { Managers = 0, ManagersReachable = 0, Tolerance = "" } = info;
-  const needed = Math.floor(Managers / 2) + 1;
+  const { Managers = 0, Voters = Managers, ManagersReachable = 0, Tolerance = "" } = info;
+  const needed = Math.floor(Voters / 2) + 1;
   if (ManagersReachable < needed) return trouble("cluster", Tolerance, "fleet recover --dry-run");
   if (ManagersReachable < Managers) {
     return warning("cluster", Tolerance, "start the agents of the unreachable managers");

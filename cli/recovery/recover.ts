@@ -11,6 +11,8 @@ interface Flags {
 
 interface Managers extends FleetInfo {
   readonly Managers?: number;
+  /** Managers that count for the majority: all that have caught up. Absent from older agents. */
+  readonly Voters?: number;
   readonly ManagersReachable?: number;
 }
 
@@ -52,7 +54,7 @@ export const verb: Verb<Flags> = {
       );
     }
     print(`   ${fleet.Tolerance}`);
-    const total = fleet.Managers ?? managers.length;
+    const total = fleet.Voters ?? fleet.Managers ?? managers.length;
     const needed = Math.floor(total / 2) + 1;
     if ((fleet.ManagersReachable ?? 0) >= needed) {
       print("\nA majority answers: there is nothing to recover.");

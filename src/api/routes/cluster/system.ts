@@ -150,6 +150,7 @@ async function fleetInfo(
     LeaderID: leaderId,
     Nodes: nodes,
     Managers: managers.length,
+    Voters: voters.length,
     ManagersReachable: reachable,
     Tolerance: toleranceSentence(voters.length, reachable) +
       (joining > 0 ? `; ${joining} more still catching up` : ""),

@@ -1,0 +1,27 @@
+/** Tests what the command line says about a cluster with a manager that has not caught up. */
+import assert from "node:assert/strict";
+import { quorum } from "../../cli/doctor/cluster.ts";
+import { FakeAgent } from "../../cli/testing/fake_agent.ts";
+import { runFleet } from "../../cli/testing/fake_environment.ts";
+import { answerFixture } from "../../cli/testing/fixture.ts";
+import { api } from "./cluster_api.ts";
+
+Deno.test("a manager that has not caught up does not count for the majority", async () => {
+  const managers = [
+    { nodeId: "node1", addr: "10.0.0.1:2377", reachable: true, voter: true },
+    { nodeId: "node2", addr: "0.0.0.0:2377", reachable: false, voter: false },
+  ];
+  const { app } = api({
+    backend: {
+      build: { version: "1.0.0", commit: "", buildKind: "source", denoVersion: "" },
+      managersHeard: () => Promise.resolve({ leaderId: "node1", managers, silentNodes: [] }),
+    },
+  });
+  const info = await (await app(new Request("http://fleet/fleet/info"))).json();
+  assert.equal(quorum(info).level, "warning");
+  await using agent = new FakeAgent((request) =>
+    request.path === "/fleet/info" ? info : answerFixture(request)
+  );
+  const { out } = await runFleet(["recover", "--dry-run"], { host: agent.host });
+  assert.match(out, /A majority answers: there is nothing to recover/);
+});
