@@ -240,8 +240,8 @@ export function networkUsers(view: View, networkId: string): string[] {
 }
 
 /**
- * Whether a task is stopping. Such a task does not block the removal of a network: the network
- * stays on the task's node until the container is gone.
+ * Whether a task is stopping. Such a task does not block the removal of a network. It then loses
+ * its connections to other nodes; only the engine's network stays until the container is gone.
  */
 function isGoing(view: View, { DesiredState, ServiceID }: Task): boolean {
   return compareStates(DesiredState, "complete") > 0 ||
