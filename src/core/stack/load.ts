@@ -16,6 +16,7 @@ import {
 } from "./include.ts";
 import type { Include } from "./include.ts";
 import { mergeFiles, mergeServices } from "./merge.ts";
+import { withOddSpace } from "./odd_spaces.ts";
 import { folderOf } from "./paths.ts";
 import type { Places } from "./paths.ts";
 import { readService } from "./read_service.ts";
@@ -72,6 +73,18 @@ export async function loadStack(
   options: LoadOptions,
 ): Promise<LoadedStack> {
   const loader = new Loader(options);
+  try {
+    return await loadWith(loader, texts, options);
+  } catch (error) {
+    throw withOddSpace(error, loader.shared.texts);
+  }
+}
+
+async function loadWith(
+  loader: Loader,
+  texts: readonly ComposeText[],
+  options: LoadOptions,
+): Promise<LoadedStack> {
   const merged = await loader.readAll(texts);
   const file = { ...merged, services: active(merged.services, options.profiles ?? []) };
   checkReferences(file, loader.fail, loader.note);
@@ -90,6 +103,8 @@ export async function loadStack(
 /** State that all files share, including included ones. */
 interface Shared {
   readonly sources: Source[];
+  /** The texts of all files so far, by name. */
+  readonly texts: Map<string, string>;
   readonly variables: Map<string, string>;
   /** Number of included files so far. */
   included: number;
@@ -114,7 +129,8 @@ class Loader {
     this.#options = options;
     this.remarks = outer?.remarks ?? noRemarks();
     this.unset = outer?.unset ?? new Set();
-    this.shared = outer?.shared ?? { sources: [], variables: new Map(), included: 0 };
+    this.shared = outer?.shared ??
+      { sources: [], texts: new Map(), variables: new Map(), included: 0 };
     this.#trail = trail;
   }
 
@@ -272,6 +288,7 @@ class Loader {
   }
 
   #source(name: string, text: string): Source {
+    this.shared.texts.set(name, text);
     const source = parseYaml(name, text);
     for (const path of source.kept) {
       new Cursor(source, path, null, this.remarks).note(
