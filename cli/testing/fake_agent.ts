@@ -37,7 +37,7 @@ export class FakeAgent implements AsyncDisposable {
         body: text === "" ? undefined : isJson(request) ? JSON.parse(text) : text,
       };
       this.requests.push(seen);
-      const value = answer(seen);
+      const value = await answer(seen);
       if (value instanceof Response) return value;
       if (value === undefined) return refusal(404, "page not found");
       return Response.json(value);

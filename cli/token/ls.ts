@@ -2,6 +2,7 @@ import type { IssuedToken } from "../../src/model/cluster.ts";
 import { humanDuration } from "../../src/base/duration.ts";
 import { addListFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
+import { filtersText } from "../query.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago, labelsText, shortId } from "../render/text.ts";
@@ -21,10 +22,14 @@ const SHAPE: ListShape = {
 
 export const verb: Verb<ListFlags> = {
   define(command) {
-    addListFlags(command).examples("fleet token ls", "fleet token ls -q");
+    addListFlags(command).addHelpText("after", "\nFilters: id, role, node.label.").examples(
+      "fleet token ls",
+      "fleet token ls -q --filter role=manager",
+    );
   },
   async run({ client, env }, _args, flags) {
-    const tokens = await client.get<Omit<IssuedToken, "Secret">[]>("/fleet/tokens");
+    const query = { filters: filtersText(flags.filter) };
+    const tokens = await client.get<Omit<IssuedToken, "Secret">[]>("/fleet/tokens", { query });
     const now = env.now();
     const rows = tokens.map((token) => ({
       ID: flags.quiet ? token.ID : shortId(token.ID),

@@ -3,7 +3,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { int, labels, obj, opt, str } from "../../../model/json.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
-import { bodyOf } from "../query.ts";
+import { bodyOf, filtersOf, labelMatches, passes } from "../query.ts";
 import { read } from "../read.ts";
 
 const CreateBody = obj({
@@ -20,15 +20,17 @@ const NS_PER_MS = 1e6;
  * it is created.
  */
 export function tokenRoutes(app: Hono, backend: Backend): void {
-  app.get(
-    "/fleet/tokens",
-    (c) =>
-      read(
-        c,
-        backend,
-        (view) => (clusterOf(view)?.IssuedTokens ?? []).map(({ Secret: _, ...token }) => token),
-      ),
-  );
+  app.get("/fleet/tokens", (c) =>
+    read(c, backend, (view) => {
+      const filters = filtersOf(c, ["id", "role", "node.label"]);
+      return (clusterOf(view)?.IssuedTokens ?? []).filter((token) =>
+        passes(token, filters, {
+          id: ({ ID }, value) => ID.startsWith(value),
+          role: ({ Role }, value) => Role === value,
+          "node.label": ({ NodeLabels }, value) => labelMatches(NodeLabels, value),
+        })
+      ).map(({ Secret: _, ...token }) => token);
+    }));
   app.post("/fleet/tokens/create", async (c) => {
     const { Role = "worker", TTL, Uses, NodeLabels = {} } = await bodyOf(c, CreateBody, "token");
     if (Role !== "worker" && Role !== "manager") {
