@@ -20,6 +20,8 @@ export interface Program {
   readonly without: string;
   /** True if fleet works without the program, except for what `without` says. */
   readonly optional?: true;
+  /** True if the agent starts the program only on managers. */
+  readonly managersOnly?: true;
 }
 
 const packaged = (name: string, exceptions: Readonly<Partial<Record<Family, string>>> = {}) => ({
@@ -126,6 +128,7 @@ export const PROGRAMS: readonly Program[] = [
     users: ["agent", "tests"],
     without: "stacks are not deployed from Git repositories",
     optional: true,
+    managersOnly: true,
   },
   {
     name: "ssh",
@@ -249,6 +252,11 @@ const INSTALL: Readonly<Record<Family, string>> = {
 /** The programs that any of `users` starts, in the order of the table. */
 export function programsOf(...users: readonly ProgramUser[]): readonly Program[] {
   return PROGRAMS.filter((program) => program.users.some((user) => users.includes(user)));
+}
+
+/** The programs that the agent may start on a node. */
+export function programsOfNode({ isWorker }: { readonly isWorker: boolean }): readonly Program[] {
+  return programsOf("agent").filter(({ managersOnly }) => !(isWorker && managersOnly));
 }
 
 /** The distribution family in the text of /etc/os-release; `debian` when it is unknown. */

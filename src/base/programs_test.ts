@@ -6,6 +6,7 @@ import {
   installCommand,
   missingSentence,
   programsOf,
+  programsOfNode,
 } from "./programs.ts";
 
 Deno.test("a missing program is named with its package and what does not work", () => {
@@ -58,4 +59,10 @@ Deno.test("a missing program that breaks several networks is one problem", () =>
     distinctProblems([nft, `network a: ${nft}`, `network b: ${nft}`, "network c: no address"]),
     [nft, "network c: no address"],
   );
+});
+
+Deno.test("a worker needs all of the agent's programs except git", () => {
+  const all = programsOf("agent");
+  assert.deepEqual(programsOfNode({ isWorker: false }), all);
+  assert.deepEqual(programsOfNode({ isWorker: true }), all.filter(({ name }) => name !== "git"));
 });

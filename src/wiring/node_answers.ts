@@ -3,7 +3,7 @@ import { parseHostPort } from "../base/addresses.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
 import type { HttpAnswer } from "../base/http/answer.ts";
 import { machineFamily, missingOf } from "../base/installed.ts";
-import { installCommand, programsOf } from "../base/programs.ts";
+import { installCommand, programsOfNode } from "../base/programs.ts";
 import type { Program } from "../base/programs.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import { inspect } from "../adapters/crypto/certificates.ts";
@@ -107,7 +107,7 @@ async function answerOf(
         Overlay: support?.Problem ?? "",
         Hidden: hiddenFrom(networks()?.subnets ?? {}, support ?? {}),
         Images: images.support().Problem ?? "",
-        Programs: lackingPrograms(),
+        Programs: lackingPrograms(localState()),
         Kernel: kernelFeatures(),
         KernelVersion: kernelVersion(),
         Networks: networksOf(networks()),
@@ -186,8 +186,9 @@ const isUnspecified = (address: string) => ["", "0.0.0.0", "::"].includes(addres
  * The programs that the agent uses and this machine lacks, with one install command for the
  * required programs and one for the optional programs.
  */
-function lackingPrograms() {
-  const missing = missingOf(programsOf("agent"));
+function lackingPrograms({ state, manager }: LocalState) {
+  // A node outside a cluster may become a manager, so it is checked for all programs.
+  const missing = missingOf(programsOfNode({ isWorker: state === "active" && !manager }));
   const lacking = (programs: readonly Program[]) => ({
     Names: programs.map(({ name }) => name),
     Without: [...new Set(programs.map(({ without }) => without))],
