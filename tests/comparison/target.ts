@@ -109,7 +109,7 @@ export class Target {
 
   /**
    * `STATE COUNT SERVICE` waits until exactly COUNT of the service's tasks are in the state. `gone
-   * SERVICE` waits until the service has no tasks.
+   * SERVICE` waits until the service has neither tasks nor running containers.
    */
   async #wait(text: string): Promise<void> {
     const [state = "", count = "", service = count] = text.split(" ");
@@ -127,7 +127,7 @@ export class Target {
         }[];
         if (!answer.ok) last = await answer.text();
         else last = tasks.map((task) => `${task.Status.State}/${task.DesiredState}`).join(" ");
-        if (state === "gone") return tasks.length === 0;
+        if (state === "gone") return tasks.length === 0 && !await this.#hasContainers(service);
         return tasks.filter((task) =>
           task.Status.State === state && (state !== "running" || task.DesiredState === "running")
         ).length === wanted;
@@ -137,6 +137,12 @@ export class Target {
     ).catch((error: unknown) => {
       throw new Error(`${error instanceof Error ? error.message : error}; last: ${last}`);
     });
+  }
+
+  async #hasContainers(service: string): Promise<boolean> {
+    const filters = JSON.stringify({ label: [`com.docker.swarm.service.name=${service}`] });
+    const found = await this.#get(`/v1.41/containers/json?filters=${encodeURIComponent(filters)}`);
+    return (found as unknown[]).length > 0;
   }
 
   /**
