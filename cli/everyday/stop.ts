@@ -1,5 +1,5 @@
 import { EXIT } from "../exit_codes.ts";
-import { getService, putService } from "../service/shared.ts";
+import { putService } from "../service/shared.ts";
 import { waitForService } from "../service/wait.ts";
 import type { Verb } from "../verb.ts";
 import { chosenServices } from "./services.ts";
@@ -26,7 +26,7 @@ export const verb: Verb<Flags> = {
     // Check every service before stopping the first.
     const planned = services.map((service) => ({ service, spec: stoppedSpec(service.Spec) }));
     for (const { service, spec } of planned) {
-      if (spec) await putService(context, await getService(context, service.ID), spec);
+      if (spec) await putService(context, service, spec);
       context.print(
         spec ? `${service.Spec.Name} stopped` : `${service.Spec.Name} was already stopped`,
       );

@@ -8,6 +8,7 @@ import { clientTls } from "../client_tls.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { EXIT } from "../exit_codes.ts";
 import { toBase64 } from "../file_objects.ts";
+import { putNode } from "../node/shared.ts";
 import { segment } from "../query.ts";
 import { resolveReferences } from "../service/references.ts";
 import { referencesOf, withIds } from "../../src/core/stack/references.ts";
@@ -165,10 +166,7 @@ async function apply(
   for (const { id, hostname, labels } of plan.nodes) {
     await attempt(`labels of node ${hostname}`, async () => {
       const node = await client.get<ApiNode>(`/nodes/${segment(id)}`);
-      await client.post(`/nodes/${segment(id)}/update`, {
-        query: { version: node.Version.Index },
-        body: { ...node.Spec, Labels: { ...node.Spec.Labels, ...labels } },
-      });
+      await putNode(client, node, { ...node.Spec, Labels: { ...node.Spec.Labels, ...labels } });
     });
   }
   for (const spec of plan.services) {

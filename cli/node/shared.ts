@@ -1,6 +1,7 @@
 import type { ApiInfo, ApiNode } from "../api_types.ts";
 import type { ApiClient } from "../client.ts";
 import { FleetError } from "../../src/base/errors.ts";
+import { postUpdate } from "../post_update.ts";
 import { segment } from "../query.ts";
 import type { NodeSpec } from "../../src/model/node.ts";
 
@@ -24,10 +25,7 @@ export async function getNode(client: ApiClient, reference: string): Promise<Api
   return await client.get<ApiNode>(`/nodes/${segment(await nodeReference(client, reference))}`);
 }
 
-/** Replaces the node's spec. Fails if the node has changed since it was read. */
+/** Replaces the node's spec. Fails if this spec has changed since the node was read. */
 export async function putNode(client: ApiClient, node: ApiNode, spec: NodeSpec): Promise<void> {
-  await client.post(`/nodes/${segment(node.ID)}/update`, {
-    query: { version: node.Version.Index },
-    body: spec,
-  });
+  await postUpdate(client, { path: `/nodes/${segment(node.ID)}`, read: node }, { body: spec });
 }

@@ -1,6 +1,7 @@
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import type { ApiService } from "../api_types.ts";
 import type { Query } from "../client.ts";
+import { postUpdate } from "../post_update.ts";
 import { segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
 
@@ -14,22 +15,19 @@ export function getService(
 }
 
 /**
- * Updates `service` with `spec` and prints the agent's warnings. Fails if the service has changed
- * since it was read.
+ * Updates `service` with `spec` and prints the agent's warnings. Fails if the stored spec has
+ * changed since the service was read.
  */
 export async function putService(
   context: VerbContext,
-  service: ApiService,
+  service: Pick<ApiService, "ID" | "Version" | "Spec">,
   spec: ServiceSpec,
   options: { query?: Query; headers?: Readonly<Record<string, string>> } = {},
 ): Promise<void> {
-  const answer = await context.client.post<{ Warnings?: readonly string[] | null } | undefined>(
-    `/services/${segment(service.ID)}/update`,
-    {
-      query: { version: service.Version.Index, ...options.query },
-      body: spec,
-      ...(options.headers ? { headers: options.headers } : {}),
-    },
+  const answer = await postUpdate<{ Warnings?: readonly string[] | null } | undefined>(
+    context.client,
+    { path: `/services/${segment(service.ID)}`, read: service },
+    { ...options, body: spec },
   );
   for (const warning of answer?.Warnings ?? []) context.warn(warning);
 }

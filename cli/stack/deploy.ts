@@ -19,6 +19,7 @@ import { parseDuration } from "../../src/base/duration.ts";
 import { ApiError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
 import { segment } from "../query.ts";
+import { putService } from "../service/shared.ts";
 import { registryAuth } from "../registry_auth.ts";
 import { pinImage } from "../service/image_digest.ts";
 import { resolveReferences } from "../service/references.ts";
@@ -306,18 +307,8 @@ async function applyService(
     return { id: current.ID, changed: false };
   }
   say(`Updating service ${plan.name} (id: ${current.ID})`);
-  const updated = await client.post<{ Warnings?: readonly string[] | null } | undefined>(
-    `/services/${segment(current.ID)}/update`,
-    {
-      query: {
-        version: current.Version.Index,
-        ...(flags.withRegistryAuth ? {} : { registryAuthFrom: "spec" }),
-      },
-      headers,
-      body: spec,
-    },
-  );
-  for (const warning of updated?.Warnings ?? []) context.warn(warning);
+  const query = flags.withRegistryAuth ? {} : { registryAuthFrom: "spec" };
+  await putService(context, current, spec, { query, headers });
   return { id: current.ID, changed: true };
 }
 

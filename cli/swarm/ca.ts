@@ -3,6 +3,7 @@ import type { ClusterSpec } from "../../src/model/cluster.ts";
 import type { ApiNode, ApiSwarm } from "../api_types.ts";
 import { progressDisplay } from "../render/progress_display.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
+import { postUpdate } from "../post_update.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { rotationLines } from "./ca_progress.ts";
 import { addExternalCaFlag, withCaFiles } from "./settings.ts";
@@ -43,8 +44,7 @@ export const verb: Verb<Flags> = {
       path === undefined ? undefined : new TextDecoder().decode(await env.readFile(path));
     const files = { cert: await read(flags.caCert), key: await read(flags.caKey) };
     const settings = await withCaFiles(flags, (path) => env.readFile(path));
-    await client.post("/swarm/update", {
-      query: { version: swarm.Version.Index },
+    await postUpdate(client, { path: "/swarm", read: swarm }, {
       body: { ...swarm.Spec, CAConfig: rotatedConfig(swarm.Spec.CAConfig, settings, files) },
     });
     if (flags.detach) return;

@@ -1,5 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiSwarm } from "../api_types.ts";
+import { postUpdate } from "../post_update.ts";
 import type { Verb } from "../verb.ts";
 import { joinInstructions, managerAddress } from "./join_command.ts";
 
@@ -22,8 +23,8 @@ export const verb: Verb<Flags> = {
     if (rotate) {
       const swarm = await client.get<ApiSwarm>("/swarm");
       const which = role === "worker" ? "rotateWorkerToken" : "rotateManagerToken";
-      await client.post("/swarm/update", {
-        query: { version: swarm.Version.Index, [which]: true },
+      await postUpdate(client, { path: "/swarm", read: swarm }, {
+        query: { [which]: true },
         body: swarm.Spec,
       });
       if (!quiet) print(`Successfully rotated ${role} join token.\n`);

@@ -1,5 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiSwarm } from "../api_types.ts";
+import { postUpdate } from "../post_update.ts";
 import type { Verb } from "../verb.ts";
 import { unlockInstructions } from "./join_command.ts";
 
@@ -22,8 +23,8 @@ export const verb: Verb<Flags> = {
           "cannot rotate: autolock is off. Turn it on with: fleet update --autolock",
         );
       }
-      await client.post("/swarm/update", {
-        query: { version: swarm.Version.Index, rotateManagerUnlockKey: true },
+      await postUpdate(client, { path: "/swarm", read: swarm }, {
+        query: { rotateManagerUnlockKey: true },
         body: swarm.Spec,
       });
       if (!quiet) print("Successfully rotated manager unlock key.\n");

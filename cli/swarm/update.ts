@@ -1,5 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiSwarm } from "../api_types.ts";
+import { postUpdate } from "../post_update.ts";
 import type { Verb } from "../verb.ts";
 import { unlockInstructions } from "./join_command.ts";
 import { addExternalCaFlag, addSettingsFlags, changedSettings, withCaFiles } from "./settings.ts";
@@ -17,8 +18,7 @@ export const verb: Verb<SettingsFlags> = {
     }
     const settings = await withCaFiles(flags, (path) => env.readFile(path));
     const swarm = await client.get<ApiSwarm>("/swarm");
-    await client.post("/swarm/update", {
-      query: { version: swarm.Version.Index },
+    await postUpdate(client, { path: "/swarm", read: swarm }, {
       body: changedSettings(swarm.Spec, settings),
     });
     context.print("Swarm updated.");
