@@ -4,10 +4,13 @@ import { fromRoot, run } from "./run.ts";
 
 /**
  * With semi-spaces of 4 MiB, a manager under load spends a sixth of its time on garbage collection;
- * with 16 MiB, far less. `--expose-gc` lets `src/adapters/host/spare_memory.ts` release memory when
- * the agent is idle. `--optimize-for-size` is missing, because it halves the writes per second.
+ * with 16 MiB, far less. Without an old space of 64 MiB, the buffers of a large transfer make V8
+ * collect the whole heap after every few megabytes. `--expose-gc` lets
+ * `src/adapters/host/spare_memory.ts` release memory when the agent is idle. `--optimize-for-size`
+ * is missing, because it halves the writes per second.
  */
-export const V8_FLAGS = "--v8-flags=--max-semi-space-size=16,--expose-gc";
+export const V8_FLAGS =
+  "--v8-flags=--max-semi-space-size=16,--initial-old-space-size=64,--expose-gc";
 /** Flags with which Deno runs the bundled program. Deno then downloads nothing. */
 export const RUN_FLAGS: readonly string[] = [
   "run",

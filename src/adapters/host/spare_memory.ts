@@ -12,10 +12,10 @@ const IDLE_BYTES = 4 * 1024 * 1024;
 /** An idle agent releases memory if the heap has grown by this much since the last release. */
 const WORTH_BYTES = 12 * 1024 * 1024;
 /**
- * A larger heap is left to V8, which collects it in steps. Collecting this much at once takes some
- * 130 ms.
+ * A larger heap is left to V8, which collects it in steps. V8 lets dead objects pile up to this size
+ * (`scripts/bundle.ts`). Collecting a heap with 32 MiB of live objects takes some 130 ms.
  */
-const MAX_HEAP_BYTES = 32 * 1024 * 1024;
+const MAX_HEAP_BYTES = 64 * 1024 * 1024;
 /**
  * The longest acceptable pause: managers elect another leader if the leader pauses for a second. On
  * a machine where a release takes longer, memory is released only after a start, a join or a change
