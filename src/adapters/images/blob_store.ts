@@ -2,9 +2,20 @@ import { createHash } from "node:crypto";
 import type { Hash } from "node:crypto";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/image.ts";
+import { largePieces } from "./large_pieces.ts";
 
 /** Bytes of a file that are read at a time. */
 const READ_BYTES = 256 * 1024;
+/**
+ * Bytes that are written at a time. Engines send pieces of 32 KiB, and each write wakes up another
+ * thread and the nodes that copy the upload.
+ */
+const WRITE_BYTES = 1024 * 1024;
+/**
+ * After this many bytes, an upload is synced to disk while more bytes arrive. Otherwise the end of
+ * a push would wait until all nodes have synced the whole layer.
+ */
+const SYNC_BYTES = 16 * 1024 * 1024;
 /** Uploads at the same time, interrupted ones included. */
 const MAX_UPLOADS = 64;
 /** An interrupted upload can be continued for this long. */
@@ -146,9 +157,11 @@ export class BlobStore {
     const upload = this.#find(id);
     if (upload.isBusy) throw new FleetError("conflict", "another request writes to this upload");
     upload.isBusy = true;
+    let syncing: Promise<void> | undefined;
     try {
       let checked = -Infinity;
-      for await (const piece of bytes) {
+      let synced = upload.size;
+      for await (const piece of largePieces(bytes, WRITE_BYTES)) {
         if (upload.size - checked > MIN_FREE_BYTES / 4) {
           checked = upload.size;
           this.#checkSpace();
@@ -160,6 +173,9 @@ export class BlobStore {
         upload.size += piece.length;
         upload.touchedMs = this.#now();
         wake(upload);
+        if (syncing || upload.size - synced < SYNC_BYTES) continue;
+        synced = upload.size;
+        syncing = syncEarly(upload.path).then(() => syncing = undefined);
       }
       return upload.size;
     } catch (error) {
@@ -172,6 +188,7 @@ export class BlobStore {
       await this.abandon(id);
       throw new DiskFullError();
     } finally {
+      await syncing;
       upload.isBusy = false;
     }
   }
@@ -317,6 +334,16 @@ export class BlobStore {
 
   #path(digest: string): string {
     return `${this.#folder}/sha256/${digest.slice("sha256:".length)}`;
+  }
+}
+
+/** Uses a handle of its own, because Deno runs the calls on one handle one after the other. */
+async function syncEarly(path: string): Promise<void> {
+  try {
+    using file = await Deno.open(path);
+    await file.syncData();
+  } catch {
+    // The sync at the end of the upload reports a failing disk.
   }
 }
 

@@ -9,6 +9,11 @@ export const MAX_FRAME_BYTES = 4 * 1024 * 1024;
 /** The largest payload that is sent; small, so that a ping need not wait long behind it. */
 export const FRAGMENT_BYTES = 64 * 1024;
 const FRAME_HEADER_BYTES = 9;
+/**
+ * A decoder reuses a buffer of up to this size. The buffer grows by doubling, so it can be twice as
+ * large as a frame with a full fragment.
+ */
+const KEPT_BYTES = 2 * (FRAME_HEADER_BYTES + FRAGMENT_BYTES);
 
 export const FrameKind = {
   /** JSON `{r: route, m: meta}`: opens the stream. */
@@ -133,7 +138,7 @@ export class FrameDecoder {
         const end = frameEnd(whole);
         if (end === undefined || whole.length < end) continue;
         const more = deliver(whole, end, sink);
-        this.#partial.clear(FRAGMENT_BYTES);
+        this.#partial.clear(KEPT_BYTES);
         if (!more) return undefined;
         continue;
       }

@@ -270,12 +270,9 @@ export class MuxStream implements RpcStream {
       this.#grant();
       return undefined;
     }
-    let bytes: Uint8Array = payload.slice();
-    if (this.#partialOpen) {
-      this.#partial.append(payload);
-      bytes = this.#partial.take();
-      this.#partialOpen = false;
-    }
+    if (this.#partialOpen) this.#partial.append(payload);
+    const bytes = this.#partialOpen ? this.#partial.take() : payload.slice();
+    this.#partialOpen = false;
     this.#queuedCost += this.#partialCost;
     this.#incoming.push({ json, bytes, cost: this.#partialCost });
     this.#partialCost = 0;
