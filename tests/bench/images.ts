@@ -4,10 +4,12 @@ import { median, printTable, timed } from "./figures.ts";
 import { LabRegistry, REGISTRY_SETTINGS } from "../lab/support/registry.ts";
 
 const HOSTS = 3;
-const ROUNDS = 3;
+const ROUNDS = 4;
 const MIB = 1024 * 1024;
 const BASE_MIB = 480;
 const LAYER_MIB = 20;
+/** Speeds of the hosts' cables, as `tc` writes them. Without a limit, only the processors count. */
+const CABLES = ["unlimited", "1gbit"];
 
 /**
  * Measures the time to push an image from one host and run it on three hosts: through the cluster,
@@ -15,11 +17,29 @@ const LAYER_MIB = 20;
  * counts the bytes that the hosts receive.
  */
 export async function run(): Promise<void> {
+  const rows = [["cables", "", "first", "after a change", "received for the change"]];
+  for (const cable of CABLES) rows.push(...await measure(cable));
+  printTable(rows);
+}
+
+/** Limits what each host sends and receives. */
+async function limitCables({ lab }: FleetLab, rate: string): Promise<void> {
+  const limit = ["root", "tbf", "rate", rate, "burst", "512k", "latency", "10ms"];
+  const atSwitch = ["nsenter", `--net=/run/netns/${lab.layout.switchNamespace}`];
+  for (const host of lab.hosts) {
+    await must([...atSwitch, "tc", "qdisc", "add", "dev", host.layout.port, ...limit]);
+    const { code, stderr } = await host.exec(["tc", "qdisc", "add", "dev", "eth0", ...limit]);
+    if (code !== 0) throw new Error(stderr);
+  }
+}
+
+async function measure(cable: string): Promise<string[][]> {
   const lab = await FleetLab.up("benchimages", HOSTS, { engineSettings: REGISTRY_SETTINGS });
   const folder = await Deno.makeTempDir({ prefix: "bench-images-" });
   try {
     // All hosts are managers, because only managers may pull images that no task uses.
     await lab.form({ managers: HOSTS });
+    if (cable !== "unlimited") await limitCables(lab, cable);
     const registry = await LabRegistry.start(lab.host("h1"));
     const make = async (image: string, base: string) => {
       await Deno.writeTextFile(
@@ -31,6 +51,8 @@ export async function run(): Promise<void> {
       const build = ["build", "-q", "--no-cache", "-t", image, folder];
       const { code, stderr } = await lab.host("h1").docker(build, { timeoutMs: 300_000 });
       if (code !== 0) throw new Error(stderr);
+      // The disk must not still be busy with the build or with the last round.
+      await must(["sync"]);
     };
     const docker = async (host: string, ...args: string[]) => {
       const { code, stderr } = await lab.host(host).docker(args, { timeoutMs: 300_000 });
@@ -64,10 +86,10 @@ export async function run(): Promise<void> {
         await start(name);
       },
     };
-    const rows = [["", "first", "after a change", "received for the change"]];
     const times: Record<string, number[][]> = {};
     for (let round = 0; round < ROUNDS; round++) {
-      for (const [way, act] of Object.entries(ways)) {
+      const order = round % 2 === 0 ? Object.entries(ways) : Object.entries(ways).reverse();
+      for (const [way, act] of order) {
         const image = `bench/${way}${round}:1`;
         await make(image, "busybox:latest");
         const first = await timed(() => act(image));
@@ -78,16 +100,16 @@ export async function run(): Promise<void> {
         (times[way] ??= []).push([first, second, await received() - before]);
       }
     }
-    for (const [way, results] of Object.entries(times)) {
+    return Object.entries(times).map(([way, results]) => {
       const middle = (column: number) => median(results.map((result) => result[column]!));
-      rows.push([
+      return [
+        cable,
         way,
         `${(middle(0) / 1000).toFixed(1)} s`,
         `${(middle(1) / 1000).toFixed(1)} s`,
         `${(middle(2) / MIB / LAYER_MIB).toFixed(2)} times the layer`,
-      ]);
-    }
-    printTable(rows);
+      ];
+    });
   } finally {
     await lab.down();
     await must(["rm", "-rf", folder]);
