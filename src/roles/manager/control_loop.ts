@@ -5,6 +5,7 @@ import type { Meter } from "../../base/meter.ts";
 import type { Tracer } from "../../base/tracer.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
 import { inParts } from "./in_parts.ts";
+import { LoopPace } from "./loop_pace.ts";
 import { commitTraced } from "./traced_changes.ts";
 
 /**
@@ -46,23 +47,6 @@ export interface ControlLoopOptions {
   readonly tracer?: Tracer | undefined;
 }
 
-/** Shortest wait for more changes, because related changes arrive together. */
-const MIN_COALESCE_MS = 2;
-/**
- * Longest wait for more changes. The wait is as long as the last pass took, up to this limit, which
- * leaves time for other loops.
- */
-const MAX_COALESCE_MS = 50;
-/**
- * If the decisions of a pass take longer than `SHORT_MS`, the loop rests for four times the excess.
- * A decision about a service reads all of its tasks; without the rest, it would be repeated after
- * every few changes. Small clusters stay below `SHORT_MS`, even while newly loaded code still runs
- * slowly.
- */
-const REST_PER_DECISION = 4;
-const SHORT_MS = 20;
-/** Longest rest after a pass, and so the longest delay of the next pass. */
-const MAX_REST_MS = 250;
 /** Limit for the changes in one transaction; the same as in SwarmKit. */
 const MAX_CHANGES = 200;
 /**
@@ -106,12 +90,10 @@ class ControlLoop {
   readonly #signal: AbortSignal;
   readonly #dirty = new Set<string>();
   readonly #deadlines = new Map<string, number>();
+  readonly #pace = new LoopPace();
   readonly #unsubscribe: () => void;
   readonly #onAbort = () => this.#wake();
   #wake: () => void = () => {};
-  #passTookMs = 0;
-  /** The next pass does not begin before this time (monotonic). */
-  #restUntilMs = 0;
   #passBeganMs = 0;
   #refusals = 0;
 
@@ -138,20 +120,14 @@ class ControlLoop {
       if (this.#dirty.size === 0) await this.#rest();
       else await this.#pause();
       this.#signal.throwIfAborted();
-      this.#takeDue();
-      const keys = [...this.#dirty];
-      this.#dirty.clear();
+      const keys = this.#takeKeys();
       const started = clock.monotonic();
       this.#passBeganMs = clock.now();
-      const decidedMs = await this.#decide(keys);
+      await this.#decide(keys);
       const ended = clock.monotonic();
-      this.#passTookMs = ended - started;
-      // The time that storing the changes took counts as rest.
-      const restMs = REST_PER_DECISION * Math.max(0, decidedMs - SHORT_MS);
-      const restedMs = started + decidedMs + restMs;
-      this.#restUntilMs = Math.min(restedMs, ended + MAX_REST_MS);
+      this.#pace.passed(started, ended);
       const labels = { loop: reconciler.name };
-      meter?.observe("control_loop_seconds", this.#passTookMs / 1000, labels);
+      meter?.observe("control_loop_seconds", (ended - started) / 1000, labels);
       meter?.observe("control_loop_queue_depth", keys.length, labels);
     }
   }
@@ -188,37 +164,41 @@ class ControlLoop {
 
   /**
    * Waits for more changes, and until the rest after the last pass is over. The wait cannot be
-   * cancelled, but it takes at most {@link MAX_REST_MS}.
+   * cancelled, but it is short.
    */
   #pause(): Promise<void> {
     const { clock } = this.#options;
-    const gatherMs = Math.min(MAX_COALESCE_MS, Math.max(MIN_COALESCE_MS, this.#passTookMs));
-    const ms = Math.max(gatherMs, this.#restUntilMs - clock.monotonic());
-    return new Promise((resolve) => clock.after(ms, resolve));
+    return new Promise((resolve) => clock.after(this.#pace.pauseMs(clock.monotonic()), resolve));
   }
 
-  #takeDue(): void {
-    const now = this.#options.clock.now();
+  /** The keys that have changed or are due. A key that must still rest gets a deadline instead. */
+  #takeKeys(): string[] {
+    const { clock } = this.#options;
+    const [now, monotonic] = [clock.now(), clock.monotonic()];
     for (const [key, at] of this.#deadlines) {
       if (at > now) continue;
       this.#deadlines.delete(key);
       this.#dirty.add(key);
     }
+    const keys: string[] = [];
+    for (const key of this.#dirty) {
+      const waitMs = this.#pace.waitMs(key, monotonic);
+      if (waitMs > 0) this.#deadlines.set(key, now + waitMs);
+      else keys.push(key);
+    }
+    this.#dirty.clear();
+    return keys;
   }
 
-  /**
-   * Decides about the keys and commits the changes. Returns the time that the decisions took,
-   * without the waits for the log, in milliseconds.
-   */
-  async #decide(keys: readonly string[]): Promise<number> {
+  /** Decides about the keys and commits the changes. */
+  async #decide(keys: readonly string[]): Promise<void> {
     const { reconciler, store, clock } = this.#options;
     let batch: Change[] = [];
     let batchKeys: string[] = [];
-    let decidedMs = 0;
     for (const key of keys) {
       const beganMs = clock.monotonic();
       const { changes, wakeAtMs } = reconciler.reconcile(store, key, clock.now());
-      decidedMs += clock.monotonic() - beganMs;
+      this.#pace.decided(key, clock.monotonic() - beganMs);
       if (wakeAtMs === undefined) this.#deadlines.delete(key);
       else this.#deadlines.set(key, wakeAtMs);
       if (changes.length === 0) continue;
@@ -230,7 +210,6 @@ class ControlLoop {
       batchKeys = [];
     }
     if (batch.length > 0) await this.#store(batch, batchKeys);
-    return decidedMs;
   }
 
   async #store(changes: readonly Change[], keys: readonly string[]): Promise<void> {

@@ -148,6 +148,27 @@ Deno.test("after a long decision the loop pauses, unless it was idle before", as
   assert.deepEqual(rig.takeLooks(), ["c"]);
 });
 
+Deno.test("a key with slow decisions rests for seconds, and other keys do not wait for it", async () => {
+  const rig = new Rig((_view, key) => {
+    if (key === "huge") rig.clock.work(520);
+    return nothing;
+  });
+  const change = (key: string) => rig.write((tx) => tx.perform(label(rig.store, key, "new")));
+  rig.create("huge", "small");
+  await rig.pass(2);
+  change("huge");
+  await rig.pass(300);
+  assert.deepEqual(rig.takeLooks(), ["huge", "small", "huge"], "one slow decision can be chance");
+  change("huge");
+  change("small");
+  await rig.pass(300);
+  assert.deepEqual(rig.takeLooks(), ["small"]);
+  await rig.pass(1_600);
+  assert.deepEqual(rig.takeLooks(), []);
+  await rig.pass(200);
+  assert.deepEqual(rig.takeLooks(), ["huge"], "its change is not forgotten");
+});
+
 Deno.test("after a conflict the loop decides again on the current state", async () => {
   const rig = new Rig((view, key) =>
     view.get("secret", key)?.Spec.Labels?.["value"] === "done"

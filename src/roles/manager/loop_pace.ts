@@ -1,0 +1,64 @@
+/** Shortest wait for more changes, because related changes arrive together. */
+const MIN_GATHER_MS = 2;
+/**
+ * Longest wait for more changes. The wait is as long as the last pass took, up to this limit, which
+ * leaves time for other loops.
+ */
+const MAX_GATHER_MS = 50;
+/**
+ * Decisions that take longer than `SHORT_MS` are followed by a rest of four times the excess. Small
+ * clusters stay below `SHORT_MS`, even while newly loaded code still runs slowly.
+ */
+const REST_PER_DECISION = 4;
+const SHORT_MS = 20;
+/** Longest rest of the whole loop. */
+const MAX_REST_MS = 250;
+/** Longest rest of slow keys. */
+const MAX_SLOW_REST_MS = 5_000;
+
+/**
+ * Limits the share of time that a control loop spends on decisions. A decision about a service
+ * reads all of its tasks. Without rests, it would be repeated after every few changes, and the work
+ * would grow with the square of the service's size.
+ *
+ * The whole loop only rests briefly. A key is slow if its last two decisions both took long. Slow
+ * keys rest longer, so a huge service hardly delays the small ones. All times are monotonic.
+ */
+export class LoopPace {
+  /** Duration of the last decision, for keys whose last decision took long. */
+  readonly #long = new Map<string, { readonly ms: number; readonly isSlow: boolean }>();
+  #decidedMs = 0;
+  #slowMs = 0;
+  #gatherMs = MIN_GATHER_MS;
+  #restUntilMs = 0;
+  #slowRestUntilMs = 0;
+
+  /** How long the loop waits before its next pass. */
+  pauseMs(nowMs: number): number {
+    return Math.max(this.#gatherMs, this.#restUntilMs - nowMs);
+  }
+
+  /** How long the next decision about `key` must wait; 0 if it can be made now. */
+  waitMs(key: string, nowMs: number): number {
+    return this.#long.get(key)?.isSlow ? Math.max(0, this.#slowRestUntilMs - nowMs) : 0;
+  }
+
+  decided(key: string, ms: number): void {
+    this.#decidedMs += ms;
+    if (ms <= SHORT_MS) return void this.#long.delete(key);
+    const before = this.#long.get(key);
+    this.#long.set(key, { ms, isSlow: before !== undefined });
+    // The shorter duration counts, because a busy machine can delay any single decision.
+    this.#slowMs += Math.min(ms, before?.ms ?? 0);
+  }
+
+  /** Ends a pass. The time that it took to store the changes counts as rest. */
+  passed(beganMs: number, endedMs: number): void {
+    const restEnd = (ms: number, maxMs: number) =>
+      Math.min(beganMs + ms + REST_PER_DECISION * Math.max(0, ms - SHORT_MS), endedMs + maxMs);
+    this.#gatherMs = Math.min(MAX_GATHER_MS, Math.max(MIN_GATHER_MS, endedMs - beganMs));
+    this.#restUntilMs = restEnd(this.#decidedMs, MAX_REST_MS);
+    if (this.#slowMs > 0) this.#slowRestUntilMs = restEnd(this.#slowMs, MAX_SLOW_REST_MS);
+    this.#decidedMs = this.#slowMs = 0;
+  }
+}
