@@ -26,6 +26,18 @@ export function assignmentsOf(view: View, nodeId: string): Map<string, Assignmen
   return set;
 }
 
+/**
+ * Whether the update of a task can change the assignments of its node. Most updates cannot: they
+ * are the node's own reports that the task has made progress.
+ */
+export function changesAssignments(before: Task, after: Task): boolean {
+  const isActive = ({ Status: { State } }: Task) =>
+    compareStates(State, "assigned") >= 0 && !isTerminal(State);
+  return !isActive(before) || !isActive(after) || before.NodeID !== after.NodeID ||
+    before.DesiredState !== after.DesiredState || before.Spec !== after.Spec ||
+    before.NetworksAttachments !== undefined || after.NetworksAttachments !== undefined;
+}
+
 function addFile(
   set: Map<string, Assignment>,
   view: View,

@@ -1,8 +1,14 @@
 import assert from "node:assert/strict";
 import type { Task } from "../../model/task.ts";
+import { TASK_STATES } from "../../model/task_state.ts";
 import type { TaskState } from "../../model/task_state.ts";
 import type { View } from "../../model/view.ts";
-import { assignmentsOf, completeAssignments, diffAssignments } from "./assignments.ts";
+import {
+  assignmentsOf,
+  changesAssignments,
+  completeAssignments,
+  diffAssignments,
+} from "./assignments.ts";
 
 function task(ID: string, state: TaskState, desired: TaskState, secrets: string[] = []): Task {
   return {
@@ -66,4 +72,21 @@ Deno.test("a difference between assignments omits the node's own reports, and th
   assert.deepEqual([difference?.appliesTo, difference?.resultsIn], [3, 4]);
   assert.deepEqual(difference?.update.map(({ id }) => id), ["t1", "t3"]);
   assert.deepEqual(difference?.remove.map(({ id }) => id), ["s1", "t2"]);
+});
+
+Deno.test("an update is only skipped if it leaves the node's assignments as they are", () => {
+  const { Spec } = task("t", "new", "running", ["s1"]);
+  const tasks = TASK_STATES.flatMap((state) =>
+    (["ready", "running", "shutdown", "remove"] as const)
+      .map((desired) => ({ ...task("t", state, desired), Spec }))
+  );
+  let skipped = 0;
+  for (const before of tasks) {
+    for (const after of tasks.filter((one) => !changesAssignments(before, one))) {
+      skipped++;
+      assert.equal(diffAssignments(setOf(before), setOf(after), 1), undefined);
+      assert.ok(changesAssignments(before, { ...after, NetworksAttachments: [] }));
+    }
+  }
+  assert.ok(skipped > 100);
 });

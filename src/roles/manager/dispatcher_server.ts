@@ -5,6 +5,7 @@ import { newId } from "../../base/ids.ts";
 import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
+import { changesAssignments } from "../../core/dispatcher/assignments.ts";
 import { networksOf } from "../../core/dispatcher/network_assignments.ts";
 import { Sessions } from "../../core/dispatcher/sessions.ts";
 import type { Now } from "../../core/dispatcher/sessions.ts";
@@ -349,6 +350,7 @@ export class DispatcherServer implements LeaderWork {
       }
       if (table === "task") {
         this.#followDrain(op, object, previous);
+        if (previous && !changesAssignments(previous, object)) continue;
         for (const task of [object, previous]) {
           for (const id of networksOf(task)) networks.add(id);
           if (task?.NodeID) touched.add(task.NodeID);
