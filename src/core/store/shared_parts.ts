@@ -1,10 +1,10 @@
 import type { Task } from "../../model/task.ts";
 
 /**
- * Limit for the services whose shared fields are remembered. Beyond it, all are forgotten: new
- * tasks then share no fields with older ones, which only costs memory.
+ * Limit for the service versions whose shared fields are remembered. Beyond it, all are forgotten:
+ * new tasks then share no fields with older ones, which only costs memory.
  */
-const MAX_SERVICES = 10_000;
+const MAX_VERSIONS = 10_000;
 /** Fields that are equal in all tasks of one service version. */
 const PARTS = ["Spec", "ServiceAnnotations"] as const satisfies (keyof Task)[];
 
@@ -23,7 +23,7 @@ export class SharedParts {
     for (const part of PARTS) {
       const own = task[part];
       if (own === undefined) continue;
-      const value = this.#value(`${task.ServiceID}/${part}`, own);
+      const value = this.#value(`${task.ServiceID}/${task.SpecVersion?.Index}/${part}`, own);
       if (value !== own) (shared ??= { ...task } as Record<string, unknown>)[part] = value;
     }
     return (shared ?? task) as unknown as Task;
@@ -33,7 +33,7 @@ export class SharedParts {
     const text = JSON.stringify(own);
     const newest = this.#newest.get(key);
     if (newest?.text === text) return newest.value;
-    if (this.#newest.size >= MAX_SERVICES * PARTS.length) this.#newest.clear();
+    if (this.#newest.size >= MAX_VERSIONS * PARTS.length) this.#newest.clear();
     this.#newest.set(key, { text, value: own });
     return own;
   }

@@ -17,3 +17,11 @@ Deno.test("tasks of a service share equal specs, keep different ones, and do not
   const foreign = parts.share(makeTask("four", { ServiceID: "another" }));
   assert.notEqual(foreign.Spec, one.Spec);
 });
+
+Deno.test("during an update, the tasks of each version keep sharing their spec", () => {
+  const parts = new SharedParts();
+  const specs = [1, 2, 1, 2, 1].map((Index) =>
+    parts.share(makeTask("t", { SpecVersion: { Index }, container: { Image: `v${Index}` } })).Spec
+  );
+  assert.equal(new Set(specs).size, 2);
+});
