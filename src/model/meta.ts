@@ -17,9 +17,13 @@ export type Driver = Infer<typeof Driver>;
 /** Go's zero time, which Docker shows for an unset time. */
 export const ZERO_TIME = "0001-01-01T00:00:00Z";
 
+/** The last formatted time. All changes of a log entry have the same time, and formatting is slow. */
+let last = { ms: NaN, text: "" };
+
 /** Milliseconds since 1970 as RFC 3339, the format of stored times. */
 export function timeText(ms: number): string {
-  return new Date(ms).toISOString();
+  if (ms !== last.ms) last = { ms, text: new Date(ms).toISOString() };
+  return last.text;
 }
 
 /** A stored time in milliseconds since 1970; 0 for `undefined` and the zero time. */

@@ -42,11 +42,17 @@ export class EngineWatch {
 
   async #ping(signal: AbortSignal): Promise<void> {
     const limit = new AbortController();
-    const timeout = new FleetError("unavailable", "the Docker Engine hangs");
-    const cancel = this.#clock.after(PING_TIMEOUT_MS, () => limit.abort(timeout));
+    const cancel = this.#clock.after(
+      PING_TIMEOUT_MS,
+      () => limit.abort(new FleetError("unavailable", "the Docker Engine hangs")),
+    );
+    const onAbort = () => limit.abort(signal.reason);
+    signal.addEventListener("abort", onAbort, { once: true });
     try {
-      await this.#engine.ping(AbortSignal.any([signal, limit.signal]));
+      signal.throwIfAborted();
+      await this.#engine.ping(limit.signal);
     } finally {
+      signal.removeEventListener("abort", onAbort);
       cancel();
     }
   }
