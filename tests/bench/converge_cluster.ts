@@ -35,6 +35,8 @@ export interface Cost {
   readonly workSeconds: number;
   /** Entries that were added to the log. */
   readonly entries: number;
+  /** Objects that these entries created, updated or removed. */
+  readonly changes: number;
   /** Heap in use after this part, without garbage. */
   readonly heapMiB: number;
 }
@@ -67,7 +69,10 @@ async function measureCluster(nodeCount: number): Promise<ClusterCost> {
   const costs: Cost[] = [];
   /** CPU seconds per second of the connected cluster without work. */
   let idleShare = 0;
+  let changes = 0;
+  managers.truth.onApply((applied) => changes += applied.length);
   const part = async (name: string, act: () => Promise<unknown>) => {
+    changes = 0;
     const [at, cpu, entries] = [performance.now(), cpuSeconds(), managers.entries];
     await act();
     const [wallMs, cpuAfter] = [performance.now() - at, cpuSeconds()];
@@ -79,6 +84,7 @@ async function measureCluster(nodeCount: number): Promise<ClusterCost> {
       cpuSeconds: cost,
       workSeconds: cost - idleShare * wallMs / 1000,
       entries: managers.entries - entries,
+      changes,
       heapMiB: Deno.memoryUsage().heapUsed / 2 ** 20,
     });
     // Show each result at once, because a large cluster takes minutes.
