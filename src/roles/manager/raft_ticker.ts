@@ -1,11 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
 
-/**
- * A timer that is due up to this many ticks too early stays, because replacing it would cost more
- * than an early call.
- */
-const SLACK_TICKS = 2;
-
 /** The part of the raft core that counts time. */
 export interface Ticking {
   tick(): void;
@@ -58,10 +52,11 @@ export class RaftTicker {
   plan(): void {
     const { clock, node, tickMs } = this.#options;
     const at = this.#tickedAt + node.idleTicks() * tickMs;
-    if (at >= this.#wakeAt && at <= this.#wakeAt + SLACK_TICKS * tickMs) return;
+    // Keep a timer that is due too early. Deno wakes up for cancelled timers, too, so a new timer
+    // after each heartbeat would double the wake-ups of a follower.
+    if (at >= this.#wakeAt) return;
     this.#cancel();
     this.#wakeAt = at;
-    if (at === Infinity) return;
     this.#cancel = clock.after(Math.max(0, Math.ceil(at - clock.monotonic())), () => {
       this.#wakeAt = Infinity;
       this.catchUp();

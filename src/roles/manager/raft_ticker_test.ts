@@ -60,3 +60,16 @@ Deno.test("without other members there is no timer", async () => {
   await clock.advance(TICK_MS);
   assert.equal(node.ticks, 2, "one that had passed, and one of the timer");
 });
+
+Deno.test("heartbeats that put an election off do not replace its timer each time", async () => {
+  const { clock, ticker } = ticking(10);
+  const after = clock.after.bind(clock);
+  let timers = 0;
+  clock.after = (ms, run) => (timers++, after(ms, run));
+  for (let heartbeat = 0; heartbeat < 40; heartbeat++) {
+    await clock.advance(3 * TICK_MS);
+    ticker.catchUp();
+    ticker.plan();
+  }
+  assert.ok(timers <= 12, `${timers} timers`);
+});
