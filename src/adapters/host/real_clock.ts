@@ -1,4 +1,3 @@
-import { randomBytes } from "node:crypto";
 import { networkInterfaces } from "node:os";
 import { parseHostPort } from "../../base/addresses.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -13,10 +12,10 @@ export const realClock: Clock = {
   },
 };
 
-/** Only `bytes` are suitable for keys: they come from the operating system. */
+/** Only `bytes` are suitable for keys. It returns at most 64 KiB. */
 export const realRandom: Random = {
   float: () => Math.random(),
-  bytes: (n) => new Uint8Array(randomBytes(n)),
+  bytes: (n) => crypto.getRandomValues(new Uint8Array(n)),
 };
 
 const TOWARDS_TIMEOUT_MS = 5_000;
