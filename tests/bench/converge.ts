@@ -2,13 +2,17 @@
  * Measures the control plane of clusters of several sizes, and how time and memory grow with the
  * size:
  *
- *     deno task bench converge [NODES...]     1,000 nodes without arguments
+ *     deno task bench converge [SIZE...]     1,000 nodes without arguments
+ *
+ * A size is a number of nodes, or COPIESxNODES for several clusters in one process. Compare
+ * `10x1000` with `10000`: both have the same work and the same heap, so their difference is the cost
+ * of the cluster's size. The last size is compared with all others.
  */
 import { messageOf } from "../../src/base/errors.ts";
 import type { ClusterCost, Cost } from "./converge_cluster.ts";
 import { printTable } from "./figures.ts";
 
-const DEFAULT_NODES = [1_000];
+const DEFAULT_SIZES = ["1000"];
 /** Heap limit that is enough for 10,000 nodes. V8's default limit is too low for them. */
 const HEAP_MIB = 18_000;
 /**
@@ -17,32 +21,36 @@ const HEAP_MIB = 18_000;
  */
 const YOUNG_MIB_PER_NODE = 0.016;
 
+interface Measured {
+  readonly size: string;
+  readonly cost: ClusterCost;
+}
+
 export async function run(): Promise<void> {
-  const wanted = Deno.args.slice(1).map(Number);
-  const measured: { nodes: number; cost: ClusterCost }[] = [];
-  for (const nodes of wanted.length > 0 ? wanted : DEFAULT_NODES) {
-    const cost = await measureApart(nodes);
-    measured.push({ nodes, cost });
-    print(nodes, cost);
+  const measured: Measured[] = [];
+  for (const size of Deno.args.length > 1 ? Deno.args.slice(1) : DEFAULT_SIZES) {
+    const cost = await measureApart(size);
+    measured.push({ size, cost });
+    print(size, cost);
   }
-  const [first, last] = [measured[0]!, measured.at(-1)!];
-  if (first !== last) printGrowth(first, last);
+  for (const other of measured.slice(0, -1)) printGrowth(other, measured.at(-1)!);
 }
 
 /**
  * Measures each size in a separate process, so that one size does not affect the memory of the
  * next.
  */
-async function measureApart(nodes: number): Promise<ClusterCost> {
+async function measureApart(size: string): Promise<ClusterCost> {
+  const [nodes = 0, copies = 1] = size.split("x").map(Number).reverse();
   const script = new URL("converge_cluster.ts", import.meta.url).pathname;
-  const young = `--max-semi-space-size=${Math.ceil(nodes * YOUNG_MIB_PER_NODE)}`;
+  const young = `--max-semi-space-size=${Math.ceil(copies * nodes * YOUNG_MIB_PER_NODE)}`;
   const flags = `--v8-flags=--expose-gc,--max-old-space-size=${HEAP_MIB},${young}`;
   const { success, stdout } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", "--no-check", flags, script, String(nodes)],
+    args: ["run", "-A", "--no-check", flags, script, String(nodes), String(copies)],
     stderr: "inherit",
   }).output();
   const text = new TextDecoder().decode(stdout);
-  if (!success) throw new Error(`${nodes} nodes could not be measured: ${text}`);
+  if (!success) throw new Error(`${size} nodes could not be measured: ${text}`);
   try {
     return JSON.parse(text);
   } catch (error) {
@@ -50,8 +58,8 @@ async function measureApart(nodes: number): Promise<ClusterCost> {
   }
 }
 
-function print(nodes: number, { parts, peakMiB }: ClusterCost): void {
-  console.log(`\n${nodes} nodes, peak RSS of all together: ${peakMiB.toFixed(0)} MiB`);
+function print(size: string, { parts, peakMiB }: ClusterCost): void {
+  console.log(`\n${size} nodes, peak RSS of all together: ${peakMiB.toFixed(0)} MiB`);
   printTable([
     ["", "time", "CPU", "without idle CPU", "memory after", "log entries", "changes"],
     ...parts.map(({ name, wallSeconds, cpuSeconds, workSeconds, heapMiB, entries, changes }) => [
@@ -66,15 +74,11 @@ function print(nodes: number, { parts, peakMiB }: ClusterCost): void {
   ]);
 }
 
-function printGrowth(
-  small: { nodes: number; cost: ClusterCost },
-  large: { nodes: number; cost: ClusterCost },
-): void {
-  const factor = large.nodes / small.nodes;
-  console.log(`\nfrom ${small.nodes} to ${large.nodes} nodes, the work grows by ${factor}:`);
+function printGrowth(small: Measured, large: Measured): void {
+  console.log(`\nfrom ${small.size} to ${large.size} nodes:`);
   const growth = (part: number, key: Exclude<keyof Cost, "name">) => {
     const [a, b]: Cost[] = [small.cost.parts[part]!, large.cost.parts[part]!];
-    return a![key] === 0 ? "" : `× ${(b![key] / a![key]).toFixed(1)}`;
+    return a![key] === 0 ? "" : `× ${(b![key] / a![key]).toFixed(2)}`;
   };
   printTable([
     ["", "time", "CPU", "without idle CPU", "memory after", "changes"],

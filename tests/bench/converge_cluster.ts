@@ -6,6 +6,7 @@ import type { Task } from "../../src/model/task.ts";
 import type { Applied } from "../../src/model/view.ts";
 import { Managers } from "../sim/control/managers.ts";
 import { SimNode } from "../sim/control/node.ts";
+import { cpuSeconds } from "./figures.ts";
 
 const MANAGERS = 5;
 const SERVICES = 20;
@@ -21,7 +22,6 @@ const LIMIT_MS = 250_000;
 const LOOK_MS = 20;
 /** How long the idle cluster is measured: enough for two heartbeats of each agent. */
 const IDLE_MS = 10_000;
-const TICKS_PER_SECOND = 100;
 
 /** The cost of one part of the measurement, for all managers, agents and stub engines together. */
 export interface Cost {
@@ -46,44 +46,27 @@ export interface ClusterCost {
   readonly peakMiB: number;
 }
 
-/**
- * Measures the control plane alone: five replicas of the store, the leader's real loops and
- * dispatcher, and real agents with stub engines, in this process.
- */
-async function measureCluster(nodeCount: number): Promise<ClusterCost> {
-  const random = new SeededRandom(1);
-  const managers = new Managers(realClock, random, MANAGERS, { followersApply: true });
-  const weather = { calm: true, instant: true };
-  const nodes = Array.from(
-    { length: nodeCount },
-    (_, i) =>
-      new SimNode(`n${String(i).padStart(6, "0")}`, {
-        clock: realClock,
-        random,
-        managers,
-        weather,
-      }),
-  );
-  const rack = nodes.slice(0, Math.ceil(nodeCount / NODES_PER_LOST_NODE));
-  const replicas = nodeCount * TASKS_PER_NODE / SERVICES;
+/** Measures `copies` separate clusters of `nodeCount` nodes each, which all work at the same time. */
+async function measure(nodeCount: number, copies: number): Promise<ClusterCost> {
+  const clusters = Array.from({ length: copies }, (_, i) => new Cluster(nodeCount, i + 1));
+  const sum = (of: (cluster: Cluster) => number) =>
+    clusters.reduce((total, cluster) => total + of(cluster), 0);
+  const counts = () => [sum(({ managers }) => managers.entries), sum(({ changes }) => changes)];
   const costs: Cost[] = [];
-  /** CPU seconds per second of the connected cluster without work. */
+  /** CPU seconds per second of the connected clusters without work. */
   let idleShare = 0;
-  let changes = 0;
-  managers.truth.onApply((applied) => changes += applied.length);
-  const part = async (name: string, act: () => Promise<unknown>) => {
-    changes = 0;
-    const [at, cpu, entries] = [performance.now(), cpuSeconds(), managers.entries];
-    await act();
-    const [wallMs, cpuAfter] = [performance.now() - at, cpuSeconds()];
+  const part = async (name: string, act: (cluster: Cluster) => Promise<unknown>) => {
+    const [at, cpu, before] = [performance.now(), cpuSeconds(), counts()];
+    await Promise.all(clusters.map(act));
+    const [wallSeconds, cost] = [(performance.now() - at) / 1000, cpuSeconds() - cpu];
     (globalThis as { gc?: () => void }).gc?.();
-    const cost = cpuAfter - cpu;
+    const [entries = 0, changes = 0] = counts().map((count, i) => count - before[i]!);
     costs.push({
       name,
-      wallSeconds: wallMs / 1000,
+      wallSeconds,
       cpuSeconds: cost,
-      workSeconds: cost - idleShare * wallMs / 1000,
-      entries: managers.entries - entries,
+      workSeconds: cost - idleShare * wallSeconds,
+      entries,
       changes,
       heapMiB: Deno.memoryUsage().heapUsed / 2 ** 20,
     });
@@ -91,84 +74,118 @@ async function measureCluster(nodeCount: number): Promise<ClusterCost> {
     console.error(JSON.stringify(costs.at(-1)));
   };
   try {
-    managers.start();
-    await found(managers, nodes.map(({ id }) => id));
-    const ready = (count: number) =>
-      until(
-        "all agents have sessions",
-        () => {
-          if (managers.leader?.work?.sessions !== count) return false;
-          let found = 0;
-          for (const { Status } of managers.truth.all("node")) {
-            if (Status.State === "ready") found++;
-          }
-          return found === count;
-        },
-        LIMIT_MS,
-        LOOK_MS,
-      );
-    await part("agents connect", async () => {
-      for (const node of nodes) node.start();
-      await ready(nodeCount);
-    });
-
+    await Promise.all(clusters.map((cluster) => cluster.found()));
+    await part("agents connect", (cluster) => cluster.connect());
     await part("idle", () => new Promise((resolve) => setTimeout(resolve, IDLE_MS)));
     idleShare = costs.at(-1)!.cpuSeconds / costs.at(-1)!.wallSeconds;
-
-    const all = SERVICES * replicas;
-    const lost = new Set<string>();
-    const working = new Tally(
-      managers,
-      (task) =>
-        task.Status.State === "running" && task.DesiredState === "running" &&
-        !lost.has(task.NodeID ?? ""),
-    );
-    await part("create services", async () => {
-      for (let i = 0; i < SERVICES; i++) {
-        await managers.call("service.create", { spec: specOf(i, replicas, "good:1") });
-      }
-      await until("all tasks running", () => working.count === all, LIMIT_MS, LOOK_MS);
-    });
-
-    await part("lose a rack", async () => {
-      for (const node of rack) {
-        lost.add(node.id);
-        node.connected = false;
-      }
-      working.countAgain();
-      await until("the rack's tasks run elsewhere", () => working.count === all, LIMIT_MS, LOOK_MS);
-    });
-    for (const node of rack) node.stop(true);
-
-    await part("change the leader", async () => {
-      await managers.elect(false);
-      await ready(nodeCount - rack.length);
-    });
-
-    const updated = new Tally(
-      managers,
-      (task) =>
-        task.Status.State === "running" && task.DesiredState === "running" &&
-        task.Spec.ContainerSpec?.Image === "good:2",
-    );
-    await part("update a quarter of the tasks", async () => {
-      for (let i = 0; i < UPDATED_SERVICES; i++) {
-        const service = managers.truth.byName("service", `s${i}`)!;
-        await managers.call("service.update", {
-          id: service.ID,
-          version: service.Version.Index,
-          spec: specOf(i, replicas, "good:2"),
-        });
-      }
-      const goal = UPDATED_SERVICES * replicas;
-      await until("all tasks updated", () => updated.count === goal, LIMIT_MS, LOOK_MS);
-    });
+    await part("create services", (cluster) => cluster.createServices());
+    await part("lose a rack", (cluster) => cluster.loseRack());
+    for (const { rack } of clusters) for (const node of rack) node.stop(true);
+    await part("change the leader", (cluster) => cluster.changeLeader());
+    await part("update a quarter of the tasks", (cluster) => cluster.update());
     return { parts: costs, peakMiB: peakRssMiB() };
   } finally {
-    for (const node of nodes) node.stop();
-    await Promise.all(nodes.map((node) => node.settled()));
-    await managers.stop();
+    await Promise.all(clusters.map((cluster) => cluster.stop()));
   }
+}
+
+/**
+ * The control plane alone: five replicas of the store, the leader's real loops and dispatcher, and
+ * real agents with stub engines, in this process.
+ */
+class Cluster {
+  readonly managers: Managers;
+  /** The nodes that are lost. */
+  readonly rack: readonly SimNode[];
+  changes = 0;
+  readonly #nodes: readonly SimNode[];
+  readonly #replicas: number;
+  readonly #lost = new Set<string>();
+  readonly #working: Tally;
+
+  constructor(nodeCount: number, seed: number) {
+    const [clock, random] = [realClock, new SeededRandom(seed)];
+    const managers = new Managers(clock, random, MANAGERS, { followersApply: true });
+    const weather = { calm: true, instant: true };
+    this.managers = managers;
+    this.#nodes = Array.from(
+      { length: nodeCount },
+      (_, i) => new SimNode(`n${String(i).padStart(6, "0")}`, { clock, random, managers, weather }),
+    );
+    this.rack = this.#nodes.slice(0, Math.ceil(nodeCount / NODES_PER_LOST_NODE));
+    this.#replicas = nodeCount * TASKS_PER_NODE / SERVICES;
+    this.#working = new Tally(managers, (task) => runs(task) && !this.#lost.has(task.NodeID ?? ""));
+    managers.truth.onApply((applied) => this.changes += applied.length);
+  }
+
+  async found(): Promise<void> {
+    this.managers.start();
+    await found(this.managers, this.#nodes.map(({ id }) => id));
+  }
+
+  async connect(): Promise<void> {
+    for (const node of this.#nodes) node.start();
+    await this.#ready(this.#nodes.length);
+  }
+
+  async createServices(): Promise<void> {
+    for (let i = 0; i < SERVICES; i++) {
+      await this.managers.call("service.create", { spec: specOf(i, this.#replicas, "good:1") });
+    }
+    await this.#reaches("all tasks running", this.#working, SERVICES);
+  }
+
+  async loseRack(): Promise<void> {
+    for (const node of this.rack) {
+      this.#lost.add(node.id);
+      node.connected = false;
+    }
+    this.#working.countAgain();
+    await this.#reaches("the rack's tasks run elsewhere", this.#working, SERVICES);
+  }
+
+  async changeLeader(): Promise<void> {
+    await this.managers.elect(false);
+    await this.#ready(this.#nodes.length - this.rack.length);
+  }
+
+  async update(): Promise<void> {
+    const { managers } = this;
+    const updated = new Tally(
+      managers,
+      (task) => runs(task) && task.Spec.ContainerSpec?.Image === "good:2",
+    );
+    for (let i = 0; i < UPDATED_SERVICES; i++) {
+      const { ID: id, Version } = managers.truth.byName("service", `s${i}`)!;
+      const spec = specOf(i, this.#replicas, "good:2");
+      await managers.call("service.update", { id, version: Version.Index, spec });
+    }
+    await this.#reaches("all tasks updated", updated, UPDATED_SERVICES);
+  }
+
+  async stop(): Promise<void> {
+    for (const node of this.#nodes) node.stop();
+    await Promise.all(this.#nodes.map((node) => node.settled()));
+    await this.managers.stop();
+  }
+
+  /** Waits until `tally` counts all tasks of this many services. */
+  async #reaches(what: string, tally: Tally, services: number): Promise<void> {
+    await until(what, () => tally.count === services * this.#replicas, LIMIT_MS, LOOK_MS);
+  }
+
+  async #ready(count: number): Promise<void> {
+    const { managers } = this;
+    const isReady = () =>
+      managers.leader?.work?.sessions === count &&
+      [...managers.truth.all("node")].filter(({ Status }) => Status.State === "ready").length ===
+        count;
+    await until("all agents have sessions", isReady, LIMIT_MS, LOOK_MS);
+  }
+}
+
+function runs({ Status, DesiredState }: Task): boolean {
+  return Status.State === "running" && DesiredState === "running";
 }
 
 /** Keeps count of the tasks with a property, because counting all tasks again takes long. */
@@ -230,15 +247,11 @@ async function found(managers: Managers, ids: readonly string[]): Promise<void> 
   }
 }
 
-/** User and system time of this process in seconds. */
-function cpuSeconds(): number {
-  const fields = Deno.readTextFileSync("/proc/self/stat").replace(/^.*\) /, "").split(" ");
-  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
-}
-
 function peakRssMiB(): number {
   const status = Deno.readTextFileSync("/proc/self/status");
   return Number(/^VmHWM:\s+(\d+)/m.exec(status)![1]) / 1024;
 }
 
-if (import.meta.main) console.log(JSON.stringify(await measureCluster(Number(Deno.args[0]))));
+if (import.meta.main) {
+  console.log(JSON.stringify(await measure(Number(Deno.args[0]), Number(Deno.args[1] ?? 1))));
+}

@@ -24,3 +24,11 @@ export async function timed(act: () => Promise<unknown>): Promise<number> {
   await act();
   return performance.now() - at;
 }
+
+const TICKS_PER_SECOND = 100;
+
+/** User and system time of a process so far. */
+export function cpuSeconds(pid: number = Deno.pid): number {
+  const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /, "").split(" ");
+  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
+}
