@@ -1,8 +1,8 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import type { Lab } from "../../src/adapters/lab_hosts/lab.ts";
 import { FleetLab } from "../support/fleet_lab.ts";
-import { median, printTable, timed } from "./figures.ts";
-import { formSwarm, leaveSwarm, swarmRunning } from "./swarm_peer.ts";
+import { cpuSeconds, median, printTable, timed } from "./figures.ts";
+import { formSwarm, leaveSwarm } from "./swarm_peer.ts";
 
 const ROUNDS = 3;
 const SIZES = [30, 100];
@@ -31,7 +31,9 @@ export async function run(): Promise<void> {
       for (const size of SIZES) {
         note("plain", size, await timed(() => plain(lab.lab, size)));
         await clear(lab.lab);
+        const before = agentSeconds(lab);
         note("fleet", size, await timed(() => fleet(lab, size)));
+        note("agents' CPU", size, (agentSeconds(lab) - before) * 1000);
         await lab.fleet("h1", "service", "rm", "web");
         await until("empty", async () => (await lab.containers("web")).length === 0, 60_000, 200);
       }
@@ -59,7 +61,7 @@ export async function run(): Promise<void> {
   }
   const at = (who: string, size: number) => median(seconds.get(`${who} ${size}`) ?? []);
   printTable([
-    ["replicas", "plain", "fleet", "swarm", "fleet/plain", "fleet/swarm"],
+    ["replicas", "plain", "fleet", "swarm", "fleet/plain", "fleet/swarm", "agents' CPU"],
     ...SIZES.map((size) => [
       String(size),
       `${at("plain", size).toFixed(2)} s`,
@@ -67,8 +69,13 @@ export async function run(): Promise<void> {
       `${at("swarm", size).toFixed(2)} s`,
       (at("fleet", size) / at("plain", size)).toFixed(2),
       (at("fleet", size) / at("swarm", size)).toFixed(2),
+      `${at("agents' CPU", size).toFixed(2)} s`,
     ]),
   ]);
+}
+
+function agentSeconds({ lab }: FleetLab): number {
+  return lab.hosts.reduce((sum, host) => sum + cpuSeconds(host.pid("agent")!), 0);
 }
 
 async function plain(lab: Lab, size: number): Promise<void> {
@@ -108,7 +115,7 @@ async function fleet(lab: FleetLab, size: number): Promise<void> {
     "0s",
     ...IMAGE,
   );
-  await until("running", async () => (await lab.running("web")).length === size, 120_000, 50);
+  await allRunning(lab.host("h1").layout.fleetSocket, size);
 }
 
 async function swarm(lab: Lab, size: number): Promise<void> {
@@ -127,5 +134,19 @@ async function swarm(lab: Lab, size: number): Promise<void> {
     ...IMAGE,
   ]);
   if (code !== 0) throw new Error(stderr);
-  await swarmRunning(lab, "web", size);
+  await allRunning(lab.hosts[0]!.layout.engineSocket, size);
+}
+
+/**
+ * Waits until the only service has `size` running tasks. The request is small and starts no process,
+ * because it takes processor time from the engines.
+ */
+async function allRunning(socket: string, size: number): Promise<void> {
+  using client = Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
+  const runs = async () => {
+    const answer = await fetch("http://127.0.0.1/services?status=true", { client } as RequestInit);
+    const [service] = await answer.json() as { ServiceStatus: { RunningTasks: number } }[];
+    return service?.ServiceStatus.RunningTasks === size;
+  };
+  await until("all tasks running", runs, 120_000, 100);
 }

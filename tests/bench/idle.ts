@@ -1,11 +1,10 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../support/fleet_lab.ts";
-import { printTable } from "./figures.ts";
+import { cpuSeconds, printTable } from "./figures.ts";
 
 /** After this time, a start or a join is over, and the agent has released the memory for it. */
 const CALM_SECONDS = 60;
 const SECONDS = 60;
-const TICKS_PER_SECOND = 100;
 
 /**
  * Measures memory and processor time of idle agents: the only manager, a worker, and an agent
@@ -13,7 +12,7 @@ const TICKS_PER_SECOND = 100;
  */
 export async function run(): Promise<void> {
   const lab = await FleetLab.up("bench", 3);
-  const rows = [["agent", "RSS", "CPU of one core"]];
+  const rows = [["agent", "RSS", "without mapped files", "CPU of one core"]];
   try {
     await lab.fleet("h1", "init", "--advertise-addr", lab.host("h1").address);
     const join = async (host: string, role: string) => {
@@ -47,15 +46,11 @@ async function measured(
   return hosts.map(([host, role], i) => {
     const pid = lab.host(host).pid("agent")!;
     const share = (cpuSeconds(pid) - before[i]!) / SECONDS;
-    return [role, `${rssMiB(pid).toFixed(0)} MiB`, `${(share * 100).toFixed(2)} %`];
+    return [role, memory(pid, "VmRSS"), memory(pid, "RssAnon"), `${(share * 100).toFixed(2)} %`];
   });
 }
 
-function cpuSeconds(pid: number): number {
-  const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).split(") ")[1]!.split(" ");
-  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
-}
-
-function rssMiB(pid: number): number {
-  return Number(/VmRSS:\s+(\d+)/.exec(Deno.readTextFileSync(`/proc/${pid}/status`))?.[1]) / 1024;
+function memory(pid: number, field: string): string {
+  const status = Deno.readTextFileSync(`/proc/${pid}/status`);
+  return `${(Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]) / 1024).toFixed(0)} MiB`;
 }

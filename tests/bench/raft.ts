@@ -1,9 +1,10 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../support/fleet_lab.ts";
-import { percentile, printTable } from "./figures.ts";
+import { median, percentile, printTable } from "./figures.ts";
 import { EtcdPeer } from "./etcd_peer.ts";
 
 const CLIENTS = [1, 16, 64, 256];
+const ROUNDS = 3;
 const SECONDS = 5;
 const VALUE_BYTES = 255;
 
@@ -38,29 +39,28 @@ export async function run(): Promise<void> {
     const socket = lab.host(leader).layout.fleetSocket;
     const data = btoa("x".repeat(VALUE_BYTES));
     let count = 0;
+    const write = async (client: Deno.HttpClient) => {
+      const response = await fetch("http://127.0.0.1/configs/create", {
+        method: "POST",
+        client,
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify({ Name: `b${count++}`, Data: data }),
+      } as RequestInit);
+      await response.text();
+      return response.status === 201;
+    };
+    const connect = () =>
+      Deno.createHttpClient({ proxy: { transport: "unix", path: socket }, poolMaxIdlePerHost: 1 });
     for (const clients of CLIENTS) {
-      const ours = await load(
-        clients,
-        async (client) => {
-          const response = await fetch("http://127.0.0.1/configs/create", {
-            method: "POST",
-            client,
-            headers: { "content-type": "application/json" },
-            body: JSON.stringify({ Name: `b${clients}-${count++}`, Data: data }),
-          } as RequestInit);
-          await response.text();
-          return response.status === 201;
-        },
-        () =>
-          Deno.createHttpClient({
-            proxy: { transport: "unix", path: socket },
-            poolMaxIdlePerHost: 1,
-          }),
-      );
+      const [ours, withTls, plain]: [Load[], Load[], Load[]] = [[], [], []];
+      for (let round = 0; round < ROUNDS; round++) {
+        ours.push(await load(clients, write, connect));
+        withTls.push(await etcdLoad(clients, data, true));
+        plain.push(await etcdLoad(clients, data, false));
+      }
       const row = [String(clients), ...cells(ours)];
-      for (const tls of [true, false]) {
-        const theirs = await etcdLoad(clients, data, tls);
-        row.push(...cells(theirs), (ours.perSecond / theirs.perSecond).toFixed(2));
+      for (const theirs of [withTls, plain]) {
+        row.push(...cells(theirs), (rate(ours) / rate(theirs)).toFixed(2));
       }
       rows.push(row);
       console.log(row.join("  "));
@@ -93,9 +93,12 @@ async function etcdLoad(clients: number, value: string, tls: boolean): Promise<L
   }
 }
 
-function cells({ perSecond, ms }: Load): string[] {
+const rate = (rounds: readonly Load[]): number => median(rounds.map(({ perSecond }) => perSecond));
+
+function cells(rounds: readonly Load[]): string[] {
+  const ms = rounds.flatMap((round) => round.ms);
   return [
-    perSecond.toFixed(0),
+    rate(rounds).toFixed(0),
     `${percentile(ms, 0.5).toFixed(1)} ms`,
     `${percentile(ms, 0.99).toFixed(1)} ms`,
   ];
