@@ -19,7 +19,9 @@ Deno.test("frozen processes can run for a moment, and then be thawed for good", 
   const [file, frozen, thawed] = isOld
     ? ["freezer.state", "FROZEN", "THAWED"]
     : ["cgroup.freeze", "1", "0"];
-  const state = async () => (await Deno.readTextFile(`${folder}/${file}`)).trim();
+  // Ask what was ordered: `freezer.state` says FREEZING until the last process has stopped.
+  const order = `${folder}/${isOld ? "freezer.self_freezing" : file}`;
+  const isFrozen = async () => (await Deno.readTextFile(order)).trim() === "1";
   await Deno.mkdir(folder);
   const child = new Deno.Command("cat", { stdin: "piped", stdout: "piped" }).spawn();
   try {
@@ -30,9 +32,9 @@ Deno.test("frozen processes can run for a moment, and then be thawed for good", 
     await stirProcesses(id);
     const { value } = await child.stdout.getReader().read();
     assert.equal(new TextDecoder().decode(value), "ran");
-    assert.equal(await state(), frozen);
+    assert.equal(await isFrozen(), true);
     await thawProcesses(id);
-    assert.equal(await state(), thawed);
+    assert.equal(await isFrozen(), false);
   } finally {
     await Deno.writeTextFile(`${folder}/${file}`, thawed!);
     child.kill("SIGKILL");
