@@ -22,6 +22,16 @@ export interface VirtualMachineOptions {
 const DISK_BYTES = 6 * 1024 ** 3;
 const BOOT_TIMEOUT_MS = 180_000;
 const COMMAND_TIMEOUT_MS = 180_000;
+/**
+ * A processor with AES instructions, but without AVX and fast string instructions. Programs prefer
+ * those where they exist, and QEMU emulates them slowly.
+ */
+const PROCESSOR = "Westmere";
+/**
+ * Turns off the kernel's protections against attacks, which only cost time in a test. With random
+ * addresses, for example, QEMU translates a program's code again at each start.
+ */
+const FAST_KERNEL = "mitigations=off init_on_alloc=0 norandmaps";
 
 /**
  * A machine with a standard Debian kernel, which has features that the host's kernel may lack
@@ -75,20 +85,11 @@ export class VirtualMachine {
       ...["-device", `virtserialport,chardev=${name},name=${name}`],
     ]);
     const qemu = [
-      ...[
-        "qemu-system-x86_64",
-        "-accel",
-        "tcg,thread=multi",
-        "-cpu",
-        "max",
-        "-smp",
-        `${processors}`,
-      ],
+      ...["qemu-system-x86_64", "-accel", "tcg,thread=multi"],
+      ...["-cpu", PROCESSOR, "-smp", `${processors}`],
       ...["-m", `${memoryMb}`, "-display", "none", "-nodefaults", "-no-user-config"],
       ...["-serial", `file:${folder}/console`, "-kernel", image.kernel, "-initrd", image.initrd],
-      // An emulated processor does not execute speculatively, so the protections against attacks on
-      // speculative execution are turned off.
-      ...["-append", `console=ttyS0 panic=1 quiet mitigations=off systemd.hostname=${this.name}`],
+      ...["-append", `console=ttyS0 panic=1 quiet ${FAST_KERNEL} systemd.hostname=${this.name}`],
       ...(image.disk ? ["-drive", `file=${folder}/disk,if=virtio,format=raw,cache=unsafe`] : []),
       ...shared(image.root, "root"),
       ...shared(image.modules, "modules"),
