@@ -3,7 +3,7 @@ import type { ApiInfo, SwarmInfo } from "./api_types.ts";
 import { Blocks } from "./render/blocks.ts";
 import { renderInspect } from "./render/inspect.ts";
 import { lifeText } from "./render/text.ts";
-import { fleetInfo } from "./tolerance.ts";
+import { fleetInfo } from "./fleet_info.ts";
 import type { Verb } from "./verb.ts";
 import { versionText } from "./version_text.ts";
 

@@ -103,10 +103,10 @@ Deno.test("a missing agent, missing permission and a refusal have different mess
 });
 
 Deno.test("--host wins over FLEET_HOST", async () => {
-  await using agent = new FakeAgent(({ path }) => path === "/info" ? {} : []);
+  await using agent = new FakeAgent(({ path }) => path === "/fleet/info" ? { NodeID: "n1" } : []);
   const { code } = await runFleet(["--host", agent.host, "node", "ls"], { host: "unix:///none" });
   assert.equal(code, 0);
-  assert.deepEqual(agent.requests.map((request) => request.path).sort(), ["/info", "/nodes"]);
+  assert.deepEqual(agent.requests.map((request) => request.path).sort(), ["/fleet/info", "/nodes"]);
 });
 
 Deno.test("node ls says how many managers may fail, on a terminal's stderr only", async () => {

@@ -1,4 +1,4 @@
-import type { ApiInfo, ApiNode, ApiSwarm, ClusterInfo } from "../api_types.ts";
+import type { ApiNode, ApiSwarm, ClusterInfo } from "../api_types.ts";
 import { addListFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
 import { filtersText } from "../query.ts";
@@ -6,7 +6,7 @@ import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { title } from "../render/text.ts";
-import { toleranceSentence } from "../tolerance.ts";
+import { ownNodeId, toleranceSentence } from "../fleet_info.ts";
 import { hostNameNotes } from "./host_names.ts";
 import type { Verb } from "../verb.ts";
 
@@ -36,14 +36,14 @@ export const verb: Verb<ListFlags> = {
   },
   async run({ client, env }, _args, flags) {
     const filters = filtersText(flags.filter);
-    const [nodes, info] = await Promise.all([
+    const [nodes, self] = await Promise.all([
       client.get<ApiNode[]>("/nodes", { query: { filters } }),
-      flags.quiet ? undefined : client.get<ApiInfo>("/info"),
+      flags.quiet ? "" : ownNodeId(client),
     ]);
     // The default table has no TLS column. Other formats may show it, which needs the cluster's CA.
     const needsTls = !flags.quiet && Boolean(flags.format) && flags.format !== "table";
     const cluster = needsTls ? await client.get<ApiSwarm>("/swarm") : undefined;
-    env.stdout.write(renderNodes(nodes, info?.Swarm?.NodeID ?? "", cluster, flags));
+    env.stdout.write(renderNodes(nodes, self, cluster, flags));
     // Print notes only on a terminal, because scripts may parse the table.
     if (!env.stdout.isTTY || flags.quiet || flags.format) return;
     for (const { node, text, fix } of hostNameNotes(nodes)) {

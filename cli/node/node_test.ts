@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { ApiNode } from "../api_types.ts";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
-import { answerFixture, NODES, TASKS } from "../testing/fixture.ts";
+import { answerFixture, NODES, SELF, TASKS } from "../testing/fixture.ts";
 import { proxySpec } from "../../src/core/control/proxy_service.ts";
 import { hostNameNotes } from "./host_names.ts";
 
@@ -78,4 +78,16 @@ Deno.test("a drain does not wait for the proxy, which stays until the node is st
   const { code, out, err } = await runFleet(args, { host: agent.host });
   assert.equal(code, 0, err);
   assert.match(out, /^h1\nh1 is drained/);
+});
+
+Deno.test("node ls marks this node without asking the engine, or else from Docker's info", async () => {
+  for (const isFleet of [true, false]) {
+    await using agent = new FakeAgent((request) => {
+      if (request.path === "/fleet/info") return isFleet ? { NodeID: SELF } : refusal(404, "none");
+      if (request.path === "/info" && isFleet) return refusal(500, "the engine does not answer");
+      return answerFixture(request);
+    });
+    const { out } = await runFleet(["node", "ls"], { host: agent.host });
+    assert(out.includes(`${SELF} *`), out);
+  }
 });

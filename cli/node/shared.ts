@@ -1,8 +1,9 @@
-import type { ApiInfo, ApiNode } from "../api_types.ts";
+import type { ApiNode } from "../api_types.ts";
 import type { ApiClient } from "../client.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { postUpdate } from "../post_update.ts";
 import { segment } from "../query.ts";
+import { ownNodeId } from "../fleet_info.ts";
 import type { NodeSpec } from "../../src/model/node.ts";
 
 /**
@@ -11,7 +12,7 @@ import type { NodeSpec } from "../../src/model/node.ts";
  */
 export async function nodeReference(client: ApiClient, reference: string): Promise<string> {
   if (reference !== "self") return reference;
-  const id = (await client.get<ApiInfo>("/info")).Swarm?.NodeID;
+  const id = await ownNodeId(client);
   if (!id) {
     throw new FleetError(
       "unavailable",

@@ -279,7 +279,7 @@ export const answerFixture: Answer = (request) => {
   if (request.path === "/swarm/unlockkey") return { UnlockKey: "SWMKEY-1-key" };
   if (request.path.startsWith("/swarm/")) return new Response(null);
   if (request.path === "/fleet/info") {
-    return { Tolerance: "2 managers: losing one stops all changes. Add a third." };
+    return { NodeID: SELF, Tolerance: "2 managers: losing one stops all changes. Add a third." };
   }
   return collection(request, "/nodes", NODES, (item) => item.Description.Hostname) ??
     collection(request, "/services", SERVICES, (item) => item.Spec.Name) ??

@@ -1,4 +1,4 @@
-import type { FleetInfo } from "./api_types.ts";
+import type { ApiInfo, FleetInfo } from "./api_types.ts";
 import { ApiError } from "./client.ts";
 import type { ApiClient } from "./client.ts";
 
@@ -11,6 +11,15 @@ export async function fleetInfo(client: ApiClient): Promise<FleetInfo | undefine
     if (error instanceof ApiError) return undefined;
     throw error;
   }
+}
+
+/**
+ * The id of the connected agent's node; empty outside a cluster. `/info` is only the second choice,
+ * because it waits for the engine.
+ */
+export async function ownNodeId(client: ApiClient): Promise<string> {
+  return (await fleetInfo(client))?.NodeID ??
+    (await client.get<ApiInfo>("/info")).Swarm?.NodeID ?? "";
 }
 
 /** The sentence on how many managers may fail; undefined if the agent has none, as on a worker. */
