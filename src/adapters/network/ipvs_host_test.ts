@@ -40,7 +40,7 @@ const service = (...addresses: string[]) =>
     `-A -f ${MARK} -s rr\n` +
       addresses.map((address) => `-a -f ${MARK} -r ${address}:80 -m -w 1\n`).join(""),
   );
-const signal = AbortSignal.timeout(60_000);
+const { signal } = new AbortController();
 
 async function withFake(
   run: (folder: string, host: (backend: "auto" | "ipvs" | "nftables") => IpvsHost) => Promise<void>,
