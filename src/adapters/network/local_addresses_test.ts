@@ -1,4 +1,5 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
+import { until } from "../../../tests/support/until.ts";
 import { localIpv6 } from "./local_addresses.ts";
 
 const ipv4 = (name: string, address: string) => ({
@@ -32,9 +33,10 @@ Deno.test("local addresses: only IPv6 addresses are listed, link-local ones with
   deepStrictEqual(localIpv6([ipv4("lo", "127.0.0.1")]), []);
 });
 
-Deno.test("local addresses: each address of this machine can be listened at", async () => {
-  for (const hostname of localIpv6(Deno.networkInterfaces())) {
-    const socket = Deno.listenDatagram({ transport: "udp", hostname, port: 0 });
+/** Listens at `hostname`, and checks that a datagram to this address arrives. */
+async function echoAt(hostname: string): Promise<void> {
+  const socket = Deno.listenDatagram({ transport: "udp", hostname, port: 0 });
+  try {
     const { port } = socket.addr as Deno.NetAddr;
     // Leave out the interface's index. The relay also answers without it, because Deno reports a
     // sender's address without an index.
@@ -46,8 +48,21 @@ Deno.test("local addresses: each address of this machine can be listened at", as
     const [datagram, from] = await socket.receive();
     deepStrictEqual([...datagram], [7]);
     deepStrictEqual((from as Deno.NetAddr).port, port);
+  } finally {
     const waiting = socket.receive();
     socket.close();
     await rejects(waiting);
+  }
+}
+
+Deno.test("local addresses: each address of this machine can be listened at", async () => {
+  const addresses = () => localIpv6(Deno.networkInterfaces());
+  for (const hostname of addresses()) {
+    // Labs on this machine add and remove interfaces at any time. The kernel lists a new address at
+    // once, but refuses it for a second or two, while it checks that no other machine has it.
+    await until(`${hostname} answers, or is gone`, async () => {
+      if (addresses().includes(hostname)) await echoAt(hostname);
+      return true;
+    });
   }
 });
