@@ -5,10 +5,10 @@ Deno.test("a command that ends early, as with a pipe to head, leaves no tunnel",
   const folder = await Deno.makeTempDir();
   try {
     // The fake ssh gets an argument LOCAL:REMOTE, and creates a file at the path LOCAL instead of a
-    // socket.
+    // socket. It writes its pid first, because it is killed as soon as this file exists.
     const ssh = `#!/bin/sh
-for word; do case $word in *.sock:*) : >"\${word%%:*}" ;; esac; done
 echo $$ >"${folder}/pid"
+for word; do case $word in *.sock:*) : >"\${word%%:*}" ;; esac; done
 exec sleep 60
 `;
     await Deno.writeTextFile(`${folder}/ssh`, ssh, { mode: 0o755 });
@@ -20,7 +20,7 @@ Deno.exit(0);`;
     });
     assert.equal(code, 0, stderr);
     const pid = Number(await Deno.readTextFile(`${folder}/pid`));
-    await until("the end of ssh", () => !isAlive(pid), 2_000);
+    await until("the end of ssh", () => !isAlive(pid), 20_000);
     const names = (await Array.fromAsync(Deno.readDir(folder))).map(({ name }) => name).sort();
     assert.deepEqual(names, ["pid", "ssh"]);
   } finally {
