@@ -74,6 +74,11 @@ const EMPTY = (async () => {
   return access.url;
 })();
 
+/** Counts the locks of a repository. restic writes each one under a temporary name first. */
+const locksIn = (repository: string) =>
+  [...Deno.readDirSync(`${repository}/locks`)].filter(({ name }) => /^[0-9a-f]{64}$/.test(name))
+    .length;
+
 async function withBackups(
   test: (world: {
     engine: OneContainer;
@@ -240,7 +245,7 @@ Deno.test("locks of killed runs are removed, and those of living ones stay", () 
   withBackups(async ({ backups, backup, data, folder }) => {
     const { access } = backup;
     const env = { RESTIC_REPOSITORY: access.url, RESTIC_PASSWORD: access.password, HOME: folder };
-    const locks = () => [...Deno.readDirSync(`${access.url}/locks`)].length;
+    const locks = () => locksIn(access.url);
     /** Starts restic under another host name. restic holds its lock until it is killed. */
     const begin = async (host: string) => {
       const backup = `hostname ${host} && exec restic backup --stdin`;
@@ -277,19 +282,19 @@ Deno.test("the lock of a killed run on this machine does not prevent a backup", 
   withBackups(async ({ backups, backup, folder }) => {
     const { access } = backup;
     const env = { RESTIC_REPOSITORY: access.url, RESTIC_PASSWORD: access.password, HOME: folder };
+    // This command locks the repository for itself, and then waits for the new password.
     const child = new Deno.Command("restic", {
-      args: ["check"],
+      args: ["key", "passwd"],
       env,
+      stdin: "piped",
       stdout: "null",
       stderr: "null",
     }).spawn();
-    await until(
-      "restic has its lock",
-      () => [...Deno.readDirSync(`${access.url}/locks`)].length > 0,
-    );
+    await until("restic has its lock", () => locksIn(access.url) > 0);
     child.kill("SIGKILL");
     await child.status;
-    assert.equal([...Deno.readDirSync(`${access.url}/locks`)].length, 1);
+    await child.stdin.close();
+    assert.equal(locksIn(access.url), 1);
     await backups.save(backup, "freeze", "", signal);
   }));
 
