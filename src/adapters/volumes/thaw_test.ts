@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { until } from "../../../tests/support/until.ts";
 import { freezersOf, stirProcesses, thawProcesses } from "./thaw.ts";
 
 Deno.test("a container's freezer is found with both versions of cgroups", () => {
@@ -24,21 +25,26 @@ Deno.test("frozen processes can run for a moment, and then be thawed for good", 
   const isFrozen = async () => (await Deno.readTextFile(order)).trim() === "1";
   await Deno.mkdir(folder);
   const child = new Deno.Command("cat", { stdin: "piped", stdout: "piped" }).spawn();
+  let echoed = "";
+  const reading = child.stdout.pipeThrough(new TextDecoderStream())
+    .pipeTo(new WritableStream({ write: (text) => void (echoed += text) }));
   try {
     await Deno.writeTextFile(`${folder}/cgroup.procs`, String(child.pid));
     await Deno.writeTextFile(`${folder}/${file}`, frozen!);
     const writer = child.stdin.getWriter();
     await writer.write(new TextEncoder().encode("ran"));
-    await stirProcesses(id);
-    const { value } = await child.stdout.getReader().read();
-    assert.equal(new TextDecoder().decode(value), "ran");
+    // On a busy machine, the process may not get a processor during the first moment.
+    await until("the process has run", async () => {
+      await stirProcesses(id);
+      return echoed === "ran";
+    });
     assert.equal(await isFrozen(), true);
     await thawProcesses(id);
     assert.equal(await isFrozen(), false);
   } finally {
     await Deno.writeTextFile(`${folder}/${file}`, thawed!);
     child.kill("SIGKILL");
-    await child.status;
+    await Promise.all([child.status, reading]);
     await Deno.remove(folder);
   }
 });
