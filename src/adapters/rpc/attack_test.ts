@@ -305,7 +305,7 @@ Deno.test("a certificate without its key proves nothing", async () => {
       new TextDecoder().decode(attempt.stderr),
       /alert decrypt error|unexpected eof while reading/,
     );
-    assert(lab.log.some((line) => line.includes("TLS handshake failed")));
+    await eventually("logged", () => lab.log.some((line) => line.includes("TLS handshake failed")));
   } finally {
     await Deno.remove(dir, { recursive: true });
   }
