@@ -734,10 +734,13 @@ remove_cache() {
 # dpkg keeps the file list of a removed package, so check the executable too.
 is_package() { [ -x "$PACKAGED" ] && [ -e /var/lib/dpkg/info/fleet.list ]; }
 
+# A node of a cluster has a certificate, unless its settings keep the data in another folder.
+may_be_member() { [ -e "$STATE/node.crt" ] || grep -Eqs '^[^#]*(DATA_DIR|data-dir)' "$DEFAULTS"; }
+
 # leave EXECUTABLE: with --purge, makes this node leave its cluster.
 leave() {
   [ -n "$purge" ] && [ -x "$1" ] || return 0
-  run_quietly "$1" leave --force || warn "this node could not leave its cluster: run \"fleet node rm\" on a manager"
+  run_quietly "$1" leave --force || ! may_be_member || warn "this node could not leave its cluster: run \"fleet node rm\" on a manager"
 }
 
 remove() {

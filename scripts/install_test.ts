@@ -54,3 +54,18 @@ tools`,
   );
   assert.match(stderr, /^warning: could not install restic: /);
 });
+
+Deno.test("a purge warns of a failed leave only on a machine that may be in a cluster", async () => {
+  const folder = await Deno.makeTempDir();
+  try {
+    const script = `purge=yes STATE=${folder} DEFAULTS=${folder}/defaults; leave /bin/false`;
+    const warning = async () => (await withFunctions(script)).stderr;
+    assert.equal(await warning(), "");
+    await Deno.writeTextFile(`${folder}/defaults`, "FLEET_DATA_DIR=/elsewhere\n");
+    assert.match(await warning(), /could not leave its cluster/);
+    await Deno.rename(`${folder}/defaults`, `${folder}/node.crt`);
+    assert.match(await warning(), /could not leave its cluster/);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});
