@@ -65,6 +65,7 @@ const CASES: readonly (readonly string[])[] = [
   ["context", "rm", "office"],
   ["policy", "show"],
   ["policy", "set", "--rebalance", "on-join", "--moves-per-minute", "5"],
+  ["policy", "set", "--image-gc", "80%"],
   ["policy", "set"],
   ["token", "create", "--ttl", "1h"],
   ["token", "create", "-q", "--role", "manager"],

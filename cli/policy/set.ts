@@ -11,6 +11,7 @@ interface Flags {
   readonly privileged?: boolean;
   readonly devices?: boolean;
   readonly imageCleanup?: number;
+  readonly imageGc?: number;
   readonly volumes?: VolumePolicy;
   readonly hostAccess?: "administrators" | "deployers";
 }
@@ -33,6 +34,7 @@ export const verb: Verb<Flags> = {
         "Remove unneeded images when this much of a node's disk is in use (80%), or off",
         parsePercent,
       )
+      .value("--image-gc <percent>", "Same as --image-cleanup", parsePercent)
       .value(
         "--volumes <word>",
         "If a task's volume is on a lost node: stay (wait for the node) or anywhere (start empty)",
@@ -61,6 +63,7 @@ export const verb: Verb<Flags> = {
     if (Object.keys(flags).length === 0) {
       throw new FleetError("invalid", "nothing to set: name at least one setting");
     }
+    const cleanup = flags.imageCleanup ?? flags.imageGc;
     await context.client.post("/fleet/policy", {
       body: {
         ...(flags.rebalance === undefined ? {} : { Rebalance: flags.rebalance }),
@@ -69,7 +72,7 @@ export const verb: Verb<Flags> = {
         ...(flags.devices === undefined ? {} : { Devices: flags.devices }),
         ...(flags.volumes === undefined ? {} : { Volumes: flags.volumes }),
         ...(flags.hostAccess === undefined ? {} : { HostAccess: flags.hostAccess }),
-        ...(flags.imageCleanup === undefined ? {} : { ImageCleanup: flags.imageCleanup }),
+        ...(cleanup === undefined ? {} : { ImageCleanup: cleanup }),
       },
     });
     await showPolicy(context);
