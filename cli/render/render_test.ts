@@ -86,3 +86,10 @@ Deno.test("an expired certificate is shown with the whole days since its expiry"
     "expired 2 days ago",
   ]);
 });
+
+Deno.test("the progress of a pull is not cut off after a long name of a registry", () => {
+  const Message = "pulling from registry.example.com:5000: 45%";
+  const task = { ID: "t", Status: { State: "preparing", Message } } as ApiTask;
+  const names = { service: (id: string) => id, node: (id: string) => id };
+  assert.equal(renderTasks([task], names, 0, { format: "{{.Error}}" }), `"${Message}"\n`);
+});

@@ -78,8 +78,9 @@ function taskRow(
   // `--quiet` prints full ids for scripts, like Docker's client.
   const fullId = full || options.quiet === true;
   const { Err, Message = "" } = task.Status ?? {};
-  const isShown = Message.startsWith(RESTART_WAIT) || Message.startsWith(PULLING);
-  const error = Err || (isShown ? Message : "");
+  // The progress of a pull is never cut, because its percentage comes last.
+  const isPull = !Err && Message.startsWith(PULLING);
+  const error = Err || (isPull || Message.startsWith(RESTART_WAIT) ? Message : "");
   const image = task.Spec?.ContainerSpec?.Image ?? "";
   const since = ago(task.Status?.Timestamp, nowMs);
   return {
@@ -89,7 +90,7 @@ function taskRow(
     Node: names.node(task.NodeID ?? ""),
     DesiredState: title(task.DesiredState ?? ""),
     CurrentState: `${title(task.Status?.State ?? "")} ${since}`.trimEnd(),
-    Error: error === "" ? "" : `"${full ? error : ellipsis(error, MAX_ERROR)}"`,
+    Error: error === "" ? "" : `"${full || isPull ? error : ellipsis(error, MAX_ERROR)}"`,
     Ports: hostPorts(task),
   };
 }
