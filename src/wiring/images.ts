@@ -56,7 +56,7 @@ export class OwnImages {
     this.#cluster = cluster;
     const app = registryApp({ files: this.files, cluster });
     const { port } = parseHostPort(IMAGE_REGISTRY, 0);
-    this.#registry = serveLoopback(port, (request) => app.fetch(request), this.#logger);
+    this.#registry = await serveLoopback(port, (request) => app.fetch(request), this.#logger);
     this.#cleanLater();
   }
 

@@ -4,6 +4,8 @@ import { connectedUser } from "../../base/connected_user.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { IMAGE_REGISTRY } from "../../model/image.ts";
+import { serveStreaming } from "./streaming_server.ts";
+import type { StreamingServer } from "./streaming_server.ts";
 
 /** The registry of this node. `problem` says why it cannot be reached; undefined if it can. */
 export interface LoopbackRegistry {
@@ -18,23 +20,21 @@ const ADDRESSES = ["127.0.0.1", "::1"];
  * Serves the registry to this machine's engine. Programs of users other than root are refused: they
  * could push an image, and so replace the program of a service.
  */
-export function serveLoopback(
+export async function serveLoopback(
   port: number,
   answer: (request: Request) => Response | Promise<Response>,
   logger: Logger,
-): LoopbackRegistry {
-  const servers: Deno.HttpServer[] = [];
-  const closing = new AbortController();
+): Promise<LoopbackRegistry> {
+  const servers: StreamingServer[] = [];
   let problem: string | undefined;
   for (const hostname of ADDRESSES) {
     try {
       servers.push(
-        Deno.serve(
-          { hostname, port, signal: closing.signal, onListen: () => {} },
-          (request, { remoteAddr }) =>
-            connectedUser(remoteAddr as Deno.NetAddr, { hostname, port }) === 0
-              ? answer(request)
-              : notRoot(),
+        await serveStreaming(
+          hostname,
+          port,
+          (request, client) =>
+            connectedUser(client, { hostname, port }) === 0 ? answer(request) : notRoot(),
         ),
       );
     } catch (error) {
@@ -48,8 +48,7 @@ export function serveLoopback(
     problem,
     close: async () => {
       // Cancel transfers: they can take long, and clients repeat them.
-      closing.abort();
-      await Promise.all(servers.map(({ finished }) => finished));
+      await Promise.all(servers.map((server) => server.close()));
     },
   };
 }

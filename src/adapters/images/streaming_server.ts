@@ -1,0 +1,71 @@
+import { createServer } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { pipeline } from "node:stream/promises";
+
+/** Answers a request. `client` is the other end of the request's connection. */
+export type StreamingHandler = (
+  request: Request,
+  client: { readonly hostname: string; readonly port: number },
+) => Response | Promise<Response>;
+
+export interface StreamingServer {
+  /** Stops listening and cancels all transfers. */
+  close(): Promise<void>;
+}
+
+/**
+ * Serves HTTP, and reads a request's body only as fast as the handler consumes it. `Deno.serve`
+ * does not do so for a body in chunks: if the sender is faster than the disk, its buffer grows
+ * without limit, and it moves the whole buffer for each chunk.
+ * @throws Error if the address cannot be used
+ */
+export async function serveStreaming(
+  hostname: string,
+  port: number,
+  handler: StreamingHandler,
+): Promise<StreamingServer> {
+  // No time limits: a layer can take hours, and engines reuse idle connections for uploads.
+  const server = createServer({ requestTimeout: 0, keepAliveTimeout: 0 }, (incoming, outgoing) => {
+    // After a failure, only a broken connection can tell the client that the answer is incomplete.
+    answer(incoming, outgoing, handler).catch(() => outgoing.destroy());
+  });
+  await new Promise<void>((resolve, reject) => {
+    server.on("error", reject).listen(port, hostname, resolve);
+  });
+  return {
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve());
+        server.closeAllConnections();
+      }),
+  };
+}
+
+async function answer(
+  incoming: IncomingMessage,
+  outgoing: ServerResponse,
+  handler: StreamingHandler,
+): Promise<void> {
+  const ended = new AbortController();
+  outgoing.once("close", () => ended.abort());
+  const { remoteAddress: hostname = "", remotePort: port = 0 } = incoming.socket;
+  const response = await handler(requestOf(incoming, ended.signal), { hostname, port });
+  // Discard the rest of a refused body, because some clients read the answer only after sending.
+  incoming.resume();
+  outgoing.statusCode = response.status;
+  for (const [name, value] of response.headers) outgoing.setHeader(name, value);
+  if (response.body) await pipeline(response.body.values(), outgoing);
+  else outgoing.end();
+}
+
+function requestOf(incoming: IncomingMessage, signal: AbortSignal): Request {
+  const { method = "GET", url = "/", rawHeaders } = incoming;
+  const headers = new Headers();
+  for (let i = 0; i < rawHeaders.length; i += 2) headers.append(rawHeaders[i]!, rawHeaders[i + 1]!);
+  // The connection stays open if the handler stops reading, so that the client gets the reason.
+  async function* pieces(): AsyncGenerator<Uint8Array> {
+    yield* incoming.iterator({ destroyOnReturn: false });
+  }
+  const body = method === "GET" || method === "HEAD" ? null : ReadableStream.from(pieces());
+  return new Request(new URL(url, "http://localhost"), { method, headers, body, signal });
+}
