@@ -32,10 +32,11 @@ export interface FetchedManifest {
 /** Reads images from registries outside the cluster, as an engine does. */
 export class Upstream {
   /**
-   * The last `Authorization` header for each repository, by registry and name. A new header
-   * replaces it after a status 401, because tokens expire after some minutes.
+   * The last `Authorization` header for each repository, by registry and name, with the login that
+   * it belongs to. A new header replaces it after a status 401, because tokens expire after some
+   * minutes.
    */
-  readonly #authorization = new Map<string, string>();
+  readonly #authorization = new Map<string, { readonly login: string; readonly header: string }>();
 
   /** @throws FleetError unavailable, unauthorized, not-found */
   async manifest(
@@ -78,6 +79,7 @@ export class Upstream {
     const { registry, name, isInsecure } = repository;
     const host = registry === HUB ? HUB_HOST : registry;
     const key = `${registry}/${name}`;
+    const login = JSON.stringify(repository.login ?? null);
     const client = clientFor(registry);
     let failure: unknown;
     for (const protocol of isInsecure ? ["https", "http"] : ["https"]) {
@@ -88,12 +90,13 @@ export class Upstream {
           ...(client ? { client } : {}),
         });
       try {
-        let response = await ask(this.#authorization.get(key));
+        const known = this.#authorization.get(key);
+        let response = await ask(known?.login === login ? known.header : undefined);
         if (response.status === 401) {
           await response.body?.cancel();
           const challenge = response.headers.get("www-authenticate") ?? "";
           const authorization = await authorize(challenge, repository, signal, client);
-          this.#authorization.set(key, authorization);
+          this.#authorization.set(key, { login, header: authorization });
           response = await ask(authorization);
         }
         if (response.ok) return response;
