@@ -88,7 +88,11 @@ export class PublicImages {
     if (running) return await running;
     if (this.#fetching >= MAX_FETCHING) return false;
     this.#fetching++;
-    const opening = this.#open(image, stored, auth).then(() => true, (error: unknown) => {
+    const opening = this.#open(image, stored, auth).catch((error: unknown) => {
+      if (auth === undefined || kindOf(error) !== "unauthorized") throw error;
+      // The login that came with the service has expired, so try the cluster's login.
+      return this.#open(image, stored, undefined);
+    }).then(() => true, (error: unknown) => {
       this.#fetching--;
       // Keep using the registry after a refusal: a missing login or image does not affect its other
       // images.

@@ -1,6 +1,7 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { controlContext } from "../../../tests/support/control_context.ts";
+import { FleetError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
 import type { PushedImage } from "../../model/image.ts";
 import type { Node } from "../../model/node.ts";
@@ -52,8 +53,9 @@ function world(nodes = 2) {
       follow: () => (async function* () {})(),
       sweep: () => Promise.resolve(0),
     },
-    open: () => {
+    open: (_image, auth) => {
       asked.push("open");
+      if (auth === "expired") return Promise.reject(new FleetError("unauthorized", "status 401"));
       if (registry.isAway) return Promise.reject(new Error("away"));
       return Promise.resolve({
         manifest: (wanted) => {
@@ -131,4 +133,8 @@ Deno.test("a reader that waits for a layer gets an error if it does not arrive",
   const layer = images.arrived(digest("e"));
   arrival.reject(new Error("cut"));
   await rejects(layer, /cut/);
+});
+
+Deno.test("an image is fetched with the cluster's login if the service's login has expired", async () => {
+  strictEqual(await world().images.ensure(IMAGE, "expired"), true);
 });
