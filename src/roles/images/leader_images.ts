@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import type { Group } from "../../base/group.ts";
 import type { HttpAnswer } from "../../base/http/answer.ts";
 import { resultOf } from "../../base/http/result_lines.ts";
@@ -287,7 +287,14 @@ export class LeaderImages {
   }
 
   async #put(nodeId: string, image: PushedImage, signal: AbortSignal): Promise<void> {
-    const { id } = await this.#options.perform("image.put", { image, nodeId });
+    const { perform, store, nodeId: ownId } = this.#options;
+    const { id } = await perform("image.put", { image, nodeId }).catch((error: unknown) => {
+      const own = store.get("node", ownId);
+      if (!own || !messageOf(error).includes("no space left")) throw error;
+      // Name this manager, because the user pushes on another node.
+      const message = `the disk of ${nodeName(own)} is full: ${messageOf(error)}`;
+      throw new FleetError(kindOf(error), message);
+    });
     await this.#copies.settled(id, signal);
   }
 

@@ -17,7 +17,7 @@ const IMAGE = {
 };
 
 /** Nodes m1 (the leader) and m2, and an image that only the nodes in `Nodes` store. */
-function world(Nodes: string[]) {
+function world(Nodes: string[], refusal?: FleetError) {
   const store = new MemoryStore();
   const change = (act: (tx: Transaction) => void) => {
     const tx = new Transaction(store, 0);
@@ -63,7 +63,7 @@ function world(Nodes: string[]) {
       })();
       return Promise.resolve({ status: 200, contentType: "", body });
     },
-    perform: () => Promise.resolve({ id: IMAGE.ID } as never),
+    perform: () => refusal ? Promise.reject(refusal) : Promise.resolve({ id: IMAGE.ID } as never),
   });
   const { signal } = new AbortController();
   return {
@@ -114,4 +114,12 @@ Deno.test("a layer that a node has does not wait for an image from elsewhere tha
     text += new TextDecoder().decode(piece);
   }
   assert.equal(text, "layer");
+});
+
+Deno.test("a push names the leader if the leader's disk is full", async () => {
+  const { ask } = world(["m2"], new FleetError("unavailable", "no space left for the log"));
+  await assert.rejects(ask("m2", { ask: "put", image: IMAGE }), {
+    kind: "unavailable",
+    message: "the disk of m1 is full: no space left for the log",
+  });
 });
