@@ -27,6 +27,9 @@ import { raftPath, workerPath } from "./node_parts.ts";
 import type { NodeParts } from "./node_parts.ts";
 import { startAgent } from "./node_agent.ts";
 
+/** Time limit for a credential helper. Tasks on all nodes wait for its answer. */
+const HELPER_TIMEOUT_MS = 20_000;
+
 /** Connects this machine's node to its adapters. */
 export function createNode(parts: NodeParts, onFatal: (error: unknown) => void): FleetNode {
   const { options, build, engine, answers, images, logger, local } = parts;
@@ -107,7 +110,8 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
           nodeId: manager.nodeId,
           openPublic: (image, login, signal) => openPublic(engine, image, login, signal),
           perform: (method, args) => manager.control.performHere(method, args),
-          credentialsOf: (helper, registry) => runHelper(helper, ["get"], registry),
+          credentialsOf: (helper, registry) =>
+            runHelper(helper, ["get"], registry, { timeoutMs: HELPER_TIMEOUT_MS }),
         },
       }),
     startAgent: (host) => {
