@@ -19,22 +19,31 @@ export type PullProblem = "not-found" | "unauthorized" | "unreachable" | "platfo
 /** The pull of an image failed, and this node has no copy of the image. */
 export class PullError extends Error {
   override readonly name = "PullError";
-  constructor(readonly problem: PullProblem, image: string, sentence: string, login = "") {
-    const meaning = problem === "unauthorized"
-      ? `the registry refuses ${login}: `
-      : MEANING[problem];
+  /** `login` describes the login of the pull; undefined if the pull had none. */
+  constructor(readonly problem: PullProblem, image: string, sentence: string, login?: string) {
+    const meaning = meaningOf(problem, registryOf(image), login);
     // Starts like Docker's own message, because scripts look for it.
     super(`No such image: ${image}: cannot pull it: ${meaning}${sentence}`);
   }
 }
 
-const MEANING: Readonly<Record<Exclude<PullProblem, "unauthorized">, string>> = {
-  "not-found": "the registry does not have it: ",
-  unreachable: "the registry cannot be reached: ",
-  // The scheduler recognises these words and chooses another node.
-  platform: `it ${NO_VARIANT} this machine: `,
-  other: "",
-};
+function meaningOf(problem: PullProblem, registry: string, login: string | undefined): string {
+  switch (problem) {
+    case "unauthorized":
+      return `the registry refuses ${
+        login ?? `to serve it without a login (fleet registry login ${registry})`
+      }: `;
+    case "not-found":
+      return `the registry does not have it${login ? ` (asked with ${login})` : ""}: `;
+    case "unreachable":
+      return "the registry cannot be reached: ";
+    case "platform":
+      // The scheduler recognises these words and chooses another node.
+      return `it ${NO_VARIANT} this machine: `;
+    case "other":
+      return "";
+  }
+}
 
 /** The fields of an image's description that fleet reads. */
 interface ImageJson {
@@ -251,7 +260,7 @@ export class Images {
    * @throws PullError
    */
   async #pullWithLogin(image: string, given: string | undefined, { signal, report }: Pull) {
-    const fails = (error: unknown, login: string) =>
+    const fails = (error: unknown, login: string | undefined) =>
       error instanceof EngineError
         ? new PullError(pullProblem(error), image, error.message, login)
         : error;
@@ -264,7 +273,6 @@ export class Images {
         if (!(refused instanceof PullError && refused.problem === "unauthorized")) throw refused;
       }
     }
-    const registry = registryOf(image);
     const own = await this.#sources.login(image, signal).catch((error: unknown) => {
       signal.throwIfAborted();
       return refused ? undefined : { auth: undefined, name: `(${messageOf(error)})` };
@@ -273,10 +281,7 @@ export class Images {
     try {
       await this.#pull(image, own?.auth, { signal, report });
     } catch (error) {
-      const login = own
-        ? `the cluster's login ${own.name}`
-        : `to serve it without a login (fleet registry login ${registry})`;
-      throw fails(error, login);
+      throw fails(error, own && `the cluster's login ${own.name}`);
     }
   }
 

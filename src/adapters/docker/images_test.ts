@@ -155,3 +155,18 @@ Deno.test("an image for another architecture is refused in words that the schedu
     await images("s390x").ensure(image, undefined, never);
   }
 });
+
+Deno.test("a missing image is reported with the login that was used", async () => {
+  const images = new Images(new FakeEngine(), undefined, undefined, {
+    login: () => Promise.resolve({ auth: "ann's", name: "ann" }),
+    share: () => Promise.resolve(false),
+  });
+  await assert.rejects(
+    images.ensure("nowhere:1", undefined, never),
+    /the registry does not have it \(asked with the cluster's login ann\): manifest/,
+  );
+  await assert.rejects(
+    images.ensure("nowhere:1", "bob's", never),
+    /does not have it \(asked with the login that came with the service\): manifest/,
+  );
+});
