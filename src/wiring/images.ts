@@ -1,5 +1,5 @@
 import type { EngineApi } from "../adapters/docker/engine.ts";
-import { cleanImages } from "../adapters/docker/image_cleanup.ts";
+import { cleanImages, followPulls } from "../adapters/docker/image_cleanup.ts";
 import { BlobStore } from "../adapters/images/blob_store.ts";
 import { PulledNames } from "../adapters/images/pulled_names.ts";
 import { serveLoopback } from "../adapters/images/loopback.ts";
@@ -10,6 +10,7 @@ import type { ClusterImages } from "../api/registry/ports.ts";
 import { registryApp } from "../api/registry/registry.ts";
 import { parseHostPort } from "../base/addresses.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
+import { Group } from "../base/group.ts";
 import type { HttpAnswer } from "../base/http/answer.ts";
 import { resultLines } from "../base/http/result_lines.ts";
 import type { Logger } from "../base/log.ts";
@@ -18,11 +19,13 @@ import type { NodeImages } from "../roles/images/node_images.ts";
 
 /** How often the node looks for unneeded images. */
 const CLEAN_EVERY_MS = 5 * 60_000;
+/** Delay of the cleanup after a pull or an upload has failed for lack of space. */
+const CLEAN_SOON_MS = 2_000;
 /** Minimum age of files that are deleted: younger files may belong to a push that has not ended. */
 const MIN_AGE_MS = 2 * 60 * 60_000;
 /**
- * The minimum age for a cleanup that a user requests. A push that relies on a file resets the
- * file's age.
+ * The minimum age on a full disk, and for a cleanup that a user requests. A push that relies on a
+ * file resets the file's age.
  */
 const PRUNE_AGE_MS = 10 * 60_000;
 const SWEEP_TIMEOUT_MS = 60_000;
@@ -36,36 +39,50 @@ export class OwnImages {
   readonly files: BlobStore;
   readonly #engine: EngineApi;
   readonly #logger: Logger;
+  /** Pulls for tasks. */
   readonly #pulled: PulledNames;
+  /** All pulls of the engine, those of users included. */
+  readonly #allPulls: PulledNames;
+  readonly #group = new Group();
   readonly #folder: string;
   #registry: LoopbackRegistry | undefined;
   #cluster: NodeImages | undefined;
   #cancelCleaning: () => void = () => {};
-  #closed = false;
+  /** True while a cleanup runs or is about to begin. */
+  #isCleaning = false;
 
   constructor(dataDir: string, engine: EngineApi, logger: Logger) {
     this.#engine = engine;
-    this.files = new BlobStore(`${dataDir}/images`, (path) => disk(path).free);
+    this.files = new BlobStore(
+      `${dataDir}/images`,
+      (path) => disk(path).free,
+      Date.now,
+      () => this.noSpace(),
+    );
     this.#logger = logger;
     this.#folder = dataDir;
     this.#pulled = new PulledNames(`${dataDir}/images/pulled.json`);
+    this.#allPulls = new PulledNames(`${dataDir}/images/all_pulls.json`);
   }
 
   async start(cluster: NodeImages & ClusterImages): Promise<void> {
     await this.files.open();
     this.#cluster = cluster;
+    const record = (name: string) => this.#allPulls.add(name, Date.now());
+    this.#group.go("pulls", (signal) => followPulls(this.#engine, record, signal));
     const app = registryApp({ files: this.files, cluster });
     const { port } = parseHostPort(IMAGE_REGISTRY, 0);
     this.#registry = await serveLoopback(port, (request) => app.fetch(request), this.#logger);
-    this.#cleanLater();
+    this.#cleanAfter(CLEAN_EVERY_MS);
   }
 
   async close(): Promise<void> {
-    this.#closed = true;
+    await this.#group.stop();
     this.#cancelCleaning();
     await this.#registry?.close();
     await this.files.close();
     await this.#pulled.close();
+    await this.#allPulls.close();
   }
 
   /** The cluster's login for an image's registry. The cluster's own registry needs no login. */
@@ -76,6 +93,13 @@ export class OwnImages {
   /** Remembers an image that was pulled for a task, so that a cleanup may remove it later. */
   pulled(name: string): void {
     this.#pulled.add(name, Date.now());
+  }
+
+  /** Brings the next cleanup forward, because a pull or an upload has found a disk full. */
+  noSpace(): void {
+    if (this.#isCleaning) return;
+    this.#isCleaning = true;
+    this.#cleanAfter(CLEAN_SOON_MS);
   }
 
   /**
@@ -147,12 +171,17 @@ export class OwnImages {
     }
   }
 
-  #cleanLater(): void {
-    if (this.#closed) return;
-    this.#cancelCleaning = realClock.after(CLEAN_EVERY_MS, () => {
+  #cleanAfter(delayMs: number): void {
+    if (this.#group.signal.aborted) return;
+    this.#cancelCleaning();
+    this.#cancelCleaning = realClock.after(delayMs, () => {
+      this.#isCleaning = true;
       this.#clean().catch((error: unknown) =>
         this.#logger.log("debug", "unneeded images were not removed", { error: messageOf(error) })
-      ).finally(() => this.#cleanLater());
+      ).finally(() => {
+        this.#isCleaning = false;
+        this.#cleanAfter(CLEAN_EVERY_MS);
+      });
     });
   }
 
@@ -166,9 +195,12 @@ export class OwnImages {
     const { percent, images } = await this.#cluster!.needed(signal);
     if (percent === 0) return;
     const { free, total } = disk(this.#folder);
-    if (100 * (1 - free / total) >= percent) await this.#cluster!.full(signal);
-    const pulled = this.#pulled.all;
-    const options = { percent, needed: images, pulled, nowMs: Date.now(), diskOf: disk };
+    if (100 * (1 - free / total) >= percent) {
+      await this.#cluster!.full(signal);
+      await this.sweep(PRUNE_AGE_MS);
+    }
+    const pulls = { pulled: this.#pulled.all, allPulls: this.#allPulls.all };
+    const options = { ...pulls, percent, needed: images, nowMs: Date.now(), diskOf: disk };
     const removed = await cleanImages(this.#engine, options, signal);
     if (removed.length > 0) {
       const names = removed.join(", ");

@@ -26,6 +26,10 @@ export class EngineError extends Error {
   }
 }
 
+/** Whether a call failed because the engine's disk is full. */
+export const isDiskFull = (error: unknown): boolean =>
+  error instanceof Error && error.message.includes("no space left on device");
+
 export interface EngineCall {
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;

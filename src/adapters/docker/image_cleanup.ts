@@ -1,7 +1,9 @@
 import { dispensable } from "../../core/images/cleanup.ts";
 import type { CleanupFacts, EngineImage } from "../../core/images/cleanup.ts";
-import { engineCall, EngineError, engineJson } from "./engine.ts";
+import { engineCall, EngineError, engineJson, isDiskFull } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
+import { followEvents } from "./event_stream.ts";
+import type { EngineEvent } from "./event_stream.ts";
 
 /**
  * A cleanup goes on until disk use is this far below the limit, so that the next image does not
@@ -34,10 +36,11 @@ export async function cleanImages(
   const used = new Set(containers.map(({ ImageID }) => ImageID));
   const images = await get<EngineImage[]>("/images/json");
   const removed: string[] = [];
-  for (const { Id, RepoTags, RepoDigests } of dispensable(images, { ...facts, used })) {
+  for (const image of dispensable(images, { ...facts, used })) {
+    const { Id, RepoTags, RepoDigests } = image;
     if (usedPercent() < percent - MARGIN_PERCENT) break;
     try {
-      await engineCall(engine, "DELETE", `/images/${Id}?force=true`, { signal });
+      await removeImage(engine, image, signal);
       removed.push(RepoTags?.[0] ?? RepoDigests?.[0] ?? Id);
     } catch (error) {
       // Keep an image that the engine refuses to remove: a new container uses it, or another image
@@ -46,4 +49,40 @@ export async function cleanImages(
     }
   }
   return removed;
+}
+
+/**
+ * Removes an image, even from a disk without a free byte. There, a classic engine fails to store
+ * its list of names, but forgets one name of the image at each attempt. The attempt after the last
+ * name deletes the layers.
+ */
+async function removeImage(
+  engine: EngineApi,
+  { Id, RepoTags, RepoDigests }: EngineImage,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let names = (RepoTags?.length ?? 0) + (RepoDigests?.length ?? 0);; names--) {
+    try {
+      await engineCall(engine, "DELETE", `/images/${Id}?force=true`, { signal });
+      return;
+    } catch (error) {
+      if (names === 0 || !isDiskFull(error)) throw error;
+    }
+  }
+}
+
+/**
+ * Calls `onPull` with the image's name after each pull of the engine, until `signal` is aborted.
+ * Only these events show that a user has pulled an image that the engine had already.
+ */
+export async function followPulls(
+  engine: EngineApi,
+  onPull: (name: string) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const onEvent = ({ Actor }: EngineEvent) => {
+    if (Actor?.ID) onPull(Actor.ID);
+  };
+  const filters = { type: ["image"], event: ["pull"] };
+  await followEvents(engine, filters, { onEvent, onGap: () => {} }, signal);
 }

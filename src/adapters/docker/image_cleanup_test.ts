@@ -29,6 +29,7 @@ function world(other: number) {
       percent: 80,
       needed: [],
       pulled: new Map(images.map(({ RepoTags }, i) => [RepoTags[0]!, i])),
+      allPulls: new Map(),
       nowMs: Date.now(),
       diskOf: () => ({ total: 100 * GB, free: (100 - other - 4 * images.length) * GB }),
     }, never);
@@ -46,4 +47,27 @@ Deno.test("a disk with room keeps all images", async () => {
   const { clean, left } = world(10);
   assert.deepEqual(await clean(), []);
   assert.equal(left().length, 4);
+});
+
+Deno.test("an image is removed although the engine has no space to store its list of names", async () => {
+  const names = ["a:1", `a@sha256:${"a".repeat(64)}`];
+  const image = { Id: "a", RepoTags: names.slice(0, 1), RepoDigests: names.slice(1) };
+  let isThere = true;
+  const engine: EngineApi = {
+    socket: "",
+    version: () => Promise.resolve("1.41"),
+    request: (method, path) => {
+      if (method === "DELETE") {
+        if (names.pop()) throw new EngineError(500, "write .tmp: no space left on device");
+        isThere = false;
+      }
+      return Promise.resolve(Response.json(path === "/images/json" ? [image] : []));
+    },
+  };
+  const removed = await cleanImages(engine, {
+    ...{ percent: 80, needed: [], pulled: new Map([["a:1", 0]]), nowMs: Date.now() },
+    allPulls: new Map(),
+    diskOf: () => ({ total: GB, free: 0 }),
+  }, never);
+  assert.deepEqual([removed, isThere], [["a:1"], false]);
 });

@@ -7,7 +7,7 @@ import { taggedImage } from "../../model/tagged_image.ts";
 import { limiter } from "./limiter.ts";
 import { abortable } from "./abortable.ts";
 import { runsHere } from "./emulation.ts";
-import { engineCall, EngineError, engineJson, jsonLines } from "./engine.ts";
+import { engineCall, EngineError, engineJson, isDiskFull, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 
 /** An image is not pulled again for this long, because replicas of a service arrive together. */
@@ -95,6 +95,8 @@ export interface ImageSources {
   share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean>;
   /** Called with each name that an image got on this node for a task, by a pull or as a new tag. */
   pulled?(name: string): void;
+  /** Called when a pull has failed because the engine's disk is full. */
+  noSpace?(): void;
 }
 
 const NO_SOURCES: ImageSources = {
@@ -175,7 +177,8 @@ export class Images {
     attempt.done.then(
       () => attempt.finishedAt = this.#now(),
       // A failure counts only for the tasks that waited for it; the next task tries again.
-      () => {
+      (error: unknown) => {
+        if (isDiskFull(error)) this.#sources.noSpace?.();
         attempt.finishedAt = -Infinity;
         if (this.#attempts.get(key) === attempt) this.#attempts.delete(key);
       },
@@ -225,8 +228,9 @@ export class Images {
         if (!await this.#sources.share(image, auth, signal)) return undefined;
         await this.#pull(copy, undefined, { signal, report });
         found = await this.#find(copy, signal);
-      } catch {
+      } catch (error) {
         signal.throwIfAborted();
+        if (isDiskFull(error)) this.#sources.noSpace?.();
       }
     }
     return found && await this.#checked(copy, found);

@@ -48,6 +48,7 @@ export class BlobStore {
   readonly #folder: string;
   readonly #freeBytes: (path: string) => number;
   readonly #now: () => number;
+  readonly #onFull: () => void;
   readonly #uploads = new Map<string, Upload>();
   /**
    * Start of the current period in which at least one upload was always open. Has no meaning while
@@ -57,12 +58,17 @@ export class BlobStore {
   /** Complete uploads that are still being written to disk, by digest. */
   readonly #ending = new Map<string, Promise<void>>();
 
-  /** `freeBytes` returns the free space of the disk with this path. */
+  /**
+   * `freeBytes` returns the free space of the disk with this path. `onFull` is called when an
+   * upload fails for lack of space.
+   */
   constructor(
     folder: string,
     freeBytes: (path: string) => number,
     now: () => number = Date.now,
+    onFull: () => void = () => {},
   ) {
+    this.#onFull = onFull;
     this.#folder = folder;
     this.#freeBytes = freeBytes;
     this.#now = now;
@@ -186,6 +192,7 @@ export class BlobStore {
       // Remove the upload: other programs need the space, and an upload cannot continue after a
       // partly written piece.
       await this.abandon(id);
+      this.#onFull();
       throw new DiskFullError();
     } finally {
       await syncing;

@@ -1,9 +1,6 @@
 const MAX_NAMES = 2_000;
 
-/**
- * Stores in a file the names of the images that this node pulled for tasks, each with the time of
- * its last pull.
- */
+/** Stores in a file the names of pulled images, each with the time of its last pull. */
 export class PulledNames {
   readonly #path: string;
   #names: Map<string, number>;
@@ -14,7 +11,7 @@ export class PulledNames {
     try {
       this.#names = new Map(Object.entries(JSON.parse(Deno.readTextFileSync(path))));
     } catch {
-      // Without the file, no image counts as pulled for a task, so cleanups remove none.
+      // A node without the file has no record of pulls, so its cleanups remove no image.
       this.#names = new Map();
     }
   }

@@ -15,6 +15,8 @@ export interface CleanupFacts {
   readonly needed: readonly string[];
   /** Names under which the node pulled images for tasks, with the time of the last pull. */
   readonly pulled: ReadonlyMap<string, number>;
+  /** The time of the last pull by name, for all pulls of the engine, those of users included. */
+  readonly allPulls: ReadonlyMap<string, number>;
   readonly nowMs: number;
 }
 
@@ -29,16 +31,19 @@ function fullName(image: string): string {
 
 /**
  * Finds the images that can be deleted from an engine, oldest pull first: the node pulled them for
- * tasks more than a day ago, no container or service uses them, and they have no other tags. All
- * other images may belong to the machine's users.
+ * tasks, nobody has pulled them for a day, no container or service uses them, and they have no
+ * other tags. All other images may belong to the machine's users.
  */
 export function dispensable(
   images: readonly EngineImage[],
-  { used, needed, pulled, nowMs }: CleanupFacts,
+  { used, needed, pulled, allPulls, nowMs }: CleanupFacts,
 ): EngineImage[] {
   const tags = new Set(needed.map((image) => fullName(image.split("@", 1)[0]!)));
   const digests = new Set(needed.flatMap((image) => image.split("@")[1] ?? []));
   const pulls = new Map([...pulled].map(([name, ms]) => [fullName(name), ms]));
+  const recent = new Set(
+    [...allPulls].filter(([, ms]) => nowMs - ms <= KEEP_MS).map(([name]) => fullName(name)),
+  );
   const found: { image: EngineImage; ms: number }[] = [];
   for (const image of images) {
     const own = (image.RepoTags ?? []).map(fullName);
@@ -46,6 +51,7 @@ export function dispensable(
     const times = names.flatMap((name) => pulls.get(name) ?? []);
     const ms = Math.max(0, ...times);
     const isFree = !used.has(image.Id) && times.length > 0 && nowMs - ms > KEEP_MS &&
+      !names.some((name) => recent.has(name)) &&
       own.every((tag) => pulls.has(tag) && !tags.has(tag)) &&
       !(image.RepoDigests ?? []).some((name) => digests.has(name.split("@")[1] ?? ""));
     if (isFree) found.push({ image, ms });

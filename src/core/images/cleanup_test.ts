@@ -4,6 +4,7 @@ import type { EngineImage } from "./cleanup.ts";
 
 const HOUR = 3_600_000;
 const NOW = 1_000 * HOUR;
+const allPulls = new Map<string, number>();
 const digest = (letter: string) => `sha256:${letter.repeat(64)}`;
 const image = (Id: string, more: Partial<EngineImage> = {}): EngineImage => ({
   Id,
@@ -33,7 +34,7 @@ Deno.test("only images that the node pulled for tasks, and that nobody needs, ar
     ...["0:1", "1:1", "2:1"].map((name) => [name, 0] as const),
   ]);
   const needed = ["0:1", `other:2@${digest("1")}`];
-  const found = dispensable(images, { used: new Set(["d"]), needed, pulled, nowMs: NOW });
+  const found = dispensable(images, { used: new Set(["d"]), needed, pulled, allPulls, nowMs: NOW });
   deepStrictEqual(found.map(({ Id }) => Id), ["c", "b", "a"]);
 });
 
@@ -49,7 +50,23 @@ Deno.test("images have one name for services, pulls and the engine", () => {
       .map((name) => [name, 0]),
   );
   const found = (...needed: string[]) =>
-    dispensable(images, { used: new Set(), needed, pulled, nowMs: NOW }).map(({ Id }) => Id);
+    dispensable(images, { used: new Set(), needed, pulled, allPulls, nowMs: NOW }).map(({ Id }) =>
+      Id
+    );
   deepStrictEqual(found("nginx", "docker.io/acme/app:1"), ["own", "rest"]);
   deepStrictEqual(found("docker.io/library/nginx", "ghcr.io/acme/app:1"), ["hub", "rest"]);
+});
+
+Deno.test("an image of a former task stays for a day after a user has pulled it", () => {
+  const found = dispensable(["a", "b", "c", "d"].map((id) => image(id)), {
+    ...{ used: new Set<string>(), needed: [], nowMs: NOW },
+    pulled: new Map([["a:1", 0], ["b:1", 0], ["c:1", 0]]),
+    allPulls: new Map([
+      ["docker.io/library/a:1", NOW - HOUR],
+      [`b@${digest("b")}`, NOW - HOUR],
+      ["c:1", NOW - 25 * HOUR],
+      ["d:1", NOW - 25 * HOUR],
+    ]),
+  });
+  deepStrictEqual(found.map(({ Id }) => Id), ["c"]);
 });
