@@ -1,3 +1,4 @@
+import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { HttpAnswer } from "../../base/http/answer.ts";
 import { resultOf } from "../../base/http/result_lines.ts";
@@ -6,10 +7,13 @@ import type { StoredFiles } from "./calls.ts";
 
 /** Limit for uploads that are copied while they arrive. Other uploads are copied after the push. */
 const MAX_EARLY = 4;
+/** An early copy that moves no bytes for this long is not waited for. */
+const STALL_MS = 5_000;
 
 export interface EarlyCopiesOptions {
   readonly nodeId: string;
   readonly files: StoredFiles;
+  readonly clock: Clock;
   readonly logger: Logger;
   readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
   /**
@@ -20,7 +24,16 @@ export interface EarlyCopiesOptions {
 
 interface EarlyCopy {
   readonly from: string;
-  readonly to: readonly string[];
+  /** The repository of the upload. */
+  readonly name: string;
+  /** The transfers by the id of the receiving node. */
+  readonly to: ReadonlyMap<string, Transfer>;
+}
+
+interface Transfer {
+  /** Bytes that the node has read. */
+  bytes: number;
+  readonly end: PromiseWithResolvers<void>;
 }
 
 /**
@@ -44,17 +57,39 @@ export class EarlyCopies {
   async begin(from: string, name: string, upload: string, signal: AbortSignal): Promise<void> {
     const { ask, placesFor, logger } = this.#options;
     if (this.#running.size >= MAX_EARLY || this.#running.has(upload)) return;
-    const to = placesFor(name, from);
-    this.#running.set(upload, { from, to });
-    await Promise.all(to.map(async (node) => {
+    const to = new Map<string, Transfer>(
+      placesFor(name, from).map((node) => [node, { bytes: 0, end: Promise.withResolvers<void>() }]),
+    );
+    this.#running.set(upload, { from, name, to });
+    await Promise.all([...to].map(async ([node, { end }]) => {
       try {
         await resultOf(await ask(node, `image-follow?upload=${upload}`, signal));
       } catch (error) {
         const reason = messageOf(error);
         logger.log("debug", "a layer was not copied during its push", { node, error: reason });
       }
+      end.resolve();
     }));
     this.#running.delete(upload);
+  }
+
+  /**
+   * Waits until the early copies of a repository's layers to a node have ended or stalled. On a slow
+   * network they outlast the push, and a copy of the image would send the same layers again.
+   */
+  async arrived(nodeId: string, name: string, signal: AbortSignal): Promise<void> {
+    for (const copy of [...this.#running.values()]) {
+      const transfer = copy.name === name ? copy.to.get(nodeId) : undefined;
+      while (transfer && !signal.aborted && await this.#goesOn(transfer));
+    }
+  }
+
+  /** Whether a transfer has moved bytes within {@link STALL_MS}; false as soon as it ends. */
+  async #goesOn(transfer: Transfer): Promise<boolean> {
+    const before = transfer.bytes;
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const cancel = this.#options.clock.after(STALL_MS, () => resolve(transfer.bytes > before));
+    return await Promise.race([promise, transfer.end.promise.then(() => false)]).finally(cancel);
   }
 
   /**
@@ -64,10 +99,16 @@ export class EarlyCopies {
   async *read(nodeId: string, upload: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const { ask, files, nodeId: own } = this.#options;
     const copy = this.#running.get(upload);
-    if (!copy?.to.includes(nodeId)) {
+    const transfer = copy?.to.get(nodeId);
+    if (!copy || !transfer) {
       throw new FleetError("forbidden", "this node must not follow this upload");
     }
-    if (copy.from === own) return yield* files.follow(upload);
-    yield* (await ask(copy.from, `image-upload?upload=${upload}`, signal)).body;
+    const pieces = copy.from === own
+      ? files.follow(upload)
+      : (await ask(copy.from, `image-upload?upload=${upload}`, signal)).body;
+    for await (const piece of pieces) {
+      transfer.bytes += piece.length;
+      yield piece;
+    }
   }
 }

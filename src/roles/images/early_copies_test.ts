@@ -1,6 +1,8 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { inOnePiece } from "../../base/one_piece.ts";
+import type { StoredFiles } from "./calls.ts";
 import { EarlyCopies } from "./early_copies.ts";
 
 const { signal } = new AbortController();
@@ -16,6 +18,7 @@ Deno.test("only the chosen node reads an upload, and only while it is copied", a
   const asked: string[] = [];
   const copying = Promise.withResolvers<void>();
   const early = new EarlyCopies({
+    clock: new ManualClock(),
     nodeId: "leader",
     logger: silentLogger,
     files: {
@@ -47,4 +50,31 @@ Deno.test("only the chosen node reads an upload, and only while it is copied", a
     "leader image-follow?upload=u2",
     "n3 image-upload?upload=u2",
   ]);
+});
+
+Deno.test("the copy of an image waits for an early copy while its bytes move", async () => {
+  const clock = new ManualClock();
+  const ends = new Map<string, (error: Error) => void>();
+  const copies = new EarlyCopies({
+    ...{ nodeId: "pusher", clock, logger: silentLogger, placesFor: () => ["slow", "failing"] },
+    files: {
+      async *follow() {
+        for (;;) yield await Promise.resolve(new Uint8Array(1));
+      },
+    } as unknown as StoredFiles,
+    ask: (node) => new Promise((_, reject) => ends.set(node, reject)),
+  });
+  void copies.begin("pusher", "web", "upload", signal);
+  await copies.arrived("slow", "another", signal);
+  ends.get("failing")!(new Error("the disk is full"));
+  await copies.arrived("failing", "web", signal);
+
+  let isWaiting = true;
+  const waiting = copies.arrived("slow", "web", signal).then(() => isWaiting = false);
+  await copies.read("slow", "upload", signal).next();
+  await clock.advance(5_000);
+  await copies.arrived("failing", "web", signal);
+  deepStrictEqual(isWaiting, true);
+  await clock.advance(5_000);
+  await waiting;
 });

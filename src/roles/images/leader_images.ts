@@ -300,6 +300,7 @@ export class LeaderImages {
 
   /** Makes a node store all files of an image; the node gets missing files through this leader. */
   async #copy({ image, node }: Copy, signal: AbortSignal): Promise<void> {
+    await this.#early.arrived(node.ID, image.Name, signal);
     const digests = [image.Digest, ...image.Blobs.map(({ Digest }) => Digest)];
     const answer = await this.#options.ask(
       node.ID,
