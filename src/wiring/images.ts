@@ -1,3 +1,4 @@
+import { pause } from "../adapters/docker/abortable.ts";
 import type { EngineApi } from "../adapters/docker/engine.ts";
 import { cleanImages, followPulls } from "../adapters/docker/image_cleanup.ts";
 import { BlobStore } from "../adapters/images/blob_store.ts";
@@ -19,8 +20,11 @@ import type { NodeImages } from "../roles/images/node_images.ts";
 
 /** How often the node looks for unneeded images. */
 const CLEAN_EVERY_MS = 5 * 60_000;
-/** Delay of the cleanup after a pull or an upload has failed for lack of space. */
+/** Delay of the cleanup after a disk was found full. */
 const CLEAN_SOON_MS = 2_000;
+/** How often the node checks whether its data directory has less than {@link LAST_BYTES} free. */
+const WATCH_DISK_MS = 5_000;
+const LAST_BYTES = 16 * 1024 * 1024;
 /** Minimum age of files that are deleted: younger files may belong to a push that has not ended. */
 const MIN_AGE_MS = 2 * 60 * 60_000;
 /**
@@ -70,6 +74,7 @@ export class OwnImages {
     this.#cluster = cluster;
     const record = (name: string) => this.#allPulls.add(name, Date.now());
     this.#group.go("pulls", (signal) => followPulls(this.#engine, record, signal));
+    this.#group.go("disk", (signal) => this.#watchDisk(signal));
     const app = registryApp({ files: this.files, cluster });
     const { port } = parseHostPort(IMAGE_REGISTRY, 0);
     this.#registry = await serveLoopback(port, (request) => app.fetch(request), this.#logger);
@@ -95,7 +100,7 @@ export class OwnImages {
     this.#pulled.add(name, Date.now());
   }
 
-  /** Brings the next cleanup forward, because a pull or an upload has found a disk full. */
+  /** Brings the next cleanup forward, because a disk is full. */
   noSpace(): void {
     if (this.#isCleaning) return;
     this.#isCleaning = true;
@@ -168,6 +173,21 @@ export class OwnImages {
     for (const digest of digests) {
       if (await this.files.size(digest) !== undefined) continue;
       throw new FleetError("unavailable", `${digest} was deleted while the image was copied`);
+    }
+  }
+
+  /**
+   * Starts cleanups while the agent's own disk is full. No pull fails then, because the agent
+   * rejects tasks that it cannot record.
+   */
+  async #watchDisk(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await pause(WATCH_DISK_MS, signal);
+      try {
+        if (disk(this.#folder).free < LAST_BYTES) this.noSpace();
+      } catch (error) {
+        this.#logger.log("debug", "the free space is unknown", { error: messageOf(error) });
+      }
     }
   }
 
