@@ -17,7 +17,16 @@ import type { Totals } from "./steps.ts";
 const TEST = ["test", "-A", "--quiet", "--no-check", "--unstable-http", "--unstable-net"];
 const TABLE_TEST = "tests/lab/engines_test.ts";
 /** The tests that depend most on the engine. */
-const MAIN = ["main_job", "docker_contract", "overlay", "mesh", "passthrough", "stack"]
+const MAIN = [
+  "main_job",
+  "docker_contract",
+  "overlay",
+  "mesh",
+  "passthrough",
+  "stack",
+  "images",
+  "images_full_disk",
+]
   .map((name) => `tests/lab/${name}_test.ts`);
 const TEST_SECONDS = 900;
 const ALL_SECONDS = 3_600;
