@@ -58,6 +58,8 @@ const READ_BYTES = 16 * 1024;
 const encoder = new TextEncoder();
 /** Marks answers that are sent while they are produced. Clients do not get this header. */
 export const STREAM_HEADER = "fleet-stream";
+/** The first byte that a TLS client sends. */
+const TLS_HANDSHAKE = 0x16;
 
 /**
  * Serves one client connection: reads the head of each request, then answers the request itself or
@@ -194,6 +196,10 @@ async function readHead(
     const n = await client.read(buffer);
     if (n === null) return undefined;
     if (held === 0) {
+      // Engines that push through this API try TLS first, and would wait for an answer.
+      if (buffer[0] === TLS_HANDSHAKE) {
+        throw new FleetError("invalid", "this socket speaks plain HTTP: connect without TLS");
+      }
       // Nearly every head arrives in one read and needs no copy.
       const whole = headEnd(buffer.subarray(0, n));
       if (whole >= 0) {

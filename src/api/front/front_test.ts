@@ -343,3 +343,8 @@ Deno.test("each piece of a stream is one write, and the next piece is only produ
   await slowly;
   assert.equal(made, 101);
 });
+
+Deno.test("a TLS handshake is refused at once, so that the client can try plain HTTP", async () => {
+  const { client } = await serve([new Uint8Array([0x16, 3, 1, 0, 200, 1])]);
+  assert.match(client.said, /^HTTP\/1\.1 400 [^]*plain HTTP/);
+});
