@@ -248,7 +248,7 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
     });
 
     await t.step("an image outlives the node that it was pushed on", async () => {
-      await lab.docker("h2", "tag", `${REGISTRY}/own/h2:1`, `${REGISTRY}/lost:1`);
+      await ownClient(lab.host("h2"), `${folder}/h2`, "build", "-t", `${REGISTRY}/lost:1`, ".");
       await lab.docker("h2", "push", `${REGISTRY}/lost:1`);
       await lab.host("h2").crash();
       await until(
@@ -270,6 +270,6 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
       assert.equal(await stored(lab, "lost"), undefined);
       assert.ok(await stored(lab, "shop/web"));
     });
-  }, { engines, engineSettings: SETTINGS });
+  }, { ...engines.length > 0 && { engines }, engineSettings: SETTINGS });
   await Deno.remove(folder, { recursive: true });
 });
