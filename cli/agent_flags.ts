@@ -6,7 +6,7 @@ import type { AgentOptions } from "./environment.ts";
 import type { FleetCommand } from "./fleet_command.ts";
 import { choice } from "./spec/values.ts";
 
-/** The flags of `fleet agent`, as typed. */
+/** The raw command-line flags of `fleet agent`. */
 export interface AgentFlags {
   readonly dataDir?: string;
   readonly socket?: string;

@@ -5,7 +5,7 @@ import type { Secret } from "../src/model/secret.ts";
 import type { ScheduledRun, Service } from "../src/model/service.ts";
 import type { Task } from "../src/model/task.ts";
 
-/** Types of the API's responses: the fields of `src/model`, and fields that the API adds. */
+/** Types of API responses: the objects of `src/model`, plus the fields that the API adds. */
 
 export interface ServiceStatus {
   readonly RunningTasks?: number;

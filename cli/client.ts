@@ -10,10 +10,13 @@ import { sendShort } from "./short_request.ts";
 export const DEFAULT_SOCKET = "/run/fleet/fleet.sock";
 export const DEFAULT_HOST = `unix://${DEFAULT_SOCKET}`;
 
-/** Docker's API puts this prefix, which is useless to users, before a manager's error message. */
+/** The prefix that Docker's API adds to a manager's error message. It is useless to users. */
 const MANAGERS_WORDS = /^rpc error: code = \w+ desc = /;
 
-/** Commands of Docker's client in the API's error messages; the CLI prints fleet's instead. */
+/**
+ * Matches `docker swarm` commands in error messages, so that the CLI can suggest fleet's
+ * equivalents.
+ */
 const DOCKERS_COMMANDS = /"docker swarm (init|join|leave|unlock)"/g;
 
 /** An error response of the agent, with its message and HTTP status. */
@@ -73,7 +76,7 @@ export interface ApiClient {
   close(): void;
 }
 
-/** The header of answers that no majority of the managers has confirmed. */
+/** Marks a response as possibly stale: a majority of the managers has not confirmed it. */
 const STALE_HEADER = "Fleet-Stale";
 
 export type Send = (
@@ -82,11 +85,13 @@ export type Send = (
 ) => Promise<Response>;
 
 /**
- * Returns a client for the agent at `unix:///path` or `tcp://host:port`, which connects on its
- * first request. `tls` is called for TCP only; "none" means plain HTTP, for a Docker Engine that
- * listens on TCP without TLS.
- * `onStale` is called for every answer that may be out of date. Code inside the agent passes a
- * `send` that can answer requests without a connection. Errors name the agent as `shown`.
+ * Returns a client for the agent at `unix:///path` or `tcp://host:port`. The client connects on its
+ * first request.
+ * - `tls` supplies the credentials, for TCP only. "none" means plain HTTP, for a Docker Engine that
+ *   listens on TCP without TLS.
+ * - `onStale` is called for every response that may be out of date.
+ * - `send` replaces `fetch`, so that code inside the agent can get responses without a connection.
+ * - `shown` is the agent's address as error messages print it.
  * @throws FleetError invalid
  */
 export function connect(
@@ -101,8 +106,8 @@ export function connect(
   const target = isPlain ? { ...parsed, base: parsed.base.replace(/^https:/, "http:") } : parsed;
   const { socket } = target;
   const credentials = isPlain ? undefined : tls;
-  // No `--unstable` flag is needed: only Deno's types mark fetch's `client` option and the unix
-  // transport as unstable.
+  // Deno's types mark fetch's `client` option and the unix transport as unstable, but both work at
+  // run time without an `--unstable` flag.
   const http = socket === undefined
     ? isPlain ? undefined : tlsClient(credentials)
     : Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
@@ -261,8 +266,8 @@ function causeText(error: unknown): string {
 }
 
 /**
- * The error for a request without an answer. `changes` marks a request that changes something: if
- * its connection broke, the message says that the change may have been made.
+ * Builds the error for a request that got no response. Set `changes` for a write request: if the
+ * connection broke, the message then warns that the write may have been applied.
  */
 function connectError(host: string, error: unknown, changes = false): ConnectError {
   const cause = causeText(error);

@@ -36,7 +36,7 @@ export interface InputStream {
   readLine(options?: { prompt?: string; hidden?: boolean }): Promise<string | undefined>;
 }
 
-/** The build's facts that `fleet --version` prints. */
+/** The build information that `fleet --version` prints. */
 export interface BuildInfo {
   readonly version: string;
   readonly commit: string;
@@ -123,13 +123,13 @@ export interface LabCommands {
   ): Promise<number>;
   /**
    * Delays or drops packets to `hosts`, or to all hosts if the list is empty. Without settings,
-   * removes both.
+   * turns off both delay and packet loss.
    */
   labNet(
     options: { name: string; hosts: readonly string[] } & LabLink,
     output: LabOutput,
   ): Promise<number>;
-  /** Shows in a minute how a cluster with a service survives the loss of a host. */
+  /** Runs a one-minute demo of a cluster and its service surviving the loss of a host. */
   labDemo(options: { name: string; keep: boolean }, output: LabOutput): Promise<number>;
   /** Prints a link to a host's dashboard. */
   labOpen(options: { name: string; host: string }, output: LabOutput): Promise<number>;
@@ -146,7 +146,7 @@ export interface LabUpOptions extends LabLink {
   readonly managers?: number;
   /** Serve the dashboard on every agent. */
   readonly ui?: boolean;
-  /** Folders with a Docker Engine in `bin`, assigned to the hosts in turn. */
+  /** Folders that each contain a Docker Engine in `bin`, assigned to the hosts round-robin. */
   readonly engines?: readonly string[];
 }
 export interface LabOutput {
@@ -168,9 +168,7 @@ export interface SshLogin {
   readonly command: readonly string[];
 }
 
-/**
- * Everything the CLI takes from its surroundings except the agent's socket; tests pass their own.
- */
+/** The CLI's interface to the outside world, apart from the agent's socket. Tests pass a fake. */
 export interface CliEnvironment {
   readonly stdout: OutputStream;
   readonly stderr: OutputStream;
@@ -208,7 +206,7 @@ export interface CliEnvironment {
    */
   runHelper(command: string, args: readonly string[], input: string): Promise<string | undefined>;
   /**
-   * Runs a program with this process's output and additional environment variables. Resolves to its
+   * Runs a program with extra environment variables; it inherits stdout and stderr. Resolves to its
    * exit code, or to undefined if there is no such program.
    */
   runProgram(
@@ -236,10 +234,7 @@ export interface CliEnvironment {
   executable(): string | undefined;
   /** The `install.sh` of this build. @throws when it is missing */
   installScript(): Promise<Uint8Array>;
-  /**
-   * Opens a local socket that leads to fleet's agent on another machine, over SSH to
-   * `user@machine[:port]`.
-   */
+  /** Opens an SSH tunnel from a local socket to the fleet agent on `user@machine[:port]`. */
   sshTunnel(destination: string): Promise<{ readonly socket: string; close(): void }>;
   /**
    * Starts an agent that outlives this process. Resolves when the agent's process runs, which is

@@ -39,7 +39,7 @@ Deno.test("every example in the help parses", async () => {
     const [, text = ""] = out.split(/^Examples:$/m);
     for (const line of text.split("\n").filter((line) => /^ {2}\S/.test(line))) {
       const argv = words(line.trim());
-      // Find the verb by its words: the examples of one verb may also show a command of another.
+      // Look up the verb from the example itself, because a verb's examples may use other verbs.
       const named = all.findLast(({ path }) => path.every((word, i) => word === argv[i]));
       assert.ok(named, line);
       const own = argv.slice(named.path.length);

@@ -4,9 +4,9 @@ import { FleetError } from "../src/base/errors.ts";
 import { tlsOptions } from "./client_tls.ts";
 import type { ClientTls } from "./client_tls.ts";
 
-/** Limit for an answer's head, which is usually a few hundred bytes. */
+/** Size limit for the response headers, which are usually a few hundred bytes. */
 const MAX_HEAD_BYTES = 64 * 1024;
-/** Limit for a refusal, which is usually one sentence. */
+/** Size limit for the body of an error response, which is usually one sentence. */
 const MAX_REFUSAL_BYTES = 64 * 1024;
 const encoder = new TextEncoder();
 const latin1 = new TextDecoder("latin1");
@@ -23,7 +23,7 @@ export interface ExchangeHost {
 export interface Exchange {
   readonly kind: "open";
   readonly connection: Duplex;
-  /** The first bytes of the connection's data, which arrived together with the answer's head. */
+  /** The first bytes of the stream, which were read together with the response headers. */
   readonly first: Uint8Array;
 }
 /** The agent answered with an error instead of upgrading. */

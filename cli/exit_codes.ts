@@ -26,9 +26,7 @@ export class NotConvergedError extends Error {
   override readonly name = "NotConvergedError";
 }
 
-/**
- * The exit code for an error. An `invalid` error that does not come from the agent is wrong usage.
- */
+/** The exit code for an error. An `invalid` error raised by the CLI itself is a usage error. */
 export function exitCodeOf(error: unknown): number {
   if (error instanceof NotConvergedError) return EXIT.notConverged;
   if (error instanceof ApiError) return EXIT.failed;

@@ -17,7 +17,7 @@ import { forEachReference, inspectEach } from "./several.ts";
 import { toRecord } from "./spec/pairs.ts";
 import type { Verb } from "./verb.ts";
 
-/** `secret` or `config`: both have the same verbs, with a few different words. */
+/** `secret` or `config`. The two kinds share their verbs and differ only in some wording. */
 export type { FileKind };
 
 interface FileObject {

@@ -2,8 +2,9 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { messageOf } from "../src/base/errors.ts";
 
 /**
- * Commander's command with the flag conventions of Docker's client: `--flag=false` for booleans,
- * `-x=value` for short flags, names beginning with `no-` as plain flags, and lists by repetition.
+ * A Commander command that follows the flag conventions of Docker's client: booleans accept
+ * `--flag=false`, short flags accept `-x=value`, `--no-…` is an ordinary flag, and repeating a flag
+ * builds a list.
  */
 export class FleetCommand extends Command {
   #endsAtArgument = false;
@@ -29,8 +30,8 @@ export class FleetCommand extends Command {
   }
 
   /**
-   * A flag with one value. If the flag is repeated, the last value counts. An error thrown by
-   * `parse` is shown with the flag.
+   * A flag with one value. If the flag is repeated, the last value wins. An error thrown by `parse`
+   * is shown with the flag.
    */
   value<T>(flags: string, help: string, parse?: (text: string) => T): this {
     const option = plain(new Option(flags, help));
@@ -73,9 +74,9 @@ export class FleetCommand extends Command {
   }
 
   /**
-   * Like {@link endFlagsAfterFirstArgument}, but only for this command's own flags. The container's
-   * command starts at the first other word or at `--`: in `IMAGE -r NAME --maxmemory 1gb`, the
-   * container gets `--maxmemory 1gb`.
+   * Like {@link endFlagsAfterFirstArgument}, but only this command's own flags may follow the first
+   * argument. Any other word, or `--`, starts the container's command. In
+   * `IMAGE -r NAME --maxmemory 1gb`, the container gets `--maxmemory 1gb`.
    */
   endFlagsAfterOwn(): this {
     this.#flagsAfterArgument = "own";
@@ -151,7 +152,7 @@ export class FleetCommand extends Command {
       const option = this.#find(name ?? arg);
       if (name === undefined || value === undefined || !option) {
         args.push(arg);
-        // Copy the flag's value unread, because the value may look like a flag.
+        // Copy the flag's value without parsing it, because the value may look like a flag.
         if (option?.required && i + 1 < argv.length) args.push(argv[++i] ?? "");
       } else if (option.required) {
         args.push(name, value);

@@ -14,15 +14,18 @@ export async function fleetInfo(client: ApiClient): Promise<FleetInfo | undefine
 }
 
 /**
- * The id of the connected agent's node; empty outside a cluster. `/info` is only the second choice,
- * because it waits for the engine.
+ * The id of the connected agent's node; empty outside a cluster. `/info` is only a fallback,
+ * because it has to wait for the Docker Engine.
  */
 export async function ownNodeId(client: ApiClient): Promise<string> {
   return (await fleetInfo(client))?.NodeID ??
     (await client.get<ApiInfo>("/info")).Swarm?.NodeID ?? "";
 }
 
-/** The sentence on how many managers may fail; undefined if the agent has none, as on a worker. */
+/**
+ * A sentence that says how many managers may fail; undefined if the agent reports none, as on a
+ * worker.
+ */
 export async function toleranceSentence(client: ApiClient): Promise<string | undefined> {
   return (await fleetInfo(client))?.Tolerance || undefined;
 }

@@ -26,8 +26,7 @@ export const verb: Verb<{ readonly format?: string }> = {
     env.stdout.write(swarmText(info.Swarm ?? {}));
     const own = await fleetInfo(client);
     for (const warning of info.Swarm?.Warnings ?? []) {
-      // Skip a warning if the sentence `Tolerance`, which is printed last, begins with the same
-      // text.
+      // Skip a warning that the `Tolerance` sentence, printed last, would repeat.
       if (!own?.Tolerance?.startsWith(warning)) warn(`WARNING: ${warning}`);
     }
     if (own?.CertificateExpiry) {

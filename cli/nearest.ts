@@ -1,11 +1,11 @@
-/** Words that differ in more letters are not suggested. */
+/** Maximum edit distance between a word and its suggestion. */
 const MAX_DISTANCE = 2;
 /** Longer words are not compared, since the work grows with the product of the lengths. */
 const MAX_LENGTH = 64;
 
 /**
- * The end of a message about the unknown name `word`: the nearest name, or the command that lists
- * all names.
+ * Ends an error message about the unknown name `word`: suggests the closest name or, failing that,
+ * the command `list`.
  */
 export function orDidYouMean(word: string, names: readonly string[], list: string): string {
   const found = nearest(word, names);

@@ -17,9 +17,10 @@ export interface UpdateRequest {
 }
 
 /**
- * Updates the object at `path`. `read` is the state from which the new spec was made. The managers
- * also change objects, for example their status, and then refuse the old version. So the update is
- * repeated with the newest version, as long as the spec is still the one that was read.
+ * Updates the object at `path`. `read` is the copy of the object that the new spec is based on. The
+ * managers also write to objects, for example to set the status, and this makes the version in
+ * `read` stale. After a version conflict, the update is therefore retried with the latest version,
+ * provided the stored spec has not changed.
  * @throws ApiError "update out of sequence" if another client has changed the spec
  */
 export async function postUpdate<T>(

@@ -19,7 +19,10 @@ const COMMANDS = [
   "service scale -d web=2",
 ];
 
-/** An agent whose object gets a new version and `laterSpec` just before the first updates. */
+/**
+ * An agent that simulates a concurrent writer: just before each of the first `times` updates, the
+ * object gets a new version and the spec `laterSpec`.
+ */
 function overtaken(times: number, laterSpec: object) {
   const object = { ID: "x", Version: { Index: 1 }, Spec: SPEC as object };
   return new FakeAgent(({ method, query }) => {

@@ -10,9 +10,7 @@ import { clientTls } from "./client_tls.ts";
 import type { Entry, Verb, VerbContext } from "./verb.ts";
 import { versionText } from "./version_text.ts";
 
-/**
- * Printed with answers that may be out of date: a manager answers reads even without a majority.
- */
+/** The warning for possibly stale responses. A manager serves reads even without a quorum. */
 const STALE =
   "WARNING: no majority of the managers answers: this is one manager's view and may be out of date";
 
@@ -135,8 +133,8 @@ function commandPath(command: FleetCommand): string {
 }
 
 /**
- * Moves `help` to the end of the command line, as the flag `--help`. The word can come first or
- * after a noun, as in `fleet service help create`.
+ * Turns the word `help` into a trailing `--help` flag. The word may come first or after a noun, as
+ * in `fleet service help create`.
  */
 function helpLast(argv: readonly string[]): string[] {
   const [first, second, ...rest] = argv;

@@ -35,7 +35,7 @@ export async function rebalance(
   flags: RebalanceFlags,
 ): Promise<void> {
   const { client, env, print } = context;
-  // Wait for returning nodes, because a plan without them would be wrong.
+  // Wait for reconnecting nodes, because a plan that left them out would be wrong.
   await settledNodes(context);
   if (flags.dryRun) {
     const query = {

@@ -39,8 +39,8 @@ export interface Entry {
   readonly verbs?: Readonly<Record<string, Entry>>;
   readonly hidden?: boolean;
   /**
-   * Needs no agent, so it works even if the chosen agent cannot be reached. Only for top-level
-   * entries.
+   * Marks a command that needs no agent, and so works even if the chosen agent is unreachable. Only
+   * for top-level entries.
    */
   readonly local?: true;
 }

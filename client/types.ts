@@ -92,7 +92,7 @@ export interface FleetInfo {
   readonly LeaderID?: string;
   readonly Nodes?: number;
   readonly Managers?: number;
-  /** Managers that count for the majority: all that have caught up. Absent from older agents. */
+  /** Number of voting managers: those that have caught up with the log. Older agents omit it. */
   readonly Voters?: number;
   readonly ManagersReachable?: number;
   /** One sentence: how many managers may fail. */

@@ -3,11 +3,14 @@ import { withLazyModules } from "./lazy_modules.ts";
 import { fromRoot, run } from "./run.ts";
 
 /**
- * With semi-spaces of 4 MiB, a manager under load spends a sixth of its time on garbage collection;
- * with 16 MiB, far less. Without an old space of 64 MiB, the buffers of a large transfer make V8
- * collect the whole heap after every few megabytes. `--expose-gc` lets
- * `src/adapters/host/spare_memory.ts` release memory when the agent is idle. `--optimize-for-size`
- * is missing, because it halves the writes per second.
+ * V8's garbage collector settings:
+ * - Semi-spaces of 16 MiB: with 4 MiB, a manager under load spends a sixth of its time on garbage
+ *   collection; with 16 MiB, far less.
+ * - An initial old space of 64 MiB: otherwise, a large transfer triggers a full collection every
+ *   few megabytes.
+ * - `--expose-gc` lets `src/adapters/host/spare_memory.ts` release memory when the agent is idle.
+ *
+ * `--optimize-for-size` is left out on purpose, because it halves write throughput.
  */
 export const V8_FLAGS =
   "--v8-flags=--max-semi-space-size=16,--initial-old-space-size=64,--expose-gc";
@@ -27,16 +30,16 @@ export const RUN_FLAGS: readonly string[] = [
   V8_FLAGS,
 ];
 /**
- * More flags for every command except `fleet agent`. Without them, Deno starts by reading all files
- * that the program could import later, which takes half of a short command's time. The agent needs
- * these files in memory, because its cache folder can be removed while it runs.
+ * Extra flags for every command except `fleet agent`. Without them, Deno reads all dynamically
+ * imported files at start-up, which takes half of a short command's time. The agent does need to
+ * read them up front, because its cache folder may be deleted while it runs.
  */
 export const COMMAND_FLAGS: readonly string[] = ["--unstable-lazy-dynamic-imports"];
 
 /**
- * Bundles `main.ts` into `folder`, and adds `install.sh` and the dashboard (in `ui`). Only modules
- * that load together share a file, so a short command need not read the agent's code. `values`
- * contains the text for each placeholder in `build_info.ts`.
+ * Bundles `main.ts` into `folder`, and adds `install.sh` and the dashboard (in `ui`). The bundle is
+ * split into chunks, so that a short command does not load the agent's code. `values` contains the
+ * text for each placeholder in `build_info.ts`.
  */
 export async function bundle(
   folder: string,

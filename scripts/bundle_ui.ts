@@ -11,8 +11,8 @@ import { minify } from "terser";
 import { fromRoot, run } from "./run.ts";
 
 /**
- * Builds the dashboard into `folder`. Another process may build the same source there at the same
- * time: both write the same files, and a rename puts each complete file in place.
+ * Builds the dashboard into `folder`. Concurrent builds of the same source are safe: they produce
+ * identical files, and each file is renamed into place atomically.
  */
 export async function bundleUi(folder: string): Promise<void> {
   const work = await Deno.makeTempDir({ prefix: "fleet-ui-" });
@@ -93,14 +93,17 @@ async function writeScripts(from: string, write: Write): Promise<Entry> {
 
 /**
  * Minifies a script again with terser, because the output of `deno bundle` is larger and compresses
- * worse. Properties keep their names, because some of them are in the agent's answers.
+ * worse. Property names are not mangled, because some of them must match the agent's responses.
  */
 async function smaller(script: string): Promise<string> {
   const { code } = await minify(script, { module: true, compress: { passes: 2 }, ecma: 2020 });
   return code!;
 }
 
-/** Makes the browser load a chunk before it has read the script that imports the chunk. */
+/**
+ * A preload tag, so that the browser fetches a chunk without first parsing the script that imports
+ * it.
+ */
 function preloadTag(chunk: string): string {
   return `<link rel="modulepreload" href="${chunk}">`;
 }

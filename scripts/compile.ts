@@ -24,8 +24,8 @@ const DIST = fromRoot("dist");
 const OUTPUT = `${DIST}/fleet`;
 const STAMP = `${DIST}/fleet.stamp`;
 /**
- * Contains the Deno version for which `deno compile` failed. Later builds with this version only
- * try again with `--official`.
+ * A file that records the Deno version for which `deno compile` failed. Later builds with that
+ * version skip `deno compile`, unless `--official` is given.
  */
 const NO_RUNTIME = `${DIST}/cache/no-official-runtime`;
 /** Files and folders that the executable depends on. */
@@ -43,7 +43,9 @@ const OFFICIAL_ASKED_TIMEOUT_MS = 300_000;
 type Kind = "official" | "self-extracting";
 
 interface CompileOptions {
-  /** The only kind to build. By default, `official`, or `self-extracting` if that fails. */
+  /**
+   * Forces one kind of executable. The default is `official`, falling back to `self-extracting`.
+   */
   readonly kind?: Kind;
   /** Build even if nothing has changed. */
   readonly force?: boolean;

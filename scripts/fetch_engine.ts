@@ -30,7 +30,7 @@ const PROGRAMS = [
 const PLUGINS = ["docker-buildx", "docker-compose"];
 const PLUGIN_FOLDERS = ["usr/libexec/docker/cli-plugins", "usr/lib/docker/cli-plugins"];
 const PROGRAM_FOLDERS = ["usr/sbin", "usr/bin", "usr/libexec/docker", "sbin", "bin"];
-/** Programs that docker.io takes from other packages, with their names there. */
+/** Programs that come from other Debian packages under a different name. */
 const OTHER_NAMES: Readonly<Record<string, string>> = { "docker-init": "tini-static" };
 const KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg";
 
@@ -129,8 +129,8 @@ async function unpack(archives: string, root: string): Promise<void> {
 }
 
 /**
- * Copies the programs and libraries to `target`, and sets the programs' library paths to `place`,
- * where the caller moves the result.
+ * Copies the programs and libraries to `target`. The programs are patched to load their libraries
+ * from `place`, the final location that the caller moves `target` to.
  */
 async function assemble(root: string, target: string, place: string): Promise<void> {
   const libraries = `${target}/lib`;

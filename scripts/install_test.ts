@@ -3,8 +3,8 @@ import { capture } from "../src/adapters/lab_hosts/process.ts";
 import { fromRoot } from "./run.ts";
 
 /**
- * Runs `script` after the functions of install.sh, without its last line, which would start the
- * installation.
+ * Runs `script` with the functions of install.sh defined. The last line of install.sh, which starts
+ * the installation, is left out.
  */
 async function withFunctions(script: string, env: Readonly<Record<string, string>> = {}) {
   const text = await Deno.readTextFile(fromRoot("install.sh"));

@@ -1,8 +1,8 @@
 /**
- * Makes a bundle load Node's modules at their first use. At the start, they would take a quarter of
- * the runtime's own start time, and `node:process` or `node:module` half of it. Short commands need
- * none of them: the command line parser (commander) imports them for features that fleet does not
- * use, and the bundler for packages in the agent's code.
+ * Makes a bundle load Node's built-in modules lazily. Loading them eagerly adds a quarter to Deno's
+ * own start-up time, or half for `node:process` or `node:module`. Short commands need none of them.
+ * Commander imports them for features that fleet does not use, and the bundler imports them for
+ * packages that only the agent uses.
  */
 const LAZY =
   "const fleetLazy=(name)=>new Proxy({},{get:(_,key)=>globalThis.process.getBuiltinModule(name)[key]});\n";
@@ -34,7 +34,7 @@ const EVENTS = `class {
   }
 }`;
 
-/** The lines with which the bundler provides `require`, in a file that all others import. */
+/** The bundler's `require` shim. It lives in a chunk that every other chunk imports. */
 const REQUIRE_NAME = "__deno_internal_createRequire";
 const REQUIRE =
   /^import \{ createRequire as __deno_internal_createRequire \} from "node:module";\s*var __require = __deno_internal_createRequire\(import\.meta\.url\);$/m;

@@ -9,8 +9,8 @@ import { close, OK_STEPS, runSteps } from "./steps.ts";
 import type { Step } from "./steps.ts";
 
 /**
- * Folders for the tests' labs, one for each lane. They keep these labs apart from a user's labs,
- * and let this script remove all of them at the end.
+ * State folders for the labs that the tests create, one per parallel lane. They keep test labs
+ * apart from the user's own, so that this script can remove all test labs at the end.
  */
 const LABS = [1, 2].map((lane) => `${stateFolder()}-test-${Deno.pid}-${lane}`);
 /** The name of a step to leave out, because it has been run separately. */
@@ -65,7 +65,7 @@ const STEPS: readonly Step[] = [
     secondChance: true,
     live: true,
     // One lane for each folder of labs. A third lane would keep two CPUs always busy, and some
-    // waits would take too long.
+    // tests would time out.
     lanes: LABS.map((folder) => ({ FLEET_LAB_DIR: folder })),
   },
 ];

@@ -1,6 +1,6 @@
 /**
  * Deno's executables for both architectures of a release, so that a machine of either architecture
- * can build both. They come from Deno's npm packages, which integrity hashes pin.
+ * can build both. They come from Deno's npm packages, pinned by integrity hash.
  */
 import { createHash } from "node:crypto";
 import { run } from "./run.ts";

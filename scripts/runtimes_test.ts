@@ -26,7 +26,7 @@ Deno.test("package.json has the version of deno.json, this Deno, and no install 
   const { version, scripts, optionalDependencies, dependencies } = await read("package.json");
   assert.equal(version, (await read("deno.json")).version);
   assert.equal(scripts, undefined);
-  // Deno is an optional dependency: as a normal one, it would replace the command `deno` in the
-  // tasks of deno.json.
+  // Deno must be an optional dependency. As a regular one, it would shadow the `deno` command in
+  // the tasks of deno.json.
   assert.deepEqual([optionalDependencies, dependencies], [{ deno: Deno.version.deno }, undefined]);
 });

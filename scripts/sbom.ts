@@ -11,8 +11,8 @@ interface Lock {
 const DEVELOPMENT = ["axe-core", "dockerode", "fast-check", "playwright-core", "terser"];
 
 /**
- * Lists Deno and the packages in the lock file, without {@link DEVELOPMENT}, and with the checksums
- * that the file pins.
+ * Lists Deno and the lock file's packages with their pinned checksums. Leaves out
+ * {@link DEVELOPMENT}.
  */
 export function softwareBillOfMaterials(version: string, lock: Lock, deno: string): object {
   const libraries = releasedPackages(lock).map((key) => {
@@ -44,7 +44,7 @@ function releasedPackages({ npm = {}, workspace }: Lock): string[] {
   const direct = (workspace?.dependencies ?? []).map((specifier) => specifier.replace("npm:", ""));
   const found = new Set<string>();
   const add = (wanted: string): void => {
-    // A dependency has a version only if the lock file has several versions of it.
+    // `wanted` includes a version only if the lock file has several versions of the package.
     const key = keys.find((key) =>
       key === wanted || key.startsWith(`${wanted}@`) || key.startsWith(`${wanted}_`)
     );

@@ -18,18 +18,18 @@ export interface Package {
 }
 
 /**
- * A cache always keeps its newest `2 * KEPT_BUILDS` folders, because a build has two: bundle and
- * Deno. Older folders are removed `KEPT_DAYS` after their last change.
+ * The cache always keeps its newest `2 * KEPT_BUILDS` folders: each build has one for the bundle
+ * and one for Deno. Older folders are removed `KEPT_DAYS` days after their last change.
  */
 const KEPT_BUILDS = 5;
 const KEPT_DAYS = 14;
 const HASH_CHARACTERS = 16;
 
 /**
- * Writes one executable: a shell header, the bundle and Deno. After the first run, the header of a
- * short command only does a few file tests and an exec, without starting another process. Bundle
- * and Deno have separate cache folders, named by their content, so that another build of fleet
- * unpacks 2 MB instead of 90.
+ * Writes one executable that consists of a shell header, the bundle and Deno. Once these are
+ * unpacked, the header only does a few file tests and an exec for a short command; it starts no
+ * other process. The bundle and Deno are cached in separate folders, named by content hash, so a
+ * new build of fleet unpacks 2 MB instead of 90.
  */
 export async function packSelfExtracting(options: Package): Promise<void> {
   await Deno.mkdir(options.cache, { recursive: true });
@@ -100,10 +100,10 @@ function headerText(parts: Header): string {
 }
 
 /**
- * The header only runs a program from cache folders that are complete and belong to the user. It
- * unpacks into a folder with a name from mktemp, and renames the folder when it is complete.
- * Process ids would not be unique names when hosts with pid namespaces share a cache. A damaged
- * folder is repaired file by file, because other processes may be running from it.
+ * Generates the shell header. It only runs programs from cache folders that are complete and owned
+ * by the user. It unpacks into a temporary folder and renames that when done. The temporary name
+ * comes from mktemp, because process ids are not unique when several pid namespaces share a cache.
+ * A damaged folder is repaired file by file, because other processes may be running from it.
  */
 function makeHeader(parts: Header, length: number): string {
   const { appHash, denoHash, appSize, denoSize, flags, commandFlags, arch, machineCheck } = parts;

@@ -11,8 +11,8 @@ const optionsOf = (folder: string) => ({
 });
 
 /**
- * Calls `body` with a folder that contains the executable `fleet`. Instead of Deno, it contains a
- * script that prints its arguments.
+ * Calls `body` with a folder that contains the executable `fleet`. In this executable, Deno is
+ * replaced by a script that prints its arguments.
  */
 async function withPackage(body: (folder: string) => Promise<void>): Promise<void> {
   const folder = await Deno.makeTempDir();

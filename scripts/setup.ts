@@ -11,7 +11,8 @@ import type { Program, ProgramUser } from "../src/base/programs.ts";
 const APT_TIMEOUT_MS = 10 * 60_000;
 
 /**
- * Installs the programs for labs, for their agents, and for each user in `more`, such as `tests`.
+ * Installs the programs that labs and their agents need. `more` adds further groups of programs,
+ * such as `tests`.
  * @throws Error that names what is missing and how to get it
  */
 export async function setup(...more: readonly ProgramUser[]): Promise<void> {

@@ -12,12 +12,15 @@ export interface Step {
    */
   readonly parts?: readonly (readonly string[])[];
   /**
-   * The parts are folders. Each process loads all their test files as one module, so that shared
-   * modules are loaded once instead of once for each file.
+   * Treats `parts` as lists of folders. Each process imports all of its test files from one module,
+   * so that shared modules load once instead of once per file.
    */
   readonly joined?: boolean;
   readonly deadlineSeconds: number;
-  /** Counts the tests in the summaries that the step prints. Any other step counts as one test. */
+  /**
+   * Takes the test count from the summaries that the step prints. If unset, the whole step counts
+   * as one test.
+   */
   readonly tests?: boolean;
   /**
    * Runs the files of failed tests once more, alone, if there are only a few: a test can fail
@@ -27,8 +30,9 @@ export interface Step {
   /** Shows the output while the step runs, not only after a failure. */
   readonly live?: boolean;
   /**
-   * Runs each test file of a folder, the last argument, in a process of its own. Each entry here is
-   * the environment of a lane. Lanes run at the same time, and their environments keep them apart.
+   * Runs each test file in its own process; the last argument names the folder. The files are
+   * spread over parallel lanes. Each entry holds the environment variables that isolate one lane
+   * from the others.
    */
   readonly lanes?: readonly Readonly<Record<string, string>>[];
   /**
@@ -42,7 +46,7 @@ export interface Totals {
   readonly failed: number;
   /** Failures in a few lines each, to repeat at the end. */
   readonly failures?: readonly string[];
-  /** Failures that did not occur again when their files were repeated, in a few lines each. */
+  /** Flaky tests, which failed but passed on the retry, in a few lines each. */
   readonly unsteady?: readonly string[];
 }
 
@@ -84,12 +88,12 @@ export const OK_STEPS: readonly Step[] = [
   },
 ];
 
-/** If more files fail, the cause is not the machine's load, and no file is repeated. */
+/** If more files than this fail, machine load is not the cause, so none of them is retried. */
 const MAX_SECOND_CHANCES = 3;
 /** How long a step may take to end after SIGTERM, before it gets SIGKILL. */
 const GRACE_MS = 5_000;
 /**
- * How long to read output after the end of a process; a remaining daemon can keep the output open.
+ * How long to keep reading output after a process exits. A leftover daemon can hold the pipe open.
  */
 const DRAIN_MS = 2_000;
 
@@ -125,8 +129,8 @@ async function runStep(step: Step, env: Readonly<Record<string, string>>): Promi
     ? await runLanes(step, step.lanes, env)
     : await runParts(step, step.parts ?? [[]], env);
   const last = step.args.at(-1)!;
-  // If the step ran a single file, repeat this file. The failure may name another file, which
-  // defines the failed part of the test.
+  // If the step ran a single file, retry that file. The file named in the failure may be a
+  // different one, which only defines the part of the test that failed.
   const files = isTestFile(last) && first.failed > 0 ? [last] : first.failedFiles;
   if (
     !step.secondChance || first.cut || files.length === 0 || files.length > MAX_SECOND_CHANCES ||
@@ -202,8 +206,8 @@ function sumOf(runs: readonly Run[]): Run {
 }
 
 /**
- * Each lane runs one file after the other. With `live`, a file's output is shown when it has
- * finished.
+ * Runs test files in parallel lanes, one file at a time per lane. With `live`, a file's output is
+ * shown when the file has finished.
  */
 async function runLanes(
   step: Step,

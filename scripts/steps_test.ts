@@ -61,7 +61,7 @@ const run = (tested: string, options: Partial<Step>) =>
     tests: true,
     ...options,
   }]);
-/** The source of an expression that is true only at its first evaluation. */
+/** Source code of an expression that is true only the first time it is evaluated. */
 const FIRST = `(() => {
   try {
     Deno.mkdirSync("FOLDER/asked");

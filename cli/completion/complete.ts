@@ -27,8 +27,8 @@ export async function complete(words: readonly string[], env: CliEnvironment): P
 const BREAK = /^[=:@]+$/;
 
 /**
- * Joins words that bash has split, such as `zone = b`. For a split `--flag=value`, the word to
- * complete is only `value`, because bash replaces only the part after the `=`.
+ * Rejoins words that bash has split: `zone = b` becomes `zone=b` again. For `--flag=value`, the
+ * word to complete is only `value`, because bash replaces only the part after the `=`.
  */
 function joined(words: readonly string[]): { before: string[]; typed: string } {
   const whole: string[] = [];
@@ -43,7 +43,7 @@ function joined(words: readonly string[]): { before: string[]; typed: string } {
   return flag === undefined ? { before: whole, typed } : { before: [...whole, flag], typed: value };
 }
 
-/** Values by argument name. `host` and `other` are hosts of a lab, which has at most nine. */
+/** Completions by argument name. `host` and `other` name lab hosts; a lab has at most nine. */
 const ARGUMENT_WORDS: Readonly<Record<string, readonly string[]>> = {
   role: ["worker", "manager"],
   host: ["h1", "h2", "h3", "h4", "h5", "h6", "h7", "h8", "h9"],
@@ -115,8 +115,8 @@ async function insideVerb(
 }
 
 /**
- * What the next word means: the value of the flag `option`, or the argument at `position`. With
- * `afterFlags`, the word cannot be a flag.
+ * Determines the role of the next word: the value of the flag `option`, or the positional argument
+ * at `position`. If `afterFlags` is true, the word cannot be a flag.
  */
 function placeOf(command: FleetCommand, before: readonly string[]) {
   let position = 0;

@@ -62,7 +62,7 @@ Deno.test("words that bash has split at = : and @ are put together again", async
   const host = ["-H", "ssh", ":", "//root", "@", "h1", ":", "22"];
   assert.deepEqual(await values(...host, "node", "dr"), ["drain"]);
   assert.deepEqual(await values("service", "scale", "web", "=", "3", "w"), ["worker"]);
-  // Bash replaces only the part behind the `=`, so the answers do not repeat the flag.
+  // Bash replaces only the part after the `=`, so the completions do not repeat the flag.
   assert.deepEqual(await values("node", "update", "--availability", "=", "d"), ["drain"]);
   assert.deepEqual(await values("service", "create", "--network", "="), ["back"]);
   assert.deepEqual(await values("backup", "--passphrase-file", "=", "/ro"), [":files"]);

@@ -56,8 +56,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
   network: { path: "/networks", names: (row) => [at(row, "Name")] },
   task: { path: "/tasks", names: (row) => [at(row, "ID")] },
   token: { path: "/fleet/tokens", names: (row) => [at(row, "ID")] },
-  // The kind is not called `user`, because a service's flag `--user` would then complete to
-  // accounts. That flag takes a user in the container.
+  // Named `person` rather than `user`: otherwise a service's `--user` flag would complete to
+  // account names, although it takes a user inside the container.
   person: {
     path: "/fleet/users",
     names: (row) => [at(row, "Name")],

@@ -134,6 +134,7 @@ Deno.test("a file of contexts that cannot be read is an error, and stays as it i
     assert.deepEqual([code, written], [2, []], argv.join(" "));
     assert.match(err, /cannot read \/home\/ann\/.config\/fleet\/contexts.json: permission denied/);
   }
-  // A folder that the user may not enter holds no contexts of this user.
+  // If the user cannot even see the file, because its folder is inaccessible, there are simply no
+  // contexts.
   assert.equal((await run({}, "context", "show")).code, 0);
 });

@@ -26,8 +26,8 @@ function path(env: CliEnvironment): string {
 }
 
 /**
- * Returns no contexts if there is no file. An unreadable file is an error, because a command would
- * otherwise use another cluster than the user chose.
+ * Returns no contexts if the file does not exist. An unreadable file is an error: ignoring it could
+ * send a command to the wrong cluster.
  * @throws FleetError invalid for an unreadable or damaged file
  */
 export async function readContexts(env: CliEnvironment): Promise<Contexts> {

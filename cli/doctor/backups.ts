@@ -28,8 +28,8 @@ function backupFindings({ Volumes = [] }: Backups): Finding[] {
 }
 
 /**
- * Returns no findings if the manager answers with an error, because an older version has no
- * backups.
+ * Checks the backups. An error response yields no findings, because managers of older versions do
+ * not support backups.
  */
 export async function backups(client: ApiClient): Promise<Finding[]> {
   return backupFindings(

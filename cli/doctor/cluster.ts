@@ -14,7 +14,7 @@ const NAMED_TASKS = 3;
 
 export interface Members extends FleetInfo {
   readonly Managers?: number;
-  /** Managers that count for the majority: all that have caught up. Absent from older agents. */
+  /** Number of voting managers: those that have caught up with the log. Older agents omit it. */
   readonly Voters?: number;
   readonly ManagersReachable?: number;
 }
@@ -108,8 +108,8 @@ export function services(
     }
     if (service.Schedule) {
       if (isStopped(service.Spec)) return ok(Name, "it is stopped, with its schedule");
-      // With the restart condition `any`, tasks run all the time and the schedule only restarts
-      // them. So missing tasks are reported below.
+      // With the restart condition `any`, tasks should run all the time and the schedule only
+      // restarts them. If some are missing, fall through to the warning for ordinary services.
       const isServing = restartPolicyOf(service.Spec).Condition === "any";
       if (!isServing || RunningTasks >= DesiredTasks) return lastRun(Name, service.Schedule, nowMs);
     }
@@ -131,8 +131,8 @@ export function services(
 }
 
 /**
- * How many tasks must run now. The API counts all concurrent tasks of a job as desired, even when
- * the job is complete.
+ * How many tasks must run now. `DesiredTasks` is too high for a finished job, because the API keeps
+ * reporting the job's full concurrency there.
  */
 function wantedTasks({ ServiceStatus = {}, Spec }: ApiService): number {
   const { DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus;
@@ -143,8 +143,8 @@ function wantedTasks({ ServiceStatus = {}, Spec }: ApiService): number {
 }
 
 /**
- * States of runs to warn about. The state `running` is not listed: if a run hangs, the next run is
- * skipped, and that causes the warning.
+ * Run states that cause a warning. `running` is not among them: a hung run is noticed anyway,
+ * because the next run is then skipped.
  */
 const BAD_RUNS: Readonly<Record<string, string>> = {
   failed: "failed",

@@ -150,7 +150,7 @@ function ask(env: VerbContext["env"], name: string, get: () => Promise<Health>) 
   const answer = get().then((health) => ({ health, atMs: (started + env.now()) / 2 }));
   return {
     health: answer.then(({ health }) => health, () => undefined),
-    // If a report lacks fields (an older agent, a faulty node), only the check of its node fails.
+    // A report from an older agent or a faulty node may lack fields. Fail only that node's check.
     findings: answer.then(({ health, atMs }) => examine(name, health, atMs)).catch(
       (error): Finding[] => [
         trouble(

@@ -5,7 +5,7 @@ import { ConnectError } from "../client.ts";
 import { ok, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 
-/** Limit for the number of findings on domains without a problem. */
+/** At most this many working domains are listed. */
 const MAX_NAMED = 50;
 
 function whereTo({ To, Service, Port, Until }: ListedDomain): string {

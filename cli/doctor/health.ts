@@ -29,8 +29,8 @@ export interface Health {
   /** Programs that the agent needs and the machine lacks; absent from older agents. */
   readonly Programs?: { readonly Required?: Lacking; readonly Optional?: Lacking };
   /**
-   * Outside addresses that the node cannot reach, because one of its overlay networks uses the same
-   * subnet; absent from older agents.
+   * External addresses that the node cannot reach, because one of its overlay networks uses the
+   * same subnet. Older agents omit this field.
    */
   readonly Hidden?: readonly {
     readonly network: string;
@@ -45,8 +45,8 @@ export interface Health {
     /** `ipvs` or `nftables`. */
     readonly Mesh: string;
     /**
-     * Number of network settings that other programs changed and the agent restored, since the
-     * agent's start.
+     * How many network settings the agent has had to restore since it started, after other programs
+     * changed them.
      */
     readonly Drift: number;
     readonly Problems: Readonly<Record<string, string>>;
@@ -54,8 +54,8 @@ export interface Health {
   readonly Disks: readonly Disk[];
   readonly Mtu: number;
   /**
-   * Advertised address that the machine no longer has; empty when it has the address, and absent
-   * from older agents.
+   * The node's advertised address, if the machine has lost it; otherwise empty. Older agents omit
+   * this field.
    */
   readonly LostAddress?: string;
   /** Expiry of the node's certificate, in milliseconds since 1970; 0 outside a cluster. */
@@ -114,7 +114,8 @@ function programs(name: string, { Programs = {} }: Health): Finding[] {
 }
 
 /**
- * Users paste fixes into a shell, so a node's command is shown only if it just installs packages.
+ * The advice for missing programs. Users paste it into a shell, so the command that the node
+ * reported is shown only if it does nothing but install packages.
  */
 const installText = (name: string, { Install }: Lacking) =>
   `${isInstallCommand(Install) ? Install : "install the missing programs"} on ${name}`;
@@ -124,7 +125,9 @@ const lackingText = ({ Names, Without }: Lacking) =>
     Without.join("; ")
   }`;
 
-/** Whether a problem is only a missing program, which is reported once for the whole node. */
+/**
+ * Whether a problem is caused by a missing program. Missing programs are reported once per node.
+ */
 const isToldOnce = ({ Programs }: Health, problem: string) =>
   [Programs?.Required, Programs?.Optional].some((lacking) =>
     lacking?.Names.some((name) => problem.includes(notInstalled(name)))

@@ -64,8 +64,8 @@ export function matrix({ Nodes, Results }: Report): string {
 }
 
 /**
- * One line for each failure, then one for each other result with a reason. Omits reasons that only
- * say `not tried`, as the table does.
+ * One line for each failure, then one for each other result that has a reason. Skips the reason
+ * `not tried`, which the table already shows.
  */
 export function reasons({ Nodes, Results }: Report): string[] {
   const names = new Map(Nodes.map(({ ID, Name }) => [ID, Name]));

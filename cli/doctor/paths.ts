@@ -82,9 +82,9 @@ async function dataPaths(
 }
 
 /**
- * The result of a UDP test between two nodes. `sure` is set for a test on the data path's own port.
- * Another port may be blocked by a firewall that allows the data path, so a failure there is only a
- * warning.
+ * Evaluates a UDP test between two nodes. `sure` means that the test used the real data path port.
+ * A failure on any other port is only a warning, because a firewall may block that port and still
+ * allow the data path.
  */
 export function verdict(
   from: string,
@@ -128,7 +128,7 @@ function summed(found: readonly (Finding | undefined)[], fine: string): Finding[
   return bad.length > 0 ? bad : [ok("network", `${fine} (${found.length} tried)`)];
 }
 
-/** Tries each node in `from` with the next `count` others in `to`, by default with all. */
+/** Pairs each node in `from` with the next `count` nodes in `to` (default: all) and tests them. */
 async function eachPair(
   from: readonly ApiNode[],
   to: readonly ApiNode[],

@@ -65,7 +65,7 @@ export const verb: Verb<{ readonly lines?: number }> = {
   },
 };
 
-/** The distinct errors of the tasks in full, newest first. */
+/** The tasks' error messages, untruncated and without duplicates, newest first. */
 function reasonsOf(tasks: readonly ApiTask[]): string[] {
   const sorted = tasks.toSorted((a, b) => a.CreatedAt < b.CreatedAt ? 1 : -1);
   return [...new Set(sorted.flatMap(({ Status }) => Status?.Err ? [`  ${Status.Err}\n`] : []))];
@@ -102,7 +102,7 @@ async function showLogs(
   service: ApiService,
   lines: number,
 ): Promise<void> {
-  // The API returns this many lines of each task, but only the end of the whole log is shown.
+  // `tail` applies to each task, so the combined log is cut to `lines` again below.
   const query = { stdout: true, stderr: true, tail: lines };
   const response = await client.request("GET", `/services/${segment(service.ID)}/logs`, { query });
   env.stdout.write(`\nLast lines\n`);

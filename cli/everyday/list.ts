@@ -70,8 +70,8 @@ export const verb: Verb<Flags> = {
 };
 
 /**
- * Whether a job's task has ended. The API's filter does not leave out such tasks, because their
- * desired state stays `complete`.
+ * Whether a job's task has finished. The API's desired-state filter still returns finished tasks,
+ * because their desired state remains `complete`.
  */
 function isDone({ DesiredState, Status }: ApiTask): boolean {
   return DesiredState === "complete" && isTerminal(Status?.State ?? "new");

@@ -59,7 +59,7 @@ async function restart(
   return await waitForService(context, id, { quiet });
 }
 
-/** Stop-first for host ports, since only one task on a node can have the port. */
+/** Uses stop-first if the service has host ports: only one task per node can bind such a port. */
 export function restartOrder({ EndpointSpec }: ServiceSpec): "start-first" | "stop-first" {
   const hostPorts = EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === "host");
   return hostPorts ? "stop-first" : "start-first";

@@ -6,9 +6,9 @@ import { orDidYouMean } from "../nearest.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 
 /**
- * The services that `patterns` name: by name, by id or its prefix, or by a pattern with `*` and
- * `?`. A pattern that matches several services needs `all`, so that a mistyped pattern cannot stop
- * every service.
+ * Finds the services that match `patterns`: a name, an id, an id prefix, or a glob with `*` and
+ * `?`. A glob may match several services only if `all` is set, so that a typo cannot stop every
+ * service.
  * @throws FleetError not-found, conflict
  */
 export async function chosenServices(

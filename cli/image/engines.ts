@@ -22,9 +22,9 @@ export interface Builder {
 const LOCAL_ENGINE = "unix:///var/run/docker.sock";
 
 /**
- * Chooses the engine that builds: the engine of the node `on`, or by default of the node whose
- * agent fleet is connected to. If that agent is on another machine, this machine's own engine is
- * preferred, if it can push to the cluster.
+ * Chooses the Docker Engine for a build. If `on` names a node, uses that node's engine. The default
+ * is the engine of the connected node. If that node is remote, the local engine is preferred,
+ * provided it can push to the cluster.
  * @throws FleetError not-found, unavailable
  */
 export async function chooseBuilder(
@@ -64,9 +64,10 @@ async function isConnectedNode(client: ApiClient, reference: string): Promise<bo
 }
 
 /**
- * Returns this machine's engine, or undefined if the engine cannot push to the cluster. Engines
- * push to a loopback address, which this function forwards to the connected agent. An engine with a
- * loopback of its own cannot use the address: in a virtual machine, as on macOS, or rootless.
+ * Returns this machine's engine, or undefined if it cannot push to the cluster. The engine pushes
+ * to a loopback address, which this function forwards to the connected agent. That does not work
+ * for an engine with a separate loopback interface, such as a rootless engine or one in a virtual
+ * machine (macOS).
  */
 async function ownEngine({ client, env }: VerbContext): Promise<Builder | undefined> {
   const host = env.variable("DOCKER_HOST") || LOCAL_ENGINE;
@@ -144,7 +145,7 @@ interface PushLine {
 }
 
 /**
- * Sends an image of an engine into the cluster. Layers that the cluster has are not sent.
+ * Pushes an image from an engine to the cluster, skipping layers that the cluster already has.
  * @throws FleetError with the engine's reason
  */
 export async function pushImage(

@@ -53,14 +53,14 @@ export interface ImportPlan {
   readonly secrets: readonly ApiSecret[];
   readonly configs: readonly ApiConfig[];
   /**
-   * Specs that name networks instead of using their ids. For secrets and configs, the specs still
-   * have the ids of the source cluster.
+   * Service specs. They refer to networks by name, but to secrets and configs still by their ids in
+   * the source cluster.
    */
   readonly services: readonly ServiceSpec[];
   readonly nodes: readonly NodeChange[];
   /**
-   * Secrets to create by hand, because a Swarm does not reveal their data, with the services that
-   * need them.
+   * Secrets that the user must create by hand, each with the services that need it. A Swarm does
+   * not reveal secret data.
    */
   readonly missingSecrets: ReadonlyMap<string, readonly string[]>;
   /** Objects that cannot be imported, with the reason. */
@@ -76,8 +76,8 @@ const OWN_NETWORKS = new Set(["ingress", "docker_gwbridge"]);
 const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
 
 /**
- * Plans the import of everything in `from` that is missing in `to`, so a second run continues an
- * interrupted one.
+ * Plans the import of every object in `from` that `to` lacks. Running an interrupted import again
+ * therefore resumes it.
  */
 export function planImport(
   from: ClusterPicture,
@@ -174,8 +174,8 @@ function unsupported(spec: ServiceSpec): string | undefined {
 }
 
 /**
- * The spec with networks by name. The importer replaces the ids of secrets and configs later, once
- * the new ones exist.
+ * Replaces the network ids in a spec with names. The importer replaces the ids of secrets and
+ * configs later, once the new ones exist.
  */
 function serviceSpec(spec: ServiceSpec, from: ClusterPicture, stopped: boolean): ServiceSpec {
   const names = new Map(from.networks.map(({ Id, Name }) => [Id, Name]));

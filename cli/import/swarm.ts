@@ -71,13 +71,13 @@ export const verb: Verb<Flags> = {
 async function connectToEngine(host: string, env: CliEnvironment): Promise<ApiClient> {
   const folder = env.variable("FLEET_CERT_PATH") || env.variable("DOCKER_CERT_PATH");
   if (isPlain(host, folder)) return connect(host, "none");
-  // Pass an empty token, because FLEET_TOKEN is only for fleet's agents.
+  // The empty token overrides FLEET_TOKEN, which must only be sent to fleet's agents.
   return connect(host, await clientTls(host, env, folder, ""));
 }
 
 /**
- * Whether to connect to an engine without TLS: on port 2375, which Docker uses without TLS, or
- * without certificates, like Docker's client.
+ * Whether to connect to an engine without TLS. True on port 2375, Docker's plain HTTP port. Also
+ * true if no certificates are configured, as in Docker's client.
  */
 export function isPlain(host: string, certPath: string | undefined): boolean {
   return host.startsWith("tcp://") && (!certPath || /:2375\/?$/.test(host));
@@ -88,7 +88,7 @@ async function pictureOf(client: ApiClient, foreign: boolean): Promise<ClusterPi
   const { Swarm } = await client.get<ApiInfo>("/info").catch((error: unknown) => {
     const denied = messageOf(error).startsWith("permission denied");
     if (!foreign || denied || !(error instanceof ConnectError)) throw error;
-    // The client's own message names fleet's agent, but this is a Docker Engine.
+    // Replace the error message: it speaks of fleet's agent, but this host is a Docker Engine.
     throw new FleetError(
       "unavailable",
       `no Docker Engine answers at ${client.host}: give --from the address of one that is a manager of the Swarm, ` +
@@ -128,7 +128,7 @@ async function readSecrets(
       checkFileObjectName("secret", Name);
       out.set(Name, toBase64(await env.readFile(`${folder}/${Name}`)));
     } catch (error) {
-      // The plan lists a secret without a file as missing.
+      // Ignore a secret that has no file: the plan reports it as missing.
       if (!["invalid", "not-found"].includes(kindOf(error))) throw error;
     }
   }
@@ -171,7 +171,7 @@ async function apply(
   }
   for (const spec of plan.services) {
     await attempt(`service ${spec.Name}`, async () => {
-      // Replace the ids of the Swarm's secrets and configs by those of this cluster, by name.
+      // Look up the secrets and configs by name, and replace their Swarm ids with this cluster's.
       const held = spec.TaskTemplate?.ContainerSpec?.Privileges?.CredentialSpec?.Config;
       const ids = await resolveReferences(client, { ...referencesOf(spec), networks: [] });
       const body = withIds(

@@ -65,8 +65,8 @@ export const verb: Verb<Flags> = {
     );
     const id = /^node=(\w+)$/m.exec(said)?.[1];
     print(said.replace(/^node=.*$/m, "").trim());
-    // The machine reports this id itself. If it reported the id of another node, `fleet ssh` and
-    // `machine env` for that node would connect to this machine.
+    // Do not trust the id that the machine reported. If it claimed an existing node's id,
+    // `fleet ssh` and `machine env` for that node would be redirected to the new machine.
     if (id && before.has(id)) {
       throw new FleetError(
         "conflict",
@@ -93,8 +93,8 @@ async function install(
     warn(`Installing fleet on ${machine} from ${releases} …`);
     const settings = `${keyed}FLEET_RELEASES=${quoted(releases)}`;
     if (keyed !== "" && !unsigned) {
-      // This machine sends install.sh, which verifies the downloaded release with the known key. So
-      // the download may use an untrusted connection.
+      // Send our own copy of install.sh, which verifies the downloaded release against the known
+      // key. The download is then safe even over an untrusted connection.
       const run = `${SUDO}$sudo env ${settings} sh -s -- --yes >&2`;
       await onMachine(env, machine, run, await env.installScript());
       return;

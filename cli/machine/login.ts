@@ -38,7 +38,7 @@ export const verb: Verb<Flags> = {
     const command = words[0] === "--" ? words.slice(1) : words;
     const node = await getNode(client, reference);
     const asked = via === undefined ? undefined : await client.get<ApiInfo>("/info");
-    // The node that fleet is connected to over SSH is reached directly, without a jump host.
+    // If the target is the node that we are already connected to over SSH, no jump host is needed.
     const itself = asked?.Swarm?.NodeID === node.ID;
     const known = itself ? via : sshOf(node);
     const address = node.Status.Addr;

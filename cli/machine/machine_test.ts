@@ -32,8 +32,7 @@ const NODES = [
 ];
 
 /**
- * Answers for three nodes, one of them added over SSH. Accepts changes, but the nodes stay the
- * same.
+ * Mocks a cluster of three nodes, one of them added over SSH. Updates succeed but have no effect.
  */
 function cluster(request: SeenRequest): unknown {
   const { method, path } = request;

@@ -68,9 +68,9 @@ export const verb: Verb<Flags> = {
 };
 
 /**
- * Refuses to remove the manager that this command is connected to: after its demotion, that manager
- * could not remove its own node. Allows the only manager here, because the cluster refuses its
- * demotion.
+ * Refuses to remove the manager that this command is connected to: once demoted, it could not
+ * remove its own node. The cluster's only manager passes this check, because demoting it fails
+ * later anyway.
  * @throws FleetError conflict
  */
 async function refuseOwnManager(client: ApiClient, node: ApiNode): Promise<void> {
@@ -87,9 +87,9 @@ async function refuseOwnManager(client: ApiClient, node: ApiNode): Promise<void>
 }
 
 /**
- * Refuses a machine that is a manager of this cluster under another name: without a demotion, it
- * would still count towards the majority. The machine itself reports its node id. A false id cannot
- * change another node, because the id is used only for this check.
+ * Refuses a machine that turns out to be a manager of this cluster under another name. If it were
+ * removed without a demotion, it would still count towards the quorum. The check trusts the node id
+ * that the machine reports. That is safe, because the id is not used to change anything.
  * @throws FleetError conflict
  */
 async function refuseUnknownManager({ client, env }: VerbContext, machine: string): Promise<void> {

@@ -48,7 +48,7 @@ export async function drainOne(
 
 /**
  * Waits until a drained node has no tasks left, and then says whether the node can be stopped.
- * Meanwhile, prints the remaining tasks and what keeps them. Ctrl-C ends the wait, not the
+ * Meanwhile, prints the remaining tasks and why they are still there. Ctrl-C ends the wait, not the
  * draining.
  * @throws NotConvergedError when the timeout has passed
  */
@@ -128,7 +128,8 @@ function describe(left: readonly Left[]): string {
 }
 
 /**
- * Says whether the node can be stopped: for a manager, only if the other managers are a majority.
+ * Says whether the node is safe to stop. A manager is safe to stop only if the other managers still
+ * form a quorum.
  */
 async function lastWord(client: ApiClient, nodeId: string): Promise<string> {
   const nodes = await client.get<ApiNode[]>("/nodes");

@@ -3,8 +3,8 @@ import type { ApiNode } from "../api_types.ts";
 import { hostname } from "../upgrade/nodes.ts";
 
 /**
- * A node whose machine has a new host name. `fix` says how to rename the node; it is absent if
- * another node that is not down has the new name.
+ * A node whose machine has a new host name. `fix` says how to rename the node; it is absent if a
+ * live node already uses the new name.
  */
 export interface HostNameNote {
   readonly node: string;

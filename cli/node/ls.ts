@@ -40,7 +40,8 @@ export const verb: Verb<ListFlags> = {
       client.get<ApiNode[]>("/nodes", { query: { filters } }),
       flags.quiet ? "" : ownNodeId(client),
     ]);
-    // The default table has no TLS column. Other formats may show it, which needs the cluster's CA.
+    // Fetch the cluster's CA only for custom formats, which may show the TLS status. The default
+    // table has no such column.
     const needsTls = !flags.quiet && Boolean(flags.format) && flags.format !== "table";
     const cluster = needsTls ? await client.get<ApiSwarm>("/swarm") : undefined;
     env.stdout.write(renderNodes(nodes, self, cluster, flags));

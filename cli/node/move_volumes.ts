@@ -17,7 +17,8 @@ export async function volumesInUse(
 
 /** Moves the volumes in use on a node to other nodes. @throws FleetError */
 export async function moveVolumes(context: VerbContext, nodeId: string): Promise<void> {
-  // Read the list again after each move, because volumes of the same tasks move together.
+  // Fetch the list again after each move: a move also takes along the other volumes of the same
+  // tasks.
   for (;;) {
     const [volume] = await volumesInUse(context, nodeId);
     if (!volume) return;

@@ -4,17 +4,17 @@ import { hostname } from "../upgrade/nodes.ts";
 import type { VerbContext } from "../verb.ts";
 
 /**
- * Time limit for {@link settledNodes}. After a change of leader, a node has the state `unknown`
- * until it reconnects, usually for a moment. A node that stays silent is marked as down, by default
- * after 30 s (six heartbeat periods), half of this limit.
+ * Timeout of {@link settledNodes}. After a leader change, each node is `unknown` until it
+ * reconnects, which usually takes a moment. A node that does not reconnect is marked as down after
+ * six heartbeat periods, 30 s by default. The timeout is twice that.
  */
 const SETTLE_MS = 60_000;
 const POLL_MS = 500;
 
 /**
  * Returns the nodes once none has the state `unknown`, or after {@link SETTLE_MS}. Prints one line
- * if it has to wait. For verbs that would otherwise mistake a node that is reconnecting for a
- * missing one.
+ * if it has to wait. Verbs call this so that they do not mistake a reconnecting node for a lost
+ * one.
  */
 export async function settledNodes(
   { client, env, warn }: Pick<VerbContext, "client" | "env" | "warn">,

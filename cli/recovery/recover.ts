@@ -11,7 +11,7 @@ interface Flags {
 
 interface Managers extends FleetInfo {
   readonly Managers?: number;
-  /** Managers that count for the majority: all that have caught up. Absent from older agents. */
+  /** Number of voting managers: those that have caught up with the log. Older agents omit it. */
   readonly Voters?: number;
   readonly ManagersReachable?: number;
 }

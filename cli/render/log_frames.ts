@@ -17,7 +17,7 @@ export async function* readLogFrames(
   for await (const frames of readLogBatches(chunks)) yield* frames;
 }
 
-/** Like {@link readLogFrames}, but yields the frames that each chunk completes as one array. */
+/** Like {@link readLogFrames}, but yields the frames in batches, one array per input chunk. */
 export async function* readLogBatches(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<readonly LogFrame[]> {

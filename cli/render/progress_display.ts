@@ -39,7 +39,8 @@ function plainDisplay(output: OutputStream): ProgressDisplay {
   return {
     show(lines) {
       for (const line of lines) {
-        // Skip the states of single tasks. Only their lines and `job progress` have a `step`.
+        // Skip the per-task lines. Apart from `job progress`, they are the only lines with a
+        // `step`.
         if (line.step !== undefined && line.id !== "job progress") continue;
         const text = line.id === "job complete" ? line.id : `${line.id}: ${line.text}`;
         if (line.text === "" && line.id !== "job complete") continue;

@@ -27,7 +27,7 @@ export type Outcome =
 export interface ProgressState {
   /** In order of first appearance, which is the order on the screen. */
   readonly lines: readonly ProgressLine[];
-  /** Time in ms when all tasks were first seen running; absent while a task does not run. */
+  /** Time in ms when all tasks were first seen running; absent while any task is not running. */
   readonly convergedAt?: number;
   readonly rollback: boolean;
   /** Display numbers of the slots, from 1, in order of first appearance. */
@@ -41,7 +41,7 @@ export interface ProgressState {
 
 export const INITIAL_PROGRESS: ProgressState = { lines: [], rollback: false, slots: new Map() };
 
-/** Services with more tasks than this have no lines for single tasks. */
+/** Above this number of tasks, the display omits the per-task lines. */
 export const MAX_BARS = 20;
 /** Replaces the line with the same id as `line`, or appends `line`. */
 export function withLine(state: ProgressState, line: ProgressLine): ProgressState {

@@ -3,7 +3,7 @@ import { MAX_BARS, withLine } from "./progress_state.ts";
 import type { Observation, ProgressLine, ProgressState } from "./progress_state.ts";
 import { shortId } from "./text.ts";
 
-/** Steps of a task's bar by state; tasks in other states are ignored. */
+/** How far a task's progress bar is filled in each state. Tasks in other states are ignored. */
 const STEPS: Readonly<Record<string, number>> = {
   new: 1,
   allocated: 2,
@@ -96,8 +96,8 @@ function isRunning(task: ApiTask): boolean {
 }
 
 /**
- * Assigns display numbers to new slots. `ids` has `number/wanted` for each slot whose number is at
- * most `wanted`.
+ * Assigns display numbers to new slots. `ids` maps each slot to a label such as `2/5`, and omits
+ * slots numbered above `wanted`.
  */
 export function slotNumbers(
   state: ProgressState,
@@ -134,8 +134,8 @@ function overallLine(running: number, wanted: number, rollback: boolean): Progre
 }
 
 /**
- * A task's line: its error or its bar. Undefined if the task is past the end of the bar; the old
- * line then stays.
+ * The line for a task, showing its error or its progress bar. Returns undefined if the task is past
+ * the bar's last state, so that the display keeps the previous line.
  */
 export function taskLine(
   id: string,

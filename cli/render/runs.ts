@@ -7,7 +7,7 @@ import { naturalCompare } from "./natural_sort.ts";
 import { renderTable } from "./table.ts";
 import { ago, shortId } from "./text.ts";
 
-/** Missed runs are counted up to this number. */
+/** The count of missed runs is capped at this number. */
 const MANY = 1_000;
 
 const SCHEDULE_LIST: ListShape = {

@@ -4,12 +4,13 @@ import { segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
 
 const LOOK_MS = 300;
-/** Enough for three stacks of a commit: a stack that does not converge fails after 10 minutes. */
+/** Long enough to deploy three stacks, each of which may take 10 minutes before it times out. */
 const TIMEOUT_MS = 30 * 60_000;
 
 /**
  * Waits until the leader has read the repository and deployed its stacks, and prints the result of
- * each stack. @returns the exit code
+ * each stack.
+ * @returns the exit code
  */
 export async function followRepo(
   { client, env, print, warn }: VerbContext,

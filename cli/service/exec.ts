@@ -22,8 +22,8 @@ const READ_BYTES = 64 * 1024;
 const RESIZE_ATTEMPTS = 5;
 const RESIZE_WAIT_MS = 10;
 /**
- * After the connection has ended, the exit code is polled for two seconds in total. If the command
- * still runs then, the connection was lost.
+ * After the connection closes, the exit code is polled for up to two seconds. If the command is
+ * still running by then, the connection must have been lost.
  */
 const EXIT_LOOKS = 20;
 const EXIT_WAIT_MS = 100;
@@ -101,8 +101,9 @@ async function exitCode(
 }
 
 /**
- * Keeps the command's terminal as large as this terminal. With `input`, sets this terminal to raw
- * mode, so that every key reaches the command. Returns a function that restores the terminal.
+ * Keeps the size of the remote terminal in sync with the local one. With `input`, also switches the
+ * local terminal to raw mode, so that every key reaches the command. Returns a function that
+ * restores the terminal.
  */
 function terminal(
   client: ApiClient,

@@ -58,8 +58,8 @@ export const verb: Verb<Flags> = {
           since: flags.since === undefined ? undefined : sinceText(flags.since, env.now()),
           timestamps: flags.timestamps,
           tail: flags.tail,
-          // Request the details, which hold the origin of each line. Lines of a terminal are
-          // printed as received, so request their details only with `--details`.
+          // The details say which task wrote each line. TTY output is printed unparsed, so for a
+          // TTY request them only if the user passed `--details`.
           details: !source.tty || flags.details,
         },
         signal: controller.signal,
@@ -141,7 +141,7 @@ async function printFrames(
   const decoder = new TextDecoder();
   const placeOf = placeFinder(client, names);
   const { write, flush } = joinedOutput();
-  /** By stream, the task whose latest output has no line break yet. */
+  /** For each stream, the task that has left an unfinished line on it. */
   const unfinished = new Map<OutputStream, string>();
   let width = 0;
   let failed = false;
@@ -167,8 +167,9 @@ async function printFrames(
       }
       if (flags.details && line.details !== "") out += `${printableLine(line.details)} `;
       const stream = frame.stream === "stderr" ? env.stderr : env.stdout;
-      // The engine splits long lines, even within a character. Join the parts again if no origin or
-      // time precedes them. Output of another task starts on a new line.
+      // The engine splits long lines, even in the middle of a character. Rejoin the parts, unless
+      // lines are printed with a prefix such as the task or the time. If another task's output
+      // comes in between, start it on a new line.
       const hasEnd = line.text.endsWith("\n");
       const end = out === "" || hasEnd ? "" : "\n";
       const { taskId } = line.context;

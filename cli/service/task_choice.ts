@@ -5,7 +5,7 @@ import type { ApiClient } from "../client.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { segment } from "../query.ts";
 
-/** Limit for the running tasks that an error lists. */
+/** An error message lists at most this many running tasks. */
 const MAX_NAMED = 5;
 
 /** A running task and the id of its container. */
@@ -15,8 +15,8 @@ export interface RunningTask {
 }
 
 /**
- * Finds the running task of a service (in the lowest slot), of a slot (`web.2`) or of a node
- * (`web.h2`), or the task with this id or name.
+ * Finds a running task. `reference` is a service (its lowest slot is used), a slot such as `web.2`,
+ * a service on a node such as `web.h2`, or a task's id or name.
  * @throws FleetError not-found
  */
 export async function chooseTask(client: ApiClient, reference: string): Promise<RunningTask> {

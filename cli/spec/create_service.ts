@@ -71,7 +71,7 @@ export function createServiceSpec(
   return spec;
 }
 
-/** Keeps only the last entry of each variable, at its own position. */
+/** Removes duplicate variables. The last occurrence wins and keeps its position. */
 function mergedEnvironment(entries: readonly string[]): string[] {
   const byName = new Map<string, string>();
   for (const entry of entries) {

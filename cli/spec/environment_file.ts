@@ -24,8 +24,8 @@ export function parseEnvironmentFile(
 }
 
 /**
- * Adds the value that `variable` returns to a bare `NAME`. Without a value, the name stays bare,
- * which unsets the variable in the container.
+ * Expands a bare `NAME` to `NAME=value`, using `variable` to look up the value. If there is no
+ * value, the name stays bare, which unsets the variable in the container.
  */
 export function withValue(text: string, variable: (name: string) => string | undefined): string {
   if (text.includes("=")) return text;

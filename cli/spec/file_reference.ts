@@ -20,7 +20,8 @@ export function parseFileReference(kind: "secret" | "config", text: string): Fil
   const fields = parseFields(text);
   const only = fields.length === 1 ? fields[0] : undefined;
   const result = { source: "", target: "", uid: "0", gid: "0", mode: DEFAULT_MODE };
-  // Take a bare name from `text`, because `parseFields` lower-cases keys.
+  // For a bare name, use the original `text`: `parseFields` treats the name as a key and
+  // lower-cases it.
   if (only && only.value === undefined) result.source = text.trim();
   else {
     for (const { key, value } of fields) {

@@ -36,7 +36,7 @@ export function restartPolicy(flags: ServiceFlags, now: RestartPolicy = {}): Res
 }
 
 /**
- * Docker's defaults for the fields that no flag sets, when a service gets its first update or
+ * Docker's defaults. They fill in the remaining fields when a service gets its first update or
  * rollback setting.
  */
 const UPDATE_DEFAULTS: UpdateConfig = {
@@ -117,7 +117,7 @@ export function healthcheck(
     return { Test: ["NONE"] };
   }
   if (!unlessEmpty(given)) return now;
-  // A new setting, such as the interval, enables a disabled health check again.
+  // Setting any health option, such as the interval, re-enables a disabled health check.
   const { Test: test, ...rest } = now ?? {};
   return { ...rest, ...(test && test[0] !== "NONE" ? { Test: test } : {}), ...given };
 }

@@ -16,8 +16,9 @@ export function parsePublish(text: string): PortConfig[] {
 }
 
 /**
- * Labels for the `source=` setting of published ports, because Docker's API has no field for it.
- * @throws FleetError invalid without a published port, which is part of the label's name
+ * Converts the `source=` setting of published ports to labels, because Docker's API has no field
+ * for it.
+ * @throws FleetError invalid if the published port is missing, because the label's name contains it
  */
 export function sourceLabels(texts: readonly string[]): Record<string, string> {
   const labels: Record<string, string> = {};

@@ -105,8 +105,8 @@ function dns(now: ContainerSpec["DNSConfig"], flags: UpdateFlags): ContainerSpec
 }
 
 /**
- * Returns a test for the references that `--secret-rm` or `--config-rm` removes. Each value in
- * `removed` is a name or, if no reference has this name, a target.
+ * Returns a predicate that selects the references to remove for `--secret-rm` or `--config-rm`.
+ * Each value in `removed` is matched against the names or, if no name matches, against the targets.
  */
 function removedFiles<R extends { readonly File?: { readonly Name?: string } }>(
   now: readonly R[] | undefined,

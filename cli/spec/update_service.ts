@@ -36,8 +36,8 @@ export function updateReferencesOf(flags: UpdateFlags): References {
 }
 
 /**
- * Applies the flags of `service update` to `spec`, changing only what they name. @throws FleetError
- * invalid
+ * Applies the flags of `service update` to `spec`, and leaves all other settings unchanged.
+ * @throws FleetError invalid
  */
 export function updateServiceSpec(
   spec: ServiceSpec,
@@ -183,8 +183,8 @@ function endpoint(now: ServiceSpec["EndpointSpec"], flags: UpdateFlags) {
 }
 
 /**
- * The service's labels without the `source=` settings of ports that `--publish-rm` removes, so that
- * a port published again starts with the default.
+ * The service's labels, minus the `source=` labels of the ports in `--publish-rm`. If such a port
+ * is published again later, it starts with the default setting.
  */
 function withoutSources({ Labels = {}, EndpointSpec }: ServiceSpec, flags: UpdateFlags) {
   const kept = keptPorts(EndpointSpec?.Ports, flags).map(({ PublishedPort }) => PublishedPort);

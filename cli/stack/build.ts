@@ -10,9 +10,9 @@ import type { Builder } from "../image/engines.ts";
 import type { VerbContext } from "../verb.ts";
 
 /**
- * Removes `build:` from services whose image is pulled instead of built. With `--build=false`,
- * these are all services. Otherwise, these are the services whose build folder is missing on this
- * machine, as for a published compose file.
+ * Removes `build:` from services whose image must be pulled instead. With `--build=false`, that
+ * applies to every service. Otherwise it applies where the build folder is missing on this machine,
+ * as is common with a published compose file.
  * @throws FleetError invalid if such a service has no image
  */
 export async function withSources(
@@ -113,8 +113,8 @@ async function build(
       DOCKER_HOST: host,
       DOCKER_BUILDKIT: job.hasBuildKit ? "1" : "0",
       DOCKER_CONTEXT: "",
-      // Attestations contain times: an unchanged image would get a new digest, and its tasks would
-      // be replaced.
+      // Disable attestations: their timestamps would give an unchanged image a new digest, and its
+      // tasks would be replaced.
       BUILDX_NO_DEFAULT_ATTESTATIONS: "1",
       ...secretVariables(job),
     },
@@ -172,8 +172,8 @@ export function buildArguments({ image, build, file, lookup, flags }: Job): stri
 }
 
 /**
- * Variables with secrets of the build, for the docker client's environment. Some may be set only in
- * a file such as `.env`, which the client does not read.
+ * The environment variables that hold build secrets. They are passed to the docker client
+ * explicitly, because some may come from a file such as `.env`, which the client does not read.
  */
 function secretVariables({ build, file, lookup }: Job): Record<string, string> {
   const names = (build.secrets ?? []).flatMap(({ source }) =>

@@ -20,7 +20,7 @@ export function changedNetworks(
   });
 }
 
-/** Settings missing from the API's answer count as equal. */
+/** Lists the settings that differ. Settings that the API does not report are not compared. */
 function differencesOf(wanted: NetworkRequest, found: ApiNetwork): string[] {
   const differences: string[] = [];
   const compare = (name: string, is: unknown, should: unknown) => {
@@ -46,7 +46,10 @@ function differencesOf(wanted: NetworkRequest, found: ApiNetwork): string[] {
   return differences;
 }
 
-/** An empty value means set, because options such as `encrypted` have no value. */
+/**
+ * Formats a setting. An empty value is shown as "set", because options such as `encrypted` have no
+ * value.
+ */
 function shown(value: unknown): string {
   return value === undefined ? "not set" : value === "" ? "set" : String(value);
 }

@@ -48,7 +48,7 @@ export interface DeployFlags extends ComposeFlags {
   readonly withRegistryAuth?: boolean;
 }
 
-/** Options for other callers than the command line, such as deployments from Git. */
+/** Options for callers other than the command line, such as deployments from Git. */
 export interface DeployHooks {
   /**
    * Called before the stack changes, but after its images are built.
@@ -179,8 +179,8 @@ async function checkPolicy(client: ApiClient, plan: StackPlan): Promise<void> {
 }
 
 /**
- * Applies the plan in Docker's order: prune, networks, secrets, configs, services. @returns the
- * services by name
+ * Applies the plan in Docker's order: prune, networks, secrets, configs, services.
+ * @returns the services by name
  */
 async function apply(
   context: VerbContext,
@@ -236,8 +236,8 @@ async function withExternalIds(
 }
 
 /**
- * Creates a secret or config, or changes its labels or data. @returns its id, which is new if the
- * data changed
+ * Creates a secret or config, or changes its labels or data.
+ * @returns its id, which is new if the data changed
  */
 async function applyFile(
   { client }: VerbContext,
@@ -265,8 +265,8 @@ async function applyFile(
     });
   } else if (step === "rotate") {
     say(`Updating ${kind} ${name} (new version)`);
-    // The managers give the new version to all services that use the file. `Except` spares the
-    // stack's own services, which `applyService` updates later.
+    // The managers switch every service that uses the file to the new version. `Except` excludes
+    // the stack's own services, which `applyService` updates later.
     const path = `/fleet/${kind}s/${segment(current!.ID)}/rotate`;
     const created = await client.post<{ ID: string }>(path, {
       query: { version: current!.Version.Index },
@@ -329,8 +329,8 @@ function withBuiltImages(
 }
 
 /**
- * Completes the plan with image digests from the registries, so that a moved tag also replaces
- * tasks.
+ * Adds image digests from the registries to the plan, so that tasks are also replaced when a tag
+ * points to a new image.
  */
 async function withImages(
   context: VerbContext,

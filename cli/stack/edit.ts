@@ -22,12 +22,12 @@ export const verb: Verb<KeptFlags> = {
   },
 };
 
-/** Limit for the saved files of one stack. At the limit, a new text replaces the last file. */
+/** Maximum number of saved edits per stack. Once it is reached, the last file is overwritten. */
 const MAX_KEPT = 20;
 
 /**
- * Saves the edited text in the working directory after a failure, because the editor's own file is
- * gone. Texts of earlier failures stay.
+ * After a failure, saves the edited text in the working directory, because the editor's temporary
+ * file is already deleted. Files saved after earlier failures are kept.
  */
 async function keepText({ env, warn }: VerbContext, stack: string, text: string): Promise<void> {
   const folder = env.cwd().replace(/\/$/, "");

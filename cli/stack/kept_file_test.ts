@@ -67,7 +67,8 @@ Deno.test("an edited file that is not deployed stays in the working directory", 
   assert.equal(code, 1);
   assert.match(err, /unknown key/);
   assert.match(err, /Your text is in \/work\/shop\.edited\.yaml/);
-  // The command has the file's name without its folder: a shell would split a path at its spaces.
+  // The suggested command omits the folder, because a shell would split a path that contains
+  // spaces.
   assert.match(err, /fleet stack deploy -c shop\.edited\.yaml shop$/m);
   const kept = new TextDecoder().decode(env.written["/work/shop.edited.yaml"]);
   assert.equal(kept, edit(`# t\n${FILE}`));

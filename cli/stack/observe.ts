@@ -155,7 +155,7 @@ async function existing(
 ): Promise<ApiSecret | ApiConfig | undefined> {
   try {
     const found = await client.get<ApiSecret>(`/${kind}s/${segment(name)}`);
-    // The API also finds objects whose id begins with the name.
+    // Check the name, because the API also matches id prefixes.
     return found.Spec.Name === name ? found : undefined;
   } catch (error) {
     if (error instanceof ApiError && error.status === 404) return undefined;
@@ -171,7 +171,7 @@ async function compareFile(
   labels: Readonly<Record<string, string>>,
 ): Promise<FileStep> {
   if (data !== undefined) {
-    // The managers compare a secret's data, because the API never returns it.
+    // The API never returns a secret's data, so ask the managers to compare it.
     const { Same } = kind === "config"
       ? { Same: (current as ApiConfig).Spec.Data === data }
       : await client.post<{ Same: boolean }>(`/fleet/secrets/${segment(current.ID)}/compare`, {

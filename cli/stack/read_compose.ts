@@ -161,8 +161,7 @@ async function readFile(env: CliEnvironment, name: string): Promise<ComposeText>
 }
 
 /**
- * Variables for interpolation. Those of the process override those from files, as in Docker
- * Compose.
+ * Variables for interpolation. The process environment overrides env files, as in Docker Compose.
  */
 class Variables {
   readonly #context: VerbContext;

@@ -185,7 +185,7 @@ async function explain(context: VerbContext, serviceId: string): Promise<void> {
     const task = newestFailure(tasks);
     if (!task) return;
     context.warn(`    task ${task.ID}: ${task.Status.Err}`);
-    // The log is optional: its node may be lost, or answer too late.
+    // Continue without the log if the task's node is unreachable or too slow.
     const lines = await lastLogLines(context, task, LOG_LINES).catch(() => []);
     for (const line of lines) context.warn(`    | ${line}`);
   } catch (error) {

@@ -34,8 +34,8 @@ export async function rotationLines(
 }
 
 /**
- * Names of nodes, with the state of nodes that are not ready: the rotation waits until these nodes
- * return or are removed.
+ * Lists node names, adding the state of any node that is not ready. Such a node blocks the rotation
+ * until it comes back or is removed.
  */
 function namesOf(nodes: readonly ApiNode[]): string {
   const names = nodes.map(({ ID, Spec, Description, Status }) =>

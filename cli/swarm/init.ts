@@ -93,7 +93,7 @@ export const verb: Verb<Flags> = {
   },
 };
 
-/** Adds the hint `--advertise-addr` to the error of an agent that could not choose an address. */
+/** If the agent could not choose an address, adds a hint about `--advertise-addr` to its error. */
 async function initialise(answer: Promise<string>): Promise<string> {
   try {
     return await answer;

@@ -31,8 +31,8 @@ export const verb: Verb<Flags> = {
   },
   async run(context, [remote = ""], flags) {
     const { client, env } = context;
-    // A file or standard input hides the token from other users, who can read the process's
-    // arguments.
+    // The token can come from a file or standard input, because command-line arguments are visible
+    // to other users.
     const bytes = flags.tokenFile === undefined
       ? undefined
       : flags.tokenFile === "-"

@@ -9,8 +9,8 @@ export interface SeenRequest {
 }
 
 /**
- * Answers a request with a Response, with a value to send as JSON with status 200, or with
- * undefined for 404.
+ * A request handler. It returns a Response, a value to send as JSON with status 200, or undefined
+ * for a 404.
  */
 export type Answer = (request: SeenRequest) => Response | unknown;
 

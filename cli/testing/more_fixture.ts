@@ -1,7 +1,7 @@
 import { type Answer, refusal } from "./fake_agent.ts";
 import { answerFixture, NETWORKS, NODES, SERVICES, TASKS } from "./fixture.ts";
 
-/** Answers of fleet's own routes and other endpoints for the cluster in fixture.ts. */
+/** More mock responses for the cluster in fixture.ts: fleet's own routes and other endpoints. */
 
 const LOGS = "2026-11-20T11:59:00.000000001Z";
 const STACK = "com.docker.stack.namespace";

@@ -173,9 +173,9 @@ async function answers(env: CliEnvironment, ask: Ask): Promise<About | undefined
 }
 
 /**
- * Starts a node's upgrade. An upgrade that has already started also counts, because an earlier run
- * may have been interrupted or an answer lost.
- * @throws the refusal
+ * Starts a node's upgrade. Also succeeds if the upgrade has already started, which happens after an
+ * interrupted run or a lost response.
+ * @throws the agent's error if it refuses the upgrade
  */
 async function begin(env: CliEnvironment, ask: Ask, query: Query, target: string) {
   const before = await ask.about().catch(noAnswer);
@@ -186,9 +186,10 @@ async function begin(env: CliEnvironment, ask: Ask, query: Query, target: string
   } catch (error) {
     const busy = error instanceof ApiError && error.status === 409 && target !== "";
     if (busy) return { from: target, to: target };
-    // The agent may have restarted before its answer arrived; if so, its version shows the upgrade.
+    // The agent may have restarted before it could respond. Check its version to see whether it
+    // upgraded.
     const to = (await answers(env, ask))?.Version;
-    // The target version is unknown for a file: any change of version counts as the upgrade.
+    // When upgrading from a file, the target version is unknown, so accept any version change.
     const isNew = target === "" ? before !== undefined && to !== before.Version : to === target;
     if (to === undefined || !isNew) throw error;
     return { from: before?.Version ?? to, to };
@@ -223,8 +224,7 @@ async function quorumWithout(
     const others = managers.filter(({ ID, ManagerStatus }) =>
       ID !== node.ID && ManagerStatus!.Reachability === "reachable"
     ).length;
-    // With one or two managers, every restart interrupts the majority for a moment: waiting would
-    // not help.
+    // With one or two managers, any restart briefly loses the quorum, so waiting would not help.
     const unavoidable = managers.length === 1 || managers.length === 2;
     if (unavoidable || others > managers.length / 2) {
       return;

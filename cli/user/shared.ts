@@ -36,7 +36,8 @@ export function rightsIn({ role, stack, signOn }: RightsFlags) {
 }
 
 /**
- * A secret in the first line of a file, or of standard input with `-`. @throws FleetError invalid
+ * Reads a secret from the first line of a file, or of standard input if the path is `-`.
+ * @throws FleetError invalid
  */
 export async function secretIn(
   { env }: VerbContext,

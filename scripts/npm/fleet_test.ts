@@ -3,8 +3,8 @@ import { capture } from "../../src/adapters/lab_hosts/process.ts";
 import { fromRoot } from "../run.ts";
 
 /**
- * Calls `body` with the npm package as npm installs it from the repository. The script `deno` takes
- * the place of Deno.
+ * Calls `body` with the npm package as npm installs it from the repository. `deno` is the source of
+ * a shell script that stands in for Deno.
  */
 async function withPackage(
   deno: string,

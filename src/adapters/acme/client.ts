@@ -65,9 +65,9 @@ export async function setContact(
 }
 
 /**
- * Orders a certificate for one host (RFC 8555, 7.4). The authority checks the host by DNS if there
- * is `setRecord`, otherwise over HTTP. The cluster's proxies make the answer over HTTP themselves,
- * from the challenge's token and the account's thumbprint.
+ * Orders a certificate for one host (RFC 8555, 7.4). Uses the DNS challenge if `setRecord` is
+ * given, otherwise the HTTP challenge. The cluster's proxies answer the HTTP challenge on their
+ * own, from the challenge's token and the account's thumbprint.
  * @throws AcmeError, FleetError
  */
 export async function order(
@@ -84,8 +84,8 @@ export async function order(
     const place = (more = {}) => post(directory.newOrder, { ...wanted, ...more });
     const placed = old === undefined ? await place() : await place({ replaces: old })
       .catch((error: unknown) => {
-        // The authority refuses `replaces` if another order has replaced the old certificate
-        // already, or another authority signed it. So order again without `replaces`.
+        // Retry without `replaces`. The authority rejects that field if the old certificate has
+        // already been replaced, or was issued by a different authority.
         if (error instanceof AcmeError && error.reason !== "rateLimited") return place();
         throw error;
       });
