@@ -3,8 +3,8 @@
  * serve the release. GitHub releases can, too: their files have paths of the form TAG/FILE, and
  * `channels` is one of the tags.
  *
- *     install.sh                            for users who have the folder itself
- *     channels/install.sh                   the same file, for servers of releases
+ *     install.sh                            for installing from a local copy of the folder
+ *     channels/install.sh                   the same file, for installing from a server
  *     channels/stable                       the current version of the channel
  *     v0.1.0/fleet-linux-x86_64             and fleet-linux-aarch64
  *     v0.1.0/fleet_0.1.0_amd64.deb          and _arm64.deb

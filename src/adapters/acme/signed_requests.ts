@@ -142,7 +142,7 @@ function refusal({ body, headers }: Answer): AcmeError {
   try {
     problem = json(body);
   } catch {
-    // The answer may come from a proxy on the way, which does not send the authority's JSON.
+    // The body may not be JSON, for example if the error comes from an intermediate proxy.
   }
   const reason = String(problem["type"] ?? "").split(":").at(-1)!;
   return new AcmeError(reason, detailOf(problem) || "the authority refuses", retryMs(headers));
@@ -157,7 +157,7 @@ export function detailOf(problem: unknown): string {
   return [detail, ...subproblems.map((one) => one.detail ?? "")].filter(Boolean).join("; ");
 }
 
-/** Milliseconds to wait by the header Retry-After, which contains seconds or a date. */
+/** Converts the Retry-After header, which holds seconds or a date, to milliseconds. */
 export function retryMs(headers: Headers): number | undefined {
   const text = headers.get("retry-after");
   if (text === null) return undefined;

@@ -11,15 +11,15 @@ import { TlsDuplex } from "./tls_duplex.ts";
 /** Time limit from the accepted connection to the end of the TLS handshake. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 /**
- * Limits for connections in the handshake, and again for those without a certificate: in total and
- * per source address. Beyond a limit, a new connection replaces an old one
- * ({@link BoundedBySource}).
+ * Connection limits, in total and per source address. They apply separately to connections that are
+ * still in the handshake and to connections without a certificate. At the limit, a new connection
+ * evicts an old one ({@link BoundedBySource}).
  */
 const MAX_HALF_OPEN = 256;
 const MAX_HALF_OPEN_PER_SOURCE = 64;
 /**
- * Limit for open connections. It prevents accidents, not attacks: clients of the API can have root
- * access anyway.
+ * Limit for open connections. It guards against accidents rather than attacks, because an API
+ * client can get root access anyway.
  */
 const MAX_CONNECTIONS = 4_096;
 /** How long a refused client has to read the reason. */
@@ -70,9 +70,9 @@ export interface TlsServer {
 }
 
 /**
- * Serves the API on TCP to clients with a certificate of the given CA, because the API can give
- * root access to all machines of the cluster. If `takesTokens` allows it, clients without a
- * certificate are served, too, and `serve` must check their token.
+ * Serves the API over TLS. Clients need a certificate from the given CA, because the API can give
+ * root access to every machine in the cluster. If `takesTokens` allows it, clients without a
+ * certificate are also accepted, and `serve` must check their token.
  * @throws FleetError invalid or forbidden for unusable files, conflict or unavailable for the
  * address
  */
@@ -86,8 +86,8 @@ export function serveTls(
   const { host, port } = parseAddress(address);
   const listener = listen(host, port);
   const halfOpen = new BoundedBySource<Deno.Conn>(MAX_HALF_OPEN, MAX_HALF_OPEN_PER_SOURCE);
-  // Connections without a certificate or a valid token. Anybody can open them, so they have a limit
-  // of their own and cannot use up the places of clients with certificates.
+  // Connections without a certificate or a valid token. Anyone can open these, so they have their
+  // own limit and cannot crowd out clients with certificates.
   const unproven = new BoundedBySource<Deno.Conn>(MAX_HALF_OPEN, MAX_HALF_OPEN_PER_SOURCE);
   const open = new Set<TlsDuplex>();
 
@@ -206,7 +206,10 @@ function refusalResponse(reason: string): Uint8Array {
   );
 }
 
-/** Checks the files first, because the runtime accepts any text and then fails every handshake. */
+/**
+ * Loads and validates the PEM files. The runtime would accept any text, and then fail every
+ * handshake.
+ */
 function tlsSettings(files: TlsFiles): tls.TlsOptions {
   const [ca, cert, key] = [
     readPem("--tlscacert", files.ca),

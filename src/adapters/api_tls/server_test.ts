@@ -199,8 +199,8 @@ Deno.test("a client that does not read makes the writer wait", async () => {
     }
   });
   await Deno.writeTextFile(`${here.folder}/user`, here.user.certPem + here.user.keyPem);
-  // openssl stops reading when its output pipe is full; the runtime's own TLS client would read on
-  // into memory.
+  // Use openssl as the client: it stops reading when its output pipe is full, whereas Deno's TLS
+  // client would keep buffering in memory.
   const client = new Deno.Command("openssl", {
     args: ["s_client", "-quiet", "-connect", here.server.address, "-cert", `${here.folder}/user`],
     stdin: "piped",

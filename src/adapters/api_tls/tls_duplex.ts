@@ -2,19 +2,17 @@ import { Buffer } from "node:buffer";
 import { Duplex as NodeDuplex } from "node:stream";
 import * as tls from "node:tls";
 
-/**
- * Decrypted bytes that wait for their reader; beyond this, nothing more is read from the client.
- */
+/** Limit for buffered decrypted bytes. Above it, reading from the client pauses. */
 const MAX_UNREAD_BYTES = 256 * 1024;
-/** Encrypted bytes that wait for the client; beyond this, `write` waits. */
+/** Limit for encrypted bytes that are not yet sent. Above it, `write` waits. */
 const MAX_UNSENT_BYTES = 256 * 1024;
 const READ_BYTES = 64 * 1024;
 
 /**
- * The server's end of a TLS connection, which reads from the client only as fast as `read` is
- * called. Deno's own TLS socket reads on while it is paused, so an image that a client uploads
- * faster than the engine accepts it would fill the memory. Therefore, TLS runs over a stream of
- * this class.
+ * The server side of a TLS connection, with backpressure: it reads from the client only as fast as
+ * `read` is called. Deno's own TLS socket keeps reading while paused, so a client that uploads an
+ * image faster than the engine accepts it would exhaust memory. This class therefore runs TLS over
+ * its own stream.
  */
 export class TlsDuplex {
   /** Resolves after the handshake; rejects when the handshake fails or the connection closes. */
@@ -28,8 +26,8 @@ export class TlsDuplex {
   #ended = false;
   #closed = false;
   /**
-   * Fails the write in progress when the connection is closed, because the runtime then never calls
-   * the write's callback.
+   * Rejects the pending write. Called on close, because the runtime never calls a write's callback
+   * once the connection is closed.
    */
   #failWrite: () => void = () => {};
   #changed = Promise.withResolvers<void>();

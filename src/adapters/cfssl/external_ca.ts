@@ -23,7 +23,7 @@ export interface SignRequest {
 
 /** The time limit for one CA's answer, as in SwarmKit; after it, the next CA is tried. */
 const TIMEOUT_MS = 5_000;
-/** A certificate with its chain has a few kilobytes, so a larger answer is refused. */
+/** Size limit for a response. A certificate with its chain takes only a few kilobytes. */
 const MAX_ANSWER_BYTES = 256 * 1024;
 
 export interface ClientCredentials {
@@ -124,7 +124,7 @@ async function call<T>(
     caCerts: [trustPem],
     cert: certPem,
     key: keyPem,
-    // Keep no connection open: requests are rare, and the connection would outlive this node's
+    // Do not pool connections: requests are rare, and a pooled connection would outlive this node's
     // certificate.
     poolMaxIdlePerHost: 0,
   });

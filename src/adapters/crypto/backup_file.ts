@@ -23,7 +23,7 @@ interface Cost {
   readonly p: number;
 }
 const FIRST_COST: Cost = { logN: 16, r: 8, p: 1 };
-/** 128 MiB, which small machines have, and about half a second of CPU time. */
+/** Takes about half a second of CPU time and 128 MiB, which even small machines can spare. */
 const COST: Cost = { logN: 17, r: 8, p: 2 };
 /** Limits for the cost in a file's header. A file with a higher cost is damaged or malicious. */
 const MAX_MEMORY_BYTES = 1024 * 1024 * 1024;

@@ -30,7 +30,7 @@ export function createKeyAndCsr(): { keyPem: string; csrPem: string } {
 }
 
 /**
- * Creates the request with which an external CA cross-signs a CA: it has the CA's subject and key.
+ * Creates a signing request with the subject and key of a CA, for an external CA to cross-sign.
  * @throws FleetError invalid
  */
 export function createCaCsr(caPem: string, caKeyPem: string): string {

@@ -4,8 +4,8 @@ import { FleetError } from "../../base/errors.ts";
 import { KEY_BYTES, open, seal } from "./sealing.ts";
 
 /**
- * The text format of the key that encrypts a node's databases: a word that says whether the unlock
- * key is needed, then base64.
+ * The data key, which encrypts a node's databases, is stored as one of these prefixes followed by
+ * base64. The prefix says whether the unlock key is needed to read it.
  */
 const CLEAR = "fleet-data-key-1";
 const SEALED = "fleet-sealed-data-key-1";

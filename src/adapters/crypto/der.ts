@@ -26,7 +26,7 @@ export const boolean = (value: boolean) =>
 export const nothing = () => asn1.create(Class.UNIVERSAL, Type.NULL, false, "");
 export const octets = (bytes: string) =>
   asn1.create(Class.UNIVERSAL, Type.OCTETSTRING, false, bytes);
-/** A bit string; the last `unused` bits of its last byte do not count. */
+/** A bit string; the last `unused` bits of its last byte are padding. */
 export const bits = (bytes: string, unused = 0) =>
   asn1.create(Class.UNIVERSAL, Type.BITSTRING, false, String.fromCharCode(unused) + bytes);
 export const integer = (bytes: string) => asn1.create(Class.UNIVERSAL, Type.INTEGER, false, bytes);

@@ -87,7 +87,7 @@ export function signHost(
 export function requestHost(host: string): { readonly key: string; readonly csr: Uint8Array } {
   const { key, keyPem, publicKeyDer } = newKey();
   const wanted = sequence(oid(EXTENSION_REQUEST), set(sequence(alternativeName(host))));
-  // The host name is only in the extension, because a long name does not fit into the subject.
+  // Put the host name only in subjectAltName, because a long name would not fit in the subject.
   const pem = signedRequest(sequence(), publicKeyDer, key, [wanted]);
   return { key: keyPem, csr: unpemAll("CERTIFICATE REQUEST", pem)[0]! };
 }
@@ -95,7 +95,10 @@ export function requestHost(host: string): { readonly key: string; readonly csr:
 const alternativeName = (host: string): Asn1 =>
   extension(ALTERNATIVE_NAMES, false, sequence(context(DNS_NAME, false, host)));
 
-/** A common name has at most 64 characters, so a longer host is only in the extension. */
+/**
+ * A common name is limited to 64 characters, so a longer host name appears only in the
+ * subjectAltName extension.
+ */
 const subjectOf = (host: string): Asn1 =>
   host.length > 64 ? sequence() : nameOf(["commonName", host]);
 

@@ -48,7 +48,8 @@ const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 
 /**
- * Signs a certificate for the key of a request; all other contents follow the cluster's policy.
+ * Issues a node certificate. Only the public key is taken from the request; the cluster's policy
+ * determines everything else.
  * @throws FleetError invalid for a bad request or id, or an expired root; corrupt when the root's
  * certificate and key do not match
  */

@@ -15,9 +15,9 @@ const COST: Cost = { logN: 17, r: 8, p: 1 };
 const MAX_MEMORY_BYTES = 256 * 1024 * 1024;
 const SALT_BYTES = 16;
 const HASH_BYTES = 32;
-/** Hashes that are computed at the same time. */
+/** Maximum number of hashes computed concurrently. */
 const MAX_RUNNING = 2;
-/** Hashes that wait for their turn; further ones are refused. */
+/** Maximum number of queued hashes; further requests are refused. */
 const MAX_WAITING = 16;
 
 /** Hashes passwords with scrypt, as `scrypt:LOGN:R:P:SALT:HASH`. */
@@ -39,8 +39,8 @@ export class ScryptHasher {
   }
 
   /**
-   * Whether the password matches the hash. Takes the same time without a hash, so that the time
-   * does not reveal whether an account exists.
+   * Whether the password matches the hash. Takes just as long if `hash` is undefined, so that
+   * timing does not reveal whether an account exists.
    * @throws FleetError unavailable when {@link MAX_WAITING} hashes already wait
    */
   async matches(password: string, hash: string | undefined): Promise<boolean> {

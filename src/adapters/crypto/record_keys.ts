@@ -2,7 +2,7 @@ import { kindOf } from "../../base/errors.ts";
 import { open, seal } from "./sealing.ts";
 
 /**
- * The key that encrypts a node's records, and the previous key while records still use it. All
+ * Holds the key that encrypts a node's records and, during a key rotation, the previous key. All
  * databases of a node share one instance, so that a new key applies to all of them at once.
  */
 export class RecordKeys {
@@ -24,8 +24,8 @@ export class RecordKeys {
   }
 
   /**
-   * Encrypts new records with `next`. Records of the replaced key stay readable, but not those of
-   * an older key.
+   * Makes `next` the key for new records. Records encrypted with the outgoing key remain readable;
+   * records encrypted with any older key do not.
    */
   rotate(next: Uint8Array): void {
     this.#previous = this.#current;

@@ -97,9 +97,9 @@ function namesOf(root: X509Certificate) {
 }
 
 /**
- * A certificate with the new root's subject, key and dates, signed by the old root. Nodes send it
- * with their certificates from the new root, so that peers that only trust the old root accept
- * those certificates.
+ * Cross-signs the new root: returns a certificate with the new root's subject, key and dates,
+ * signed by the old root. A node whose certificate comes from the new root sends this one along, so
+ * that peers that trust only the old root still accept the node.
  * @throws FleetError invalid
  */
 export function crossSign(options: {
@@ -124,9 +124,9 @@ export function crossSign(options: {
 }
 
 /**
- * Checks the certificate with which an external CA has cross-signed the new root.
- * @throws FleetError unavailable for a wrong certificate, because the external CA has to be
- * corrected
+ * Checks the cross-signed certificate that an external CA returned for the new root.
+ * @throws FleetError unavailable if the certificate is wrong, because the fault lies with the
+ * external CA
  */
 export function checkCrossSigned(answerPem: string, newRootPem: string, oldRootPem: string): void {
   const [answer, fresh, old] = [answerPem, newRootPem, oldRootPem]

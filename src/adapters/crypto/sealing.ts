@@ -20,9 +20,9 @@ export const SEAL_OVERHEAD_BYTES = HEAD_BYTES;
 const text = new TextEncoder();
 
 /**
- * Returns `version, nonce, tag, ciphertext`. `context` names the record and its place. It is
- * authenticated but not stored: the record only opens with the same context, so it cannot be moved
- * to another place.
+ * Returns `version, nonce, tag, ciphertext`. `context` identifies the record and where it is
+ * stored. The context is authenticated but not included in the result. Decryption needs the same
+ * context, so a record cannot be moved elsewhere.
  */
 export function seal(key: Uint8Array, plain: Uint8Array, context: string): Uint8Array {
   const nonce = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));

@@ -50,8 +50,8 @@ export async function openssl(args: readonly string[], stdin = ""): Promise<stri
 }
 
 /**
- * Calls `run` with a temporary folder that contains `files`; `path` returns paths in it, also for
- * files that openssl creates.
+ * Calls `run` with a temporary folder that contains `files`. `path` maps a file name to its path in
+ * that folder, even if the file does not exist yet.
  */
 export async function withFiles(
   files: Readonly<Record<string, string>>,

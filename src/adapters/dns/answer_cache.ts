@@ -1,6 +1,6 @@
 import { fnv32 } from "../../base/fnv.ts";
 
-/** A full cache is emptied before the next answer is added. It takes at most 7 MiB. */
+/** The cache is cleared when it reaches this many answers, which take at most 7 MiB. */
 const MAX_ANSWERS = 4_096;
 /** Longer questions are not cached. They are rare, because a name has at most 255 bytes. */
 const MAX_QUESTION_BYTES = 512;
@@ -28,7 +28,7 @@ export class AnswerCache<T> {
     return entry?.asker === asker && isSame(entry.question, question) ? entry.answer : undefined;
   }
 
-  /** Copies the question, whose memory the caller may use again. */
+  /** Caches an answer. Copies `question`, because the caller may reuse its buffer. */
   add(asker: string, question: Uint8Array, answer: T): void {
     if (question.length > MAX_QUESTION_BYTES) return;
     if (this.#entries.size >= MAX_ANSWERS) this.clear();

@@ -1,8 +1,8 @@
 /** The most datagrams that one system call receives or sends. */
 const BATCH = 32;
 /**
- * One call of `answerWaiting` handles at most this many batches, so that the process gets to its
- * other work.
+ * One call of `answerWaiting` handles at most this many batches, so that it does not starve the
+ * event loop.
  */
 const MAX_BATCHES = 4;
 /**
@@ -33,9 +33,9 @@ export interface Peer {
 }
 
 /**
- * Receives and answers the waiting datagrams of a UDP socket over IPv4 with a few system calls
- * (recvmmsg(2), sendmmsg(2)); Deno's own sockets receive and send one datagram at a time. It never
- * waits for a datagram, so use it after Deno's socket has received one.
+ * Receives and answers the queued datagrams of an IPv4 UDP socket in batches, with recvmmsg(2) and
+ * sendmmsg(2). Deno's own sockets handle only one datagram at a time. This class never blocks, so
+ * call it after Deno's socket has received a first datagram.
  */
 export class DatagramBatches {
   readonly #libc: Libc;
@@ -106,8 +106,8 @@ export class DatagramBatches {
 
   /**
    * Calls `answer` for each waiting datagram, up to 128 of them, and sends what `answer` returns.
-   * The datagram's memory is used again when `answer` has returned. Answers that the kernel does
-   * not accept at once are passed to `send`.
+   * The datagram's buffer is reused once `answer` returns. Answers that the kernel does not accept
+   * at once are passed to `send`.
    */
   answerWaiting(
     fd: number,
@@ -120,7 +120,7 @@ export class DatagramBatches {
       for (let i = 0; i < received; i++) {
         const length = this.#headerFields.getUint32(i * HEADER_BYTES + HEADER.received, true);
         const bytes = answer(this.#datagram(i, length), peerIn(this.#names, i * NAME_BYTES));
-        // Pack the answers at the front, over datagrams that have been processed.
+        // Store the answers in the first slots, overwriting datagrams that are already processed.
         if (bytes) this.#put(answers++, bytes, i);
       }
       this.#send(fd, answers, send);
@@ -149,7 +149,7 @@ export class DatagramBatches {
     }
   }
 
-  /** Puts an answer to datagram `question` into place `i`. */
+  /** Stores an answer in slot `i`, addressed to the sender of the datagram in slot `question`. */
   #put(i: number, answer: Uint8Array, question: number): void {
     this.#datagrams.set(answer, i * DATAGRAM_BYTES);
     this.#setLength(i, answer.length);

@@ -33,7 +33,7 @@ async function withSockets(
   }
 }
 
-/** On loopback, a datagram waits at its destination as soon as it is sent. */
+/** On loopback, a datagram is in the receiver's queue as soon as it is sent. */
 const ask = (from: Socket, to: Socket, ...bytes: number[]) =>
   from.conn.send(new Uint8Array(bytes), { transport: "udp", hostname: HOST, port: to.port });
 

@@ -12,16 +12,10 @@ const DNS_PORT = 53;
  * clients give up after five.
  */
 const SERVER_TIMEOUT_MS = 1_500;
-/**
- * Questions in progress; any more are answered with SERVFAIL (Docker's resolver has the same
- * limit).
- */
+/** Maximum number of concurrent queries, as in Docker's resolver. Further queries get SERVFAIL. */
 const MAX_FORWARDED = 1_024;
 const MAX_MESSAGE_BYTES = 65_535;
-/**
- * For this long, a server that did not answer is tried last, so that it does not delay other
- * questions.
- */
+/** How long an unresponsive server is tried last, so that it does not delay further queries. */
 const SILENT_MS = 30_000;
 /** Unresponsive servers to remember; beyond this, the oldest is forgotten. */
 const MAX_SILENT = 64;
@@ -38,7 +32,7 @@ export interface ForwarderOptions {
  */
 export class Forwarder {
   #underWay = 0;
-  /** Unresponsive servers, with the monotonic time until which other servers are asked first. */
+  /** Maps each unresponsive server to the monotonic time until which it is tried last. */
   readonly #silent = new Map<string, number>();
   readonly #port: number;
 
@@ -51,9 +45,9 @@ export class Forwarder {
   }
 
   /**
-   * Returns the first answer that says something about the name, otherwise the first refusal, with
-   * the original question's id. Returns undefined when no server answered, `signal` was aborted or
-   * too many questions are in progress.
+   * Returns the first answer other than SERVFAIL or REFUSED or, failing that, the first such
+   * refusal. The answer carries the original question's id. Returns undefined when no server
+   * answered, `signal` was aborted or too many questions are in progress.
    */
   async ask(
     servers: readonly string[],

@@ -19,11 +19,10 @@ const MAX_TCP_CONNECTIONS = 256;
 /** A TCP connection without traffic for this long is closed (RFC 7766 6.2.3). */
 const TCP_IDLE_MS = 10_000;
 /**
- * Questions of one container that are forwarded at the same time. The limit leaves room for the
- * questions of other containers.
+ * Limit for the concurrent forwarded queries of one container, so that it cannot starve the others.
  */
 const MAX_FORWARDED_PER_ASKER = 128;
-/** Questions of one connection that are answered at the same time; beyond this, reading pauses. */
+/** Limit for the concurrent queries on one TCP connection. At the limit, reading pauses. */
 const MAX_PIPELINED = 32;
 
 export interface DnsServerOptions {
@@ -61,7 +60,7 @@ export interface ListenFailure {
  */
 export class DnsServer {
   #table: () => NameTable = () => ({ networks: [] });
-  /** Built from the table for the first question after a change. */
+  /** Rebuilt lazily from the table, at the first query after a change. */
   #index: NameIndex | undefined;
   readonly #cache = new AnswerCache<Known>();
   #batches = DatagramBatches.open();
@@ -98,9 +97,9 @@ export class DnsServer {
   }
 
   /**
-   * Listens on exactly these addresses, and returns those that failed; the next call tries them
-   * again. Calls must not overlap. Existing listeners stay, so after a bridge was created again
-   * with the same address, call this once without the address first.
+   * Listens on exactly these addresses. Returns the addresses that failed; the next call retries
+   * them. Calls must not overlap. Existing listeners are kept. If a bridge was recreated with the
+   * same address, call this once without that address to drop the stale listener.
    */
   async listenOn(addresses: readonly string[]): Promise<ListenFailure[]> {
     for (const [address, listener] of this.#listeners) {
@@ -228,12 +227,11 @@ export class DnsServer {
       const servers = (found.nameservers ?? this.options.resolvers.current())
         .filter((server) => !this.#listeners.has(server));
       if (servers.length > 0) {
-        // Copy the message: the caller uses its memory again before the other servers have
-        // answered.
+        // Copy the message: the caller reuses its buffer before the upstream servers answer.
         return this.#forward(servers, transport, new Uint8Array(message), query, asker);
       }
-      // Without other servers, a name that is not in the table does not exist. This answer is not
-      // cached, because the host can get name servers at any time.
+      // With no upstream servers, an unknown name gets NXDOMAIN. This answer is not cached, because
+      // the host may gain name servers at any time.
       this.#counts.answered++;
       return encodeAnswer(query, "NXDOMAIN", [], 0);
     }
@@ -251,8 +249,8 @@ export class DnsServer {
   }
 
   /**
-   * Rotates the addresses to a random start. If an answer has no room for all addresses, different
-   * clients then get different ones.
+   * Rotates the addresses by a random offset. If the answer has to be truncated, different clients
+   * then get different addresses.
    */
   #turned(found: Extract<NameAnswer, { kind: "addresses" }>): NameAnswer & typeof found {
     const first = randomInt(this.options.random, found.addresses.length);

@@ -1,7 +1,7 @@
 import dgram from "node:dgram";
 import type { DatagramBatches, Peer } from "./datagram_batches.ts";
 
-/** An encoded answer, now or later; undefined when the question gets none. */
+/** An encoded answer or a promise of one; undefined if no answer should be sent. */
 export type Reply = Uint8Array | undefined | Promise<Uint8Array>;
 
 export interface Listener {
@@ -9,8 +9,8 @@ export interface Listener {
 }
 
 /**
- * Answers questions at this address and port. Deno's socket receives the first waiting question,
- * and `batches` those behind it. Without `batches`, Deno's socket receives every question.
+ * Answers queries on this address and port. Deno's socket receives one query, and `batches` then
+ * drains the rest of the queue. Without `batches`, Deno's socket receives every query.
  */
 export function listenUdp(
   address: string,

@@ -91,10 +91,10 @@ export function decodeQuery(bytes: Uint8Array): Decoded {
 }
 
 /**
- * Encodes an answer. Negative answers deliberately have no SOA record: without it they are not
- * cached (RFC 2308 section 5), and a name that is missing now can exist a second later.
- * @param limit in bytes; a larger answer is sent with the truncation flag and the records that fit,
- * as in Docker, because some clients never ask again over TCP (Alpine up to 3.17)
+ * Encodes an answer. Negative answers deliberately omit the SOA record, so that clients do not
+ * cache them (RFC 2308 section 5): a missing name may exist a second later.
+ * @param limit the maximum size in bytes. A larger answer gets the truncation flag and keeps the
+ * records that fit, as in Docker, because some clients never retry over TCP (Alpine up to 3.17).
  */
 export function encodeAnswer(
   query: Query,
@@ -118,8 +118,8 @@ export function encodeAnswer(
   const whole = encode(records, 0);
   if (whole.length <= limit) return whole;
   const none = encode([], TRUNCATED);
-  // The share of the records that fits: exact for addresses, which all have the same size, and an
-  // estimate for names.
+  // The fraction of the records that fits. This is exact for address records, which all have the
+  // same size, and an estimate for records that hold names.
   const share = (limit - none.length) / (whole.length - none.length);
   for (let count = Math.floor(records.length * share); count > 0; count--) {
     const part = encode(records.slice(0, count), TRUNCATED);
@@ -129,8 +129,8 @@ export function encodeAnswer(
 }
 
 /**
- * Inserts the question into a message. The names of the message's `records` answers are empty, and
- * become pointers to the question's name.
+ * Inserts the question section into a message that has `records` answer records. Replaces the empty
+ * name of each record with a compression pointer to the question's name.
  */
 function withQuestion(message: Uint8Array, question: Uint8Array, records: number): Uint8Array {
   const whole = new Uint8Array(message.length + question.length + records);

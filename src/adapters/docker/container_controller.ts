@@ -25,8 +25,8 @@ import type { WantedMount } from "./volume_check.ts";
 
 const DEFAULT_GRACE_MS = 10_000;
 /**
- * A call to stop a container is cancelled this long after the grace period. A shutdown is then
- * tried again.
+ * A stop request times out this long after the grace period has ended. The shutdown is then
+ * retried.
  */
 const STOP_MARGIN_MS = 30_000;
 const FACTS_TIMEOUT_MS = 10_000;
@@ -63,21 +63,20 @@ export interface ContainerParts {
 
 /**
  * Runs one task as one container. Each step first checks what exists already, so that a task
- * continues after the agent's restart. Creating and starting a container are never cancelled half
- * way: a container that appears after the caller has given up would run unnoticed.
+ * continues after the agent's restart. Create and start requests are never cancelled: the engine
+ * might still complete them, and the container would then run unnoticed.
  */
 export class ContainerController implements Controller {
   readonly #task: Task;
   readonly #parts: ContainerParts;
   #id: string | undefined;
   /**
-   * True from creating the container until starting it: `start` then need not inspect the
-   * container.
+   * True between creating the container and starting it, so that `start` can skip the inspection.
    */
   #fresh = false;
   /** When the wait for ports held by other tasks began. */
   #portsSinceMs: number | undefined;
-  /** The last inspection, which is valid while the event count is `at`. */
+  /** The cached inspection result; valid as long as `events.count` equals `at`. */
   #look: { readonly at: number; readonly found: Inspection } | undefined;
 
   constructor(task: Task, parts: ContainerParts) {
@@ -155,7 +154,8 @@ export class ContainerController implements Controller {
     const { engine, starting, restoreFiles, node } = this.#parts;
     const before = this.#fresh ? undefined : await this.#mustInspect(signal);
     if (before === undefined || before.State.Status === "created") {
-      // The files are in memory: a restart of the machine deletes them, but not the container.
+      // Restore the task's files: they are on a tmpfs, so a reboot wipes them while the container
+      // survives.
       if (before) await restoreFiles(this.#task, node());
       await this.#talk(() =>
         starting(async () => {
@@ -224,8 +224,8 @@ export class ContainerController implements Controller {
   }
 
   /**
-   * Waits until the container has ended. The result has `restarts` if the container may be started
-   * again at once.
+   * Waits until the container has ended. Sets `restarts` in the result if the stop may be part of a
+   * `docker restart`.
    */
   async #end(
     signal: AbortSignal,
@@ -263,8 +263,8 @@ export class ContainerController implements Controller {
     if (!container || !(container.State.Running || container.State.Restarting)) return;
     const grace = this.#graceMs();
     const path = `/containers/${container.Id}/stop?t=${Math.ceil(grace / 1000)}`;
-    // A program with a long grace period is stopped outside the limit. It may take minutes or hours
-    // to end, and must not keep other tasks from being stopped.
+    // A stop with a long grace period bypasses the concurrency limit. It may take minutes or hours,
+    // and must not block the stops of other tasks.
     const limited: Limited = grace > DEFAULT_GRACE_MS ? (run) => run() : this.#parts.stopping;
     await this.#talk(() =>
       limited(async () => {
@@ -313,7 +313,7 @@ export class ContainerController implements Controller {
   ): Promise<void> {
     let wake: () => void = () => {};
     let rung = true;
-    // Events name the container by its id, which is unknown after a restart of the agent.
+    // Events identify the container by id. After an agent restart, the id must be looked up first.
     if (!this.#id) await this.#inspect(signal);
     const unwatch = this.#parts.events.watch(this.#id ?? "", () => {
       rung = true;
@@ -384,8 +384,8 @@ export class ContainerController implements Controller {
   }
 
   /**
-   * Throws a {@link TemporaryError} when the engine is unreachable, so that the step is tried again
-   * and the task does not fail.
+   * Runs an engine call. If the engine is unreachable, throws a {@link TemporaryError}, so that the
+   * step is retried instead of failing the task.
    */
   async #talk<T>(run: () => Promise<T>): Promise<T> {
     try {

@@ -204,7 +204,7 @@ Deno.test("a task that was prepared before the machine restarted gets its secret
   const files = () => [...Deno.readDirSync(`${folder}/t1`)].map(({ name }) => name);
   try {
     await controllerOn(engine, secret, folder).prepare(signal);
-    // A restart of the machine deletes the folder, which is in memory, but not the container.
+    // Simulate a reboot: the tmpfs folder is lost, but the container survives.
     await Deno.remove(`${folder}/t1`, { recursive: true });
     let mounted: string[] = [];
     engine.beforeAnswer = (_, path) => {

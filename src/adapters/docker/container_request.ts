@@ -56,7 +56,7 @@ export function containerRequest(
     OpenStdin: spec.OpenStdin,
     StopSignal: spec.StopSignal,
     Healthcheck: spec.Healthcheck,
-    // For `docker stop` by hand, and for the engine's own shutdown.
+    // Applies when a user runs `docker stop`, and when the engine itself shuts down.
     StopTimeout: spec.StopGracePeriod === undefined
       ? undefined
       : Math.ceil(spec.StopGracePeriod / SECOND_NS),
@@ -92,7 +92,7 @@ function hostConfig(
         ReadOnly: !isWritable,
       })),
     ],
-    // Only this form of a bind mount can request an SELinux label.
+    // `Binds` is the only way to request an SELinux label for a bind mount.
     Binds: labelled.length > 0
       ? labelled.map(({ source, target, isWritable }) =>
         `${source}:${target}:${isWritable ? "rw" : "ro"},Z`
@@ -103,9 +103,8 @@ function hostConfig(
       const [ip, ...names] = line.trim().split(/\s+/);
       return names.map((name) => `${name}:${ip}`);
     }),
-    // Only fleet's name servers know the cluster's services, so they replace the name servers in
-    // the service's spec. Fleet's name servers forward names that they do not know to the ones in
-    // the spec.
+    // Use fleet's name servers, because only they can resolve the cluster's services. They forward
+    // all other names to the name servers in the service's spec.
     Dns: networks.dns.length > 0 ? networks.dns : spec.DNSConfig?.Nameservers,
     DnsSearch: spec.DNSConfig?.Search,
     DnsOptions: spec.DNSConfig?.Options,

@@ -10,14 +10,20 @@ import type { Inspection } from "./inspection.ts";
  */
 const NO_END = new Map([["1", "HUP"], ["10", "USR1"], ["12", "USR2"], ["28", "WINCH"]]);
 
-/** SIGKILL as the first signal means `docker kill`: a restart begins with the stop signal. */
+/**
+ * If the first signal is SIGKILL, it came from `docker kill`: a restart sends the stop signal
+ * first.
+ */
 const KILL = "9";
 
 /**
- * Finds out from the engine's event history what ended the container's program: `itself`; `restart`
- * for a stop that may be followed by a start at once (`docker restart` or `docker stop`); `other`
- * for `docker kill` or an engine that stopped. An engine that stops ends its containers and loses
- * the history, so a container that ended before the engine's start counts as `other`.
+ * Uses the engine's event history to determine what ended the container's program:
+ * - `itself`: the program exited on its own.
+ * - `restart`: `docker restart` or `docker stop`, so a start may follow at once.
+ * - `other`: `docker kill`, or a shutdown of the engine.
+ *
+ * An engine shutdown also wipes the history, so any container that ended before the engine last
+ * started is reported as `other`.
  */
 export async function endedBy(
   engine: EngineApi,
@@ -30,7 +36,7 @@ export async function endedBy(
     container: [Id],
     event: ["start", "kill", "die"],
   });
-  // A time in the past; otherwise the engine would keep the stream open.
+  // `until` must not be in the future, or the engine would keep the stream open.
   const until = (Date.now() / 1000).toFixed(3);
   const response = await engine.request("GET", `/events?since=1&until=${until}&${filters}`, {
     signal,

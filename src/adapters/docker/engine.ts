@@ -37,8 +37,8 @@ export interface EngineCall {
 }
 
 /**
- * The engine's HTTP API as this folder uses it; `tests/support/fake_engine.ts` is its in-memory
- * twin.
+ * The engine's HTTP API as this folder uses it; `tests/support/fake_engine.ts` is an in-memory fake
+ * of it.
  */
 export interface EngineApi {
   /** Path of the socket, for messages. */
@@ -135,8 +135,8 @@ export class Engine implements EngineApi {
   }
 
   /**
-   * Sends a request to exactly this target, and also returns error responses. With `negotiated`,
-   * the API version that the engine and fleet share is put before the target.
+   * Sends a request to `target` as given, and returns error responses instead of throwing. With
+   * `negotiated`, prefixes `target` with the negotiated API version.
    * @throws FleetError unavailable when the engine does not answer, forbidden without permission on
    * the socket, invalid for a path that the engine would resolve to another one
    */
@@ -201,13 +201,14 @@ export class Engine implements EngineApi {
     if (!isPlainPath(path.split("?", 1)[0]!)) throw notPlain(path);
     let response: Response;
     try {
-      // Use an address, because Deno would resolve a name even for a unix socket, and a slow DNS
-      // server would delay every request by its timeout.
+      // Use an IP address in the URL. Deno resolves a host name even for a unix socket, so a slow
+      // DNS server would delay every request.
       response = await fetch(`http://127.0.0.1${path}`, {
         ...init,
         ...(signal ? { signal } : {}),
         client: this.#client,
-        // Do not follow: the engine redirects to a cleaned-up path, which has not been authorized.
+        // Do not follow redirects: the engine redirects to the normalized path, and that path has
+        // not been authorized.
         redirect: "manual",
       } as RequestInit);
     } catch (error) {
@@ -215,8 +216,8 @@ export class Engine implements EngineApi {
       this.#version = undefined;
       throw noAnswer(this.socket, error);
     }
-    // Negotiate again after an upgrade of the engine. Its restart does not always break a
-    // connection, because systemd can keep the engine's socket open.
+    // Renegotiate if the engine's version has changed. An upgrade does not always cause a
+    // connection error, because systemd can keep the socket open while the engine restarts.
     const offered = response.headers.get("api-version") ?? this.#offered;
     if (this.#offered !== undefined && offered !== this.#offered) this.#version = undefined;
     this.#offered = offered;
@@ -260,8 +261,8 @@ export async function engineCall(
 }
 
 /**
- * The values in a stream of JSON documents, one per line. @throws FleetError unavailable when the
- * stream breaks
+ * Yields the values of a newline-delimited JSON stream.
+ * @throws FleetError unavailable when the stream breaks
  */
 export async function* jsonLines(response: Response, socket: string): AsyncGenerator<unknown> {
   if (!response.body) return;

@@ -19,7 +19,7 @@ const SAFETY_LOOK_MS = 30_000;
 const ALL = "";
 
 /**
- * Follows the engine's events in one stream, and wakes the watchers of a container at its events.
+ * Subscribes once to the engine's events, and wakes a container's watchers on each of its events.
  */
 export class ContainerEvents {
   readonly #engine: EngineApi;
@@ -50,9 +50,9 @@ export class ContainerEvents {
   }
 
   /**
-   * Grows with every event except a start announced with {@link expectStart}, and when events may
-   * have been missed. An inspection is up to date until the count grows or the container is
-   * started.
+   * A counter for invalidating cached inspections. It is incremented on every event, and whenever
+   * events may have been missed. Starts announced with {@link expectStart} do not increment it, so
+   * a caller that starts a container must discard its cached inspection itself.
    */
   get count(): number {
     return this.#count;
@@ -72,8 +72,8 @@ export class ContainerEvents {
   }
 
   /**
-   * Calls `wake` at every event of any container, with its id, and without an id when events may
-   * have been missed.
+   * Calls `wake` with the container's id on every event of any container. Calls it without an id
+   * when events may have been missed.
    */
   watchAll(wake: (containerId?: string) => void): () => void {
     return this.watch(ALL, wake);

@@ -34,8 +34,8 @@ const MAX_STARTING = 4;
 /** Stops mostly wait for the program to exit, so more of them can run in parallel. */
 const MAX_STOPPING = 16;
 /**
- * A call that takes longer no longer counts towards these limits. It waits for something other than
- * the engine, for example for the server of an NFS volume.
+ * After this time, a call releases its slot in the limits above. Such a call is waiting for
+ * something other than the engine, such as an NFS server.
  */
 const CALL_HOLD_MS = 30_000;
 const INFO_TIMEOUT_MS = 10_000;
@@ -45,7 +45,7 @@ export interface DockerExecutorOptions {
   readonly logger: Logger;
   /** Labels the node's containers; containers without this label are never touched. */
   readonly nodeId: string;
-  /** The node's host name, if it is not the engine's. */
+  /** The node's host name, if it differs from the one that the engine reports. */
   readonly hostname: string | undefined;
   /** The node's name in the cluster; undefined until the managers have sent it. */
   readonly toldHostname?: () => string | undefined;
@@ -177,7 +177,7 @@ export class DockerExecutor implements Executor {
   }
 
   /**
-   * Removes the remains of all tasks of this node.
+   * Removes everything that this node's tasks have left behind.
    * @throws the first failure, after everything else has been removed
    */
   async removeAll(signal: AbortSignal): Promise<void> {

@@ -11,8 +11,8 @@ interface Publishing {
 }
 
 /**
- * The engine's messages, which differ by version, for a port held by a container or another
- * program.
+ * Matches the engine's error for a port that a container or another program is using. The wording
+ * depends on the engine's version.
  */
 const PORT_TAKEN = /port is already allocated|address already in use/;
 
@@ -42,8 +42,9 @@ export async function taskPorts(engine: EngineApi, signal: AbortSignal): Promise
 }
 
 /**
- * Whether it is worth waiting for these ports: each is free, or held by a task or the routing mesh.
- * A port that moves between services is free as soon as the old tasks have stopped.
+ * Whether these ports are worth waiting for: each must be free, or held by a task or the routing
+ * mesh. When a port moves from one service to another, it becomes free once the old tasks have
+ * stopped.
  */
 export async function areHandedOver(
   engine: EngineApi,

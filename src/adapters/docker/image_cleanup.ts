@@ -52,9 +52,9 @@ export async function cleanImages(
 }
 
 /**
- * Removes an image, even from a disk without a free byte. There, a classic engine fails to store
- * its list of names, but forgets one name of the image at each attempt. The attempt after the last
- * name deletes the layers.
+ * Removes an image, even if the disk is completely full. On a full disk, a classic engine fails
+ * each attempt because it cannot save its list of image names, but still drops one of the image's
+ * names. So retry once per name: when no name is left, the engine deletes the layers.
  */
 async function removeImage(
   engine: EngineApi,
@@ -73,7 +73,7 @@ async function removeImage(
 
 /**
  * Calls `onPull` with the image's name after each pull of the engine, until `signal` is aborted.
- * Only these events show that a user has pulled an image that the engine had already.
+ * Pull events are the only way to notice that a user has pulled an image that was already present.
  */
 export async function followPulls(
   engine: EngineApi,

@@ -10,7 +10,10 @@ import { runsHere } from "./emulation.ts";
 import { engineCall, EngineError, engineJson, isDiskFull, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 
-/** An image is not pulled again for this long, because replicas of a service arrive together. */
+/**
+ * After a pull, the image is not pulled again for this long, because a service's replicas tend to
+ * arrive together.
+ */
 const FRESH_MS = 10_000;
 const MAX_REMEMBERED = 200;
 
@@ -60,8 +63,8 @@ interface PullLine {
 }
 
 /**
- * A long pull reports its progress at this interval, and not more often, because all managers store
- * each report.
+ * Interval between progress reports of a long pull. It is long because every manager stores each
+ * report.
  */
 const REPORT_MS = 10_000;
 
@@ -74,7 +77,7 @@ interface Pull {
 
 interface Attempt {
   readonly reports: Set<Report>;
-  /** Resolves to the name by which the engine has the image. */
+  /** Resolves to the image's local name in the engine. */
   readonly done: Promise<string>;
   readonly abort: AbortController;
   waiters: number;
@@ -89,11 +92,11 @@ export interface ImageSources {
     signal: AbortSignal,
   ): Promise<{ readonly auth: string; readonly name: string } | undefined>;
   /**
-   * Has the cluster fetch the image if necessary, and returns whether this node can get it from the
-   * cluster. `image` contains its digest.
+   * Asks the cluster to fetch the image if necessary, and returns whether this node can pull it
+   * from the cluster. `image` must include a digest.
    */
   share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean>;
-  /** Called with each name that an image got on this node for a task, by a pull or as a new tag. */
+  /** Called with the image name whenever an image is pulled or tagged on this node for a task. */
   pulled?(name: string): void;
   /** Called when a pull has failed because the engine's disk is full. */
   noSpace?(): void;
@@ -132,7 +135,7 @@ export class Images {
   /**
    * Makes sure that the image is on this node, by the rules of Docker's agent: an image named by
    * its digest is pulled only when it is missing, and a failed pull is tolerated when the image is
-   * present. Returns the name by which the engine has the image.
+   * present. Returns the image's local name in the engine.
    * @throws PullError when the image is missing and cannot be pulled, FleetError unavailable
    * without an engine, Error when this machine cannot run the image
    */
@@ -176,7 +179,8 @@ export class Images {
     };
     attempt.done.then(
       () => attempt.finishedAt = this.#now(),
-      // A failure counts only for the tasks that waited for it; the next task tries again.
+      // Do not cache a failure: it affects only the tasks already waiting, and the next task
+      // retries.
       (error: unknown) => {
         if (isDiskFull(error)) this.#sources.noSpace?.();
         attempt.finishedAt = -Infinity;
@@ -204,15 +208,16 @@ export class Images {
       if (!own) throw error;
       return await this.#checked(image, own);
     }
-    // Engines also pull an image whose only platform is not this machine's, so check the platform.
+    // Check the platform: the engine pulls a single-platform image even if this machine cannot run
+    // it.
     const pulled = await this.#find(image, signal);
     return pulled ? await this.#checked(image, pulled) : image;
   }
 
   /**
-   * Gets another registry's image, named by its digest, from the cluster, which fetches each image
-   * only once. Returns the engine's name for the image, or undefined when the engine must ask the
-   * registry itself.
+   * Pulls an external image by digest through the cluster, which fetches each image from its
+   * registry only once. Returns the image's local name, or undefined if the engine must pull from
+   * the registry directly.
    */
   async #fromCluster(
     image: string,
@@ -237,9 +242,9 @@ export class Images {
   }
 
   /**
-   * Returns the usual tag of an image that `ensure` found under another name. Adds the tag if it is
-   * missing, and returns `found` if the tag belongs to another image. Call this just before the
-   * container is created, because tags can move at any time.
+   * If `ensure` found the image under another name (`found`), returns its original `name:tag`
+   * instead, and tags the image if necessary. Returns `found` if that tag belongs to a different
+   * image. Call this just before creating the container, because tags can move at any time.
    */
   async familiarName(image: string, found: string, signal: AbortSignal): Promise<string> {
     if (found === image) return found;
@@ -337,7 +342,7 @@ export class Images {
 }
 
 /**
- * Finds out from the engine's message why a pull failed, because the status is 500 for nearly every
+ * Classifies a failed pull by the engine's message, because the status is 500 for nearly every
  * cause.
  */
 export function pullProblem({ status, message }: { status: number; message: string }): PullProblem {

@@ -37,7 +37,7 @@ interface PortBinding {
   readonly HostPort: string;
 }
 
-/** Characters of a health check's output that an error message repeats. */
+/** An error message quotes at most this many characters of a health check's output. */
 const MAX_OUTPUT = 200;
 
 /**

@@ -55,7 +55,7 @@ async function lastWords(response: Response): Promise<string> {
   const decoder = new TextDecoder();
   for await (const bytes of response.body ?? []) {
     text += decoder.decode(bytes, { stream: true });
-    // Remove the headers before the cut, which could leave a part of one.
+    // Strip the headers before truncating, because truncation could cut a header in half.
     // deno-lint-ignore no-control-regex
     text = text.replace(/[\x00-\x02]\x00{3}[^]{4}/g, "").slice(-MAX_OUTPUT_CHARS);
   }

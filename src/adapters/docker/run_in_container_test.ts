@@ -4,7 +4,7 @@ import { runInContainer } from "./run_in_container.ts";
 
 const { signal } = new AbortController();
 
-/** An engine whose command writes `output`. Each question about the command takes one state. */
+/** An engine whose command writes `output`. Each inspect request returns the next of `states`. */
 function engineWith(output: BodyInit, states: { Running: boolean; ExitCode: number | null }[]) {
   const engine: EngineApi = {
     socket: "/engine.sock",

@@ -92,7 +92,7 @@ export class SeenContainers {
     const path = `/networks/${encodeURIComponent(network)}`;
     const engine = this.#engine;
     const off = { Container: id, Force: true };
-    // The container is off the network already if an earlier move failed half-way.
+    // The container may already be disconnected, if an earlier move failed halfway.
     if (before) await engineCall(engine, "POST", `${path}/disconnect`, { body: off, signal });
     const on = { Container: id, EndpointConfig };
     await engineCall(engine, "POST", `${path}/connect`, { body: on, signal });

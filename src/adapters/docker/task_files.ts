@@ -20,7 +20,8 @@ interface Content {
 }
 
 /**
- * Gives some tasks a folder whose files can change while the task runs, unlike secrets and configs.
+ * Provides an extra folder to certain tasks. Unlike secrets and configs, its files can change while
+ * the task runs.
  */
 export interface TaskFolders {
   isFor(task: Task): boolean;
@@ -69,8 +70,9 @@ export class TaskFiles {
   }
 
   /**
-   * Writes the task's secrets and configs. `root` is the host user that root in the container maps
-   * to; the files get the owners that the spec names, as the container sees them. Safe to repeat.
+   * Writes the task's secrets and configs. Idempotent. `root` is the host user that the container's
+   * root maps to. The owner ids in the spec are offset by it, so that they are correct inside the
+   * container.
    * @throws FleetError not-found when a secret or config has not arrived, unavailable without a
    * tmpfs, invalid for an owner that is not a number or a template that cannot be expanded
    */

@@ -26,8 +26,8 @@ const STACK_LABEL = "com.docker.stack.namespace";
 
 /**
  * Refuses a volume that was created with other options. The engine applies a mount's options only
- * when it creates the volume and ignores them later. The data of an NFS volume, for example, would
- * keep going to the old server.
+ * when it creates the volume. Without this check, an NFS volume whose address has changed would
+ * silently keep using the old server.
  * @throws Error naming the volume, the node, the difference and the fix
  */
 export async function checkVolumes(
@@ -70,8 +70,8 @@ function differenceOf({ VolumeOptions }: WantedMount, volume: Volume): string | 
   const { Name, Options = {} } = VolumeOptions?.DriverConfig ?? {};
   const driver = Name || LOCAL;
   const hasOptions = Object.keys(Options).length > 0;
-  // A mount that names neither driver nor options accepts any volume, except one of the same stack:
-  // that volume must match the stack's file.
+  // A mount without a driver or options normally accepts any existing volume. But if the volume
+  // belongs to the same stack, it must match the compose file.
   const own = stackOf(VolumeOptions) !== undefined && stackOf(VolumeOptions) === stackOf(volume);
   if (!Name && !hasOptions && !own) return undefined;
   if (driver !== volume.Driver) return `driver ${volume.Driver}, not ${driver}`;

@@ -45,7 +45,8 @@ export async function reportCommit(
   });
   await response.body?.cancel();
   if (response.ok) return;
-  // GitLab refuses "pending" for a commit that is pending, for example after a change of leader.
+  // GitLab rejects "pending" if the commit is already pending, which can happen after a leader
+  // change.
   if (Report === "gitlab" && state === "pending" && response.status === 400) return;
   throw new FleetError("unavailable", `${new URL(target).host} answers ${response.status}`);
 }

@@ -7,7 +7,8 @@ Deno.test("a new leader may report to GitLab again that a commit waits", async (
     { port: 0, hostname: "127.0.0.1", onListen() {} },
     async (request) => {
       const { state } = await request.json() as { state: string };
-      // As GitLab does, with "Cannot transition status via :enqueue from :pending".
+      // Reject a repeated state like GitLab ("Cannot transition status via :enqueue from
+      // :pending").
       if (state === states.at(-1)) return new Response(null, { status: 400 });
       states.push(state);
       return new Response(null, { status: 201 });

@@ -41,8 +41,9 @@ export async function newestCommit(
 }
 
 /**
- * Puts the files of `commit`, which must be the branch's newest, into `folder`, and git's own data
- * beside the folder. Untracked files stay, unless git fails and `folder` is created again.
+ * Checks out `commit` into `folder`; the commit must be the head of the branch. The git directory
+ * is kept next to `folder`. Untracked files are preserved, unless git fails and `folder` has to be
+ * recreated.
  * @returns the paths of all files of the commit
  */
 export async function checkOut(
@@ -67,9 +68,9 @@ export async function checkOut(
       await run("reset", "--quiet", "--hard", commit);
     };
     await get().catch(async (error: unknown) => {
-      // A killed git leaves locks, and perhaps incomplete objects, so start again without its data.
-      // Remove the files, too: without git's data, files of earlier commits look untracked and
-      // would stay.
+      // Start from scratch: a killed git leaves lock files and perhaps incomplete objects. Delete
+      // the working tree too, or files of earlier commits would look untracked and never be
+      // removed.
       if (signal.aborted) throw error;
       for (const old of [data, folder]) {
         await Deno.remove(old, { recursive: true }).catch(() => {});

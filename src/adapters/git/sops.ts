@@ -18,10 +18,10 @@ interface Plain {
 type Decrypt = (text: string, path: string) => Plain | undefined;
 
 /**
- * Returns a file's content, decrypted if sops has encrypted it for age: YAML, JSON, variables, or a
- * file that sops has encrypted as a whole. Each encrypted value is authenticated, but the checksum
- * over all values is not verified: anyone who can change the file can also replace an encrypted
- * value with a plain one.
+ * Returns a file's content, decrypted if it was encrypted with sops and age. Supports YAML, JSON,
+ * env files, and files that sops encrypted as a whole. Each encrypted value is authenticated. The
+ * checksum over all values is not verified, so anyone who can edit the file can replace an
+ * encrypted value with a plain one.
  * @throws FleetError invalid when the file cannot be decrypted
  */
 export async function withoutSops(
@@ -90,9 +90,9 @@ interface Edit {
 }
 
 /**
- * Decrypts the values in place, so that the rest of the file stays as it was written. If the file's
- * name says neither YAML nor JSON (`mayBeWhole`), a JSON object with only the value `data` stands
- * for a file that sops has encrypted as a whole.
+ * Decrypts the values in place, preserving the rest of the file. sops stores a file that it
+ * encrypted as a whole as a JSON object with the single value `data`. That form is recognised only
+ * with `mayBeWhole`, which is set if the file name indicates neither YAML nor JSON.
  */
 function ofTree(text: string, decrypt: Decrypt, mayBeWhole: boolean): Uint8Array {
   const { contents: root, errors } = parseDocument(text);
@@ -128,8 +128,8 @@ function metadataCut({ items, flow }: YAMLMap, at: number, text: string): Edit {
 const nameOf = (key: unknown): string => isScalar(key) ? String(key.value) : String(key);
 
 /**
- * Adds to `edits` the decrypted values of `node` and of everything below it. `path` is
- * authenticated with each value; sops gives the members of a list the path of the list.
+ * Decrypts the values of `node` and its descendants, and adds them to `edits`. `path` is
+ * authenticated together with each value. In sops, list items share the path of their list.
  */
 function editNode(node: unknown, path: string, decrypt: Decrypt, edits: Edit[]): void {
   if (isMap(node)) {

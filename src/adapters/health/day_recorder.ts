@@ -48,7 +48,7 @@ class Ring {
   last = 0;
 
   set(step: number, figures: Figures): void {
-    // Clear the steps without a measurement, which still hold the figures of a day ago.
+    // Clear the slots of skipped steps, which still hold yesterday's figures.
     for (let gap = Math.max(this.last + 1, step - DAY_STEPS + 1); gap < step; gap++) {
       this.#write(gap, undefined);
     }
@@ -90,8 +90,8 @@ interface Look {
 }
 
 /**
- * Records every five minutes what this machine and its services use, and keeps the figures in
- * memory for a day.
+ * Samples the resource usage of this machine and its services every five minutes, and keeps the
+ * samples in memory for a day.
  */
 export class DayRecorder {
   readonly #engine: EngineApi;
@@ -101,7 +101,9 @@ export class DayRecorder {
   #before: Look | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  /** The node's figures are about the disk with `folder`, and the network card with `address`. */
+  /**
+   * For the node itself, measures the disk that holds `folder` and the network card with `address`.
+   */
   constructor(
     engine: EngineApi,
     options: { readonly folder: string; readonly address: () => string },
@@ -112,7 +114,8 @@ export class DayRecorder {
 
   start(): void {
     const next = () => {
-      // Wait at least half a step, because a timer can fire shortly before its step begins.
+      // Wait at least half a step. A timer can fire slightly early, and the same step would then be
+      // measured twice.
       const rest = DAY_STEP_MS - Date.now() % DAY_STEP_MS;
       this.#timer = setTimeout(() => {
         this.look(Date.now()).catch(() => {
@@ -171,11 +174,12 @@ export class DayRecorder {
     }
     this.#before = { wallMs, machine, card, containers };
     if (!before) return;
-    // The timer can fire shortly before its step begins, so this is the nearest step.
+    // Round to the nearest step, because the timer can fire slightly early.
     const step = Math.round(wallMs / DAY_STEP_MS);
     const { free, total } = disk(this.#options.folder);
     const own = rates(before.machine, machine);
-    // The counters of two network cards cannot be compared.
+    // Record no traffic if the network card has changed, because its counters are unrelated to the
+    // previous ones.
     const traffic = card !== undefined && card === before.card ? {} : { Received: -1, Sent: -1 };
     this.#node.set(step, { ...own, ...traffic, Memory: usedMemory(), Disk: total - free });
     for (const [service, sum] of sums) this.#ringOf(service, step)?.set(step, sum);
@@ -224,7 +228,7 @@ function countersOf({ cpu_stats, networks, blkio_stats }: Stats, atMs: number): 
   };
 }
 
-/** Use per second. A counter that is lower than before has started again from 0. */
+/** Usage per second. A counter that has decreased is assumed to have been reset to 0. */
 function rates(before: Counters, now: Counters): Omit<Figures, "Memory"> {
   const seconds = Math.max(1, (now.atMs - before.atMs) / 1000);
   const rate = (kind: "cpuNs" | "received" | "sent" | "io") =>

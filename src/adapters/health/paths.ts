@@ -38,12 +38,11 @@ export async function reach(
 const echoes = new Map<string, number>();
 
 /**
- * Opens an echo: a UDP socket on `address` that sends every datagram back to its sender. Returns
- * its port: `wanted` if it is free, otherwise any free one. An echo that is already open is used
- * again.
+ * Opens a UDP echo server on `address`, or reuses an open one. Returns its port: `wanted` if that
+ * is free, otherwise any free port.
  *
- * `wanted` is the port for VXLAN, which is free until the node has an overlay network. The kernel
- * cannot use the port while the echo is open, so the echo closes after {@link ECHO_IDLE_MS} without
+ * `wanted` is the VXLAN port, which is free until the node has an overlay network. The echo server
+ * would block the kernel from using that port, so it closes after {@link ECHO_IDLE_MS} without
  * datagrams.
  */
 export function echo(address: string, wanted: number): { readonly port: number } {

@@ -83,7 +83,7 @@ export interface StateFiles {
   /** @throws FleetError forbidden for a key that others can read */
   read(name: string): string | undefined;
   /**
-   * Replaces the file completely or not at all.
+   * Replaces the file atomically.
    * @throws FleetError unavailable if the file cannot be written, for example on a full disk
    */
   write(name: string, text: string): void;
@@ -162,8 +162,8 @@ function syncDirectory(path: string): void {
 export const DATA_KEY = "data.key";
 
 /**
- * Reads the key that encrypts this node's databases, and the previous key while records still use
- * it. Creates a missing key only with `mayCreate`, which callers set while nothing is encrypted
+ * Reads the key that encrypts this node's databases, plus the previous key during a key rotation. A
+ * missing key is created only with `mayCreate`, which callers set if nothing has been encrypted
  * yet.
  * @throws FleetError corrupt if the key is damaged, or missing without `mayCreate`; others as
  * `parseDataKey`
@@ -198,7 +198,7 @@ export function dataKey(
 }
 
 /**
- * Stores the key, and the previous key while records still use it.
+ * Stores the current key, plus the previous key during a key rotation.
  * @throws FleetError unavailable
  */
 export function saveDataKeys(

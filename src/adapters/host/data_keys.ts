@@ -54,9 +54,9 @@ export class DataKeys {
   }
 
   /**
-   * Removes the databases of a node that has left its cluster if their key is missing or damaged.
-   * Such databases would only prevent the node from joining another cluster. For example, a node
-   * that leaves while it is locked loses the key.
+   * After the node has left its cluster, removes its databases if their key is missing or damaged.
+   * Unreadable databases would only prevent the node from joining another cluster. The key is lost,
+   * for example, when a node leaves while it is locked.
    */
   forgetUnreadable(remove: (path: string) => void): void {
     try {
@@ -69,8 +69,8 @@ export class DataKeys {
   }
 
   /**
-   * Call this for each database that was opened with {@link keys}. An interrupted replacement of
-   * the key then continues.
+   * Call this for each database that was opened with {@link keys}. This resumes an interrupted key
+   * rotation.
    */
   opened<T extends Resealable>(path: string, store: T): T {
     this.#open.set(path, store);
@@ -79,8 +79,8 @@ export class DataKeys {
   }
 
   /**
-   * Replaces the key. Resolves when no record uses the old key any more. Also resolves after a
-   * failure or if a database is closed; both keys then stay.
+   * Rotates the key. Resolves when no record uses the old key any more. Also resolves after a
+   * failure, or if a database is closed; in those cases both keys are kept.
    */
   rotate(): Promise<void> {
     return this.#then(async () => {
@@ -94,8 +94,8 @@ export class DataKeys {
   }
 
   /**
-   * Runs `work` after all earlier calls have ended. A failure is logged, and both keys stay until
-   * the next attempt.
+   * Runs `work` after all earlier calls have ended. A failure is logged, and both keys are kept
+   * until the next attempt.
    */
   #then(work: () => Promise<unknown>): Promise<void> {
     this.#working = this.#working.then(work).then(() => {}, (error: unknown) => {
