@@ -8,7 +8,7 @@ export interface HttpServerOptions {
   /** `host:port`. */
   readonly address: string;
   readonly tls?: { readonly certPem: string; readonly keyPem: string };
-  /** `address` is the client's. */
+  /** Handles a request. `address` is the client's address. */
   readonly fetch: (request: Request, address: string) => Promise<Response>;
   readonly onError: (error: unknown) => void;
 }
@@ -58,7 +58,7 @@ function addressOf(flag: string, address: string): HostPort {
     const found = parseHostPort(address, 0);
     if (found.host !== "" && found.port !== 0) return found;
   } catch {
-    // The error below also covers an address that cannot be parsed.
+    // An unparsable address falls through to the error below.
   }
   throw new FleetError(
     "invalid",

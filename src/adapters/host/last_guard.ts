@@ -3,8 +3,8 @@ import type { Logger } from "../../base/log.ts";
 
 const STACK_LINES = 4;
 /**
- * Failures that are logged per interval. Further failures are only counted, because one bug can
- * cause thousands a second.
+ * Maximum number of failures logged per interval. Further failures are only counted, because one
+ * bug can cause thousands a second.
  */
 const MAX_TOLD = 10;
 const INTERVAL_MS = 10_000;

@@ -1,12 +1,12 @@
 import { probePort } from "./tcp_probe.ts";
 
-/** An answer takes one round trip through the network, so this is long enough. */
+/** A short timeout is enough, because a reply takes only one network round trip. */
 const TIMEOUT_MS = 1_000;
 
 /**
- * Whether the machine at `address` is running, even if its agent is not. Any answer of its kernel
- * counts: a connection to `port` that is accepted or refused, or, if a firewall drops connections,
- * the reply to a ping.
+ * Whether the machine at `address` is running, even if its agent is not. The machine is running if
+ * its kernel accepts or refuses a connection to `port`. In case a firewall drops connections, a
+ * reply to a ping is also enough.
  */
 export async function machineAnswers(
   address: string,

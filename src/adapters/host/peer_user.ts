@@ -3,7 +3,7 @@ const ADDRESS_BYTES = 112;
 const AF_UNIX = 1;
 const SOL_SOCKET = 1;
 const SO_PEERCRED = 17;
-/** User names that are cached. */
+/** Maximum number of cached user names. */
 const MAX_NAMES = 256;
 
 const decoder = new TextDecoder();
@@ -21,8 +21,9 @@ export interface PeerUser {
  * descriptor that this process did not have before. Call `whoConnected` for every accepted
  * connection before the next one is accepted.
  *
- * The kernel always assigns the lowest free descriptor. So the new descriptor lies between the
- * lowest free ones before and after the connection, and the rest need not be checked.
+ * The kernel always assigns the lowest free descriptor. So only a small range must be searched:
+ * from the lowest free descriptor before the connection was accepted to the lowest free descriptor
+ * afterwards.
  */
 export class PeerUsers {
   readonly #path: string;
@@ -32,7 +33,7 @@ export class PeerUsers {
   #known = new Map<number, string>();
   /** All descriptors below this one are in use, as far as this class knows. */
   #lowestFree = 0;
-  /** How often all descriptors were checked, for tests. */
+  /** Number of full scans of the descriptors, for tests. */
   scans = 0;
 
   constructor(path: string) {

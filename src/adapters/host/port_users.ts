@@ -8,14 +8,16 @@ export interface UsedPort {
 const LISTEN = 0x0a;
 /** The state of a UDP socket without a peer. */
 const BOUND = 0x07;
-/** Processes that are searched for the owner of a socket. */
+/** Maximum number of processes to search for the owner of a socket. */
 const MAX_PROCESSES = 50_000;
 
 /**
- * Finds the programs that listen on these ports of this machine, as `name (pid 7)` by
- * `protocol/port`. Unused ports are left out. The agent (pid `own`) is listed as `fleet itself`,
- * and only for the API and the dashboard: TCP ports outside the routing mesh (`isMesh`). SCTP ports
- * are not checked, because the kernel lists them elsewhere.
+ * Finds the programs that listen on these ports of this machine. Returns a map from `protocol/port`
+ * to `name (pid 7)`, without the unused ports. SCTP ports are not checked, because the kernel lists
+ * them elsewhere.
+ *
+ * The agent (pid `own`) is reported as `fleet itself`, but only for TCP ports outside the routing
+ * mesh (`isMesh`), that is, for the API and the dashboard.
  */
 export async function portUsers(
   ports: readonly UsedPort[],
@@ -50,7 +52,7 @@ export async function portUsers(
   return found;
 }
 
-/** Finds the process that holds each socket open, as `name (pid 7)` by the socket's inode. */
+/** Maps each socket inode to the process that holds the socket open, as `name (pid 7)`. */
 async function ownersOf(inodes: ReadonlySet<string>): Promise<Map<string, string>> {
   const owners = new Map<string, string>();
   let looked = 0;

@@ -12,7 +12,7 @@ export const realClock: Clock = {
   },
 };
 
-/** Only `bytes` are suitable for keys. It returns at most 64 KiB. */
+/** Use only `bytes`, not `float`, to generate keys. `bytes` returns at most 64 KiB per call. */
 export const realRandom: Random = {
   float: () => Math.random(),
   bytes: (n) => crypto.getRandomValues(new Uint8Array(n)),

@@ -1,6 +1,7 @@
 /**
  * Runs a program such as a credential helper. Returns its standard output, or undefined when it
- * failed. After `timeoutMs`, the program is killed and counts as failed; by default it has no limit.
+ * failed. After `timeoutMs`, the program is killed and treated as failed. There is no timeout by
+ * default.
  */
 export async function runHelper(
   command: string,
@@ -22,7 +23,7 @@ export async function runHelper(
     const late = new Promise<undefined>((resolve) => {
       if (timeoutMs !== undefined) timer = setTimeout(() => resolve(undefined), timeoutMs);
     });
-    // Do not wait for the output after the limit: the program's children can keep it open.
+    // Stop waiting at the timeout: the program's children can keep its output pipe open.
     const output = await Promise.race([child.output(), late]);
     if (!output) child.kill("SIGKILL");
     return output?.success ? new TextDecoder().decode(output.stdout) : undefined;

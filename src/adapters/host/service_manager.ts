@@ -14,7 +14,9 @@ export interface ServiceManagerOptions {
   readonly logger: Logger;
 }
 
-/** Signals per watchdog period; systemd restarts a process that sends none in a period. */
+/**
+ * Keep-alives per watchdog period. systemd restarts a process that is silent for a whole period.
+ */
 const BEATS = 3;
 
 /**
@@ -24,7 +26,7 @@ const BEATS = 3;
 export class ServiceManager {
   readonly #options: ServiceManagerOptions;
   readonly #socket: string | undefined;
-  /** Time between watchdog signals in milliseconds; undefined without a watchdog. */
+  /** Time between watchdog keep-alives in milliseconds; undefined without a watchdog. */
   readonly #interval: number | undefined;
   #cancel: () => void = () => {};
   #stopping = false;
@@ -36,7 +38,7 @@ export class ServiceManager {
     if (this.#socket && microseconds > 0) this.#interval = microseconds / 1_000 / BEATS;
   }
 
-  /** Reports that the API answers, and starts the watchdog signals. */
+  /** Reports that the API answers, and starts the watchdog keep-alives. */
   async ready(status: string): Promise<void> {
     await this.#say("READY=1", `STATUS=${oneLine(status)}`, "WATCHDOG=1");
     this.#feed();
@@ -52,7 +54,7 @@ export class ServiceManager {
     await this.#say("STOPPING=1");
   }
 
-  /** Sends the watchdog signals from a timer, so a process that hangs sends none. */
+  /** Sends the watchdog keep-alives from a timer, so that they stop if the process hangs. */
   #feed(): void {
     if (this.#interval === undefined || this.#stopping) return;
     this.#cancel();

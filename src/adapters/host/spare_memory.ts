@@ -1,8 +1,8 @@
 import { type Clock, untilBeat } from "../../base/clock.ts";
 
 /**
- * Time from {@link SpareMemory.releaseSoon} to the release. A start, a join or a change of role is
- * over by then.
+ * Delay between {@link SpareMemory.releaseSoon} and the release of memory. It is long enough for
+ * the agent to finish starting, joining a cluster or changing its role.
  */
 const CALM_MS = 10_000;
 /** How often an agent checks whether a burst of work has left unused memory. */
@@ -12,8 +12,9 @@ const IDLE_BYTES = 4 * 1024 * 1024;
 /** An idle agent releases memory if the heap has grown by this much since the last release. */
 const WORTH_BYTES = 12 * 1024 * 1024;
 /**
- * A larger heap is left to V8, which collects it in steps. V8 lets dead objects pile up to this size
- * (`scripts/bundle.ts`). Collecting a heap with 32 MiB of live objects takes some 130 ms.
+ * No garbage collection is forced on a heap above this size; V8 collects such a heap incrementally.
+ * Below this size, V8 lets garbage pile up (see `scripts/bundle.ts`). A forced collection takes
+ * about 130 ms with 32 MiB of live objects.
  */
 const MAX_HEAP_BYTES = 64 * 1024 * 1024;
 /**
@@ -26,9 +27,10 @@ const MAX_PAUSE_MS = 250;
 /** Measures and releases the process's memory; tests replace it. */
 export interface ProcessMemory {
   /**
-   * Bytes of live and dead objects, and of all memory that V8 holds for them. `heapTotal` includes
-   * buffers outside V8's heap, such as those for the output of processes: an idle agent fills some
-   * megabytes of them each minute, and V8 hardly ever collects them while its heap does not grow.
+   * `heapUsed` is the size in bytes of all objects, including garbage. `heapTotal` is all memory
+   * that V8 holds for them, including buffers outside the heap, such as the output of child
+   * processes. An idle agent allocates a few megabytes of these buffers per minute, and V8 rarely
+   * collects them unless the heap grows.
    */
   usage(): { readonly heapUsed: number; readonly heapTotal: number };
   release(): void;
@@ -116,14 +118,15 @@ const ownMemory: ProcessMemory = {
 };
 
 /**
- * For a mapped file, this only removes the pages from the process (madvise(2)). They stay in the
- * system's cache as long as there is room, and the process gets those back that it uses again.
+ * For a mapped file, this advice only unmaps the pages from the process (madvise(2)). The pages
+ * stay in the page cache while there is room, and are faulted back in on the next access.
  */
 const MADV_DONTNEED = 4;
 
 /**
- * The read-only parts of files that a process has mapped, such as its program, from its
- * `/proc/PID/smaps`. A part with changed pages is left out, because the changes would be lost.
+ * Parses `/proc/PID/smaps` and returns the process's read-only file mappings, such as its
+ * executable. Mappings with modified pages are left out, because releasing them would lose the
+ * changes.
  */
 export function untouchedFiles(smaps: string): { start: bigint; bytes: bigint }[] {
   return smaps.split(/^(?=[0-9a-f]+-[0-9a-f]+ )/m).flatMap((part) => {

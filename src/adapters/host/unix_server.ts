@@ -24,7 +24,7 @@ export async function serveUnixSocket(
   await Deno.remove(path).catch(() => {});
   const listener = listenForNobody(path);
   const group = groupId(GROUP);
-  // An agent that does not run as root can only give the socket to a group of its own user.
+  // An agent that does not run as root can chown the socket only to a group that it belongs to.
   const isShared = group !== undefined &&
     await Deno.chown(path, null, group).then(() => true, () => false);
   await Deno.chmod(path, isShared ? 0o660 : 0o600);

@@ -1,7 +1,7 @@
 import type { HostLayout, LabLayout } from "./layout.ts";
 import { LAB_VARIABLE } from "./leftovers.ts";
 
-/** The only variables of the caller that programs inside a host inherit. */
+/** Programs inside a host inherit only these environment variables from the caller. */
 const INHERITED =
   /^(PATH|HOME|USER|LANG|LC_.*|TERM|TMPDIR|XDG_CACHE_HOME|FLEET_CACHE_DIR|DENO_.*|NO_COLOR)$/;
 const SYSTEM_FOLDERS = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
@@ -11,10 +11,10 @@ const SYSTEM_FOLDERS = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
  * lines of `/etc/hosts` for all hosts of the lab. The script gives the host its own /run, /sys and
  * /etc, prints `ready`, and stays as process 1, which reaps orphans.
  *
- * `/sys` is mounted again to show the devices of this network namespace. This hides the cgroups, so
- * they are mounted again as well. `/etc` is an overlay, because the engine keeps its identity in
- * `/etc/docker`, and a host has its own name and resolver. The resolver's address refuses queries
- * at once; otherwise every image look-up would wait for DNS.
+ * `/sys` is remounted to show the devices of this network namespace. The new mount hides the
+ * cgroups, so they are remounted too. `/etc` is an overlay, because each host needs its own name,
+ * resolver and engine identity (in `/etc/docker`). The resolver points to an address that refuses
+ * queries at once; otherwise every image look-up would wait for DNS.
  */
 export const BOOT_SCRIPT = `set -e
 mount -t tmpfs -o mode=0755 run /run
@@ -50,8 +50,8 @@ export function bootArgv(host: HostLayout, hosts: readonly HostLayout[]): string
 }
 
 /**
- * The environment of programs inside a host. An engine that was given to the lab comes before the
- * machine's own on the PATH.
+ * The environment of programs inside a host. If the host has a custom engine, its folder precedes
+ * the machine's engine on the PATH.
  */
 export function hostEnvironment(
   lab: LabLayout,
@@ -80,8 +80,9 @@ export async function writeFleetCommand(lab: LabLayout, binary: readonly string[
 }
 
 /**
- * Returns the agent's command with this host's own copy of the executable, so that an upgrade
- * inside the lab does not replace the user's. A host that was upgraded keeps its copy.
+ * Returns the agent's command, changed to run this host's own copy of the executable. An upgrade
+ * inside the lab then does not replace the user's executable. An existing copy is kept, because it
+ * may have been upgraded.
  */
 export async function ownExecutable(
   host: HostLayout,
@@ -95,7 +96,7 @@ export async function ownExecutable(
     await Deno.stat(own);
   } catch {
     await Deno.mkdir(`${host.folder}/bin`, { recursive: true });
-    // A hard link needs no space, and an upgrade replaces it by a rename.
+    // A hard link saves space. It is safe, because an upgrade renames a new file over the link.
     await Deno.link(file, own).catch(() => Deno.copyFile(file, own));
   }
   return [own];

@@ -32,11 +32,16 @@ export interface AgentStart {
 
 /** Long, because the first engine on a machine is read from a cold disk. */
 const START_TIMEOUT_MS = 120_000;
-/** The engine gives containers 10 s to end, and itself 5 s more; a busy disk adds to that. */
+/**
+ * At shutdown, the engine allows 10 s for its containers and 5 s more for itself. A busy disk makes
+ * it slower still.
+ */
 const STOP_TIMEOUT_MS = 60_000;
 const LOG_TAIL = 2_000;
 const POLL_MS = 10;
-/** A daemon that was seen before and is missing in this many checks in a row has ended. */
+/**
+ * A daemon is considered dead if it was running and is then missing in this many checks in a row.
+ */
 const ENDED_LOOKS = 3;
 
 /**
@@ -111,8 +116,8 @@ export class LabHost {
   async startEngine(options: EngineOptions = {}): Promise<void> {
     const { folder, engineSocket } = this.layout;
     if (this.pid("dockerd") !== undefined) return;
-    // A killed engine leaves these files. The next engine would not start if another process has
-    // the old engine's pid by now.
+    // A killed engine leaves these files. The next engine would refuse to start if another process
+    // had reused the pid in the pid file.
     await this.#inside(["rm", "-f", "/run/docker.pid", engineSocket]);
     const config = `${folder}/daemon.json`;
     if (options.settings || !await Deno.stat(config).then(() => true, () => false)) {
@@ -186,7 +191,7 @@ export class LabHost {
   }
 
   /**
-   * Sends a signal to a running daemon. After a SIGKILL, its child processes stay, as on a real
+   * Sends a signal to a running daemon. Its child processes survive a SIGKILL, as on a real
    * machine.
    */
   signal(daemon: Daemon, signal: Deno.Signal): void {
@@ -347,7 +352,10 @@ export class LabHost {
   }
 }
 
-/** Marks the host's daemons, to distinguish them from a later process with the same pid. */
+/**
+ * Environment variable that marks the host's daemons, so that a process that reuses a daemon's pid
+ * is not mistaken for the daemon.
+ */
 const ROLE_VARIABLE = "FLEET_LAB_ROLE";
 
 function isRole(pid: number, daemon: Daemon): boolean {

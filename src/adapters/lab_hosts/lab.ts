@@ -39,7 +39,10 @@ export interface LabOptions {
   readonly files?: (addresses: readonly string[]) => Promise<Readonly<Record<string, string>>>;
   /** More settings for every engine's `daemon.json`. */
   readonly engineSettings?: Readonly<Record<string, unknown>>;
-  /** Folders with a Docker Engine in `bin`; hosts use them in turn. Default: `FLEET_LAB_ENGINE`. */
+  /**
+   * Folders with a Docker Engine in `bin`; they are assigned to the hosts round-robin. Default:
+   * `FLEET_LAB_ENGINE`.
+   */
   readonly engines?: readonly string[];
   readonly onProgress?: (line: string) => void;
   /** Stops the creation and removes everything. */
@@ -127,8 +130,8 @@ export class Lab {
   }
 
   /**
-   * Ends and removes everything of a lab, also the remains of an interrupted creation. Returns
-   * false if there was nothing.
+   * Stops and removes a lab, even one that was only partly created. Returns false if there was
+   * nothing to remove.
    * @throws FleetError conflict if another process does not finish creating or removing the lab in
    * time
    */

@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { FleetError } from "../../base/errors.ts";
 
 /**
- * Hosts in one lab. At most 253 are possible, because the lab's subnet is a /24 with the gateway at
- * 254.
+ * Maximum number of hosts in a lab. It must not exceed 253, because the lab's subnet is a /24 with
+ * the gateway at .254.
  */
 export const MAX_HOSTS = 99;
 const DEFAULT_STATE = "/var/lib/fleet-lab";
@@ -13,7 +13,7 @@ const ID_LENGTH = 8;
 /** Each lab gets the lowest free subnet from 10.77.0.0/24 to 10.77.254.0/24. */
 export const MAX_SLOT = 254;
 
-/** Every host has its own versions of these folders, so the machine's are invisible there. */
+/** Each host mounts its own version of these folders, which hides the machine's files in them. */
 const HIDDEN = /^\/(run|var\/run|etc|proc|sys)(\/|$)/;
 
 /** Paths, names and addresses of one host. */
@@ -91,7 +91,7 @@ export const labCgroup = (id: string): string => `/fleet-lab/${id}`;
 /** Device names can have at most 15 characters. */
 export const uplinkName = (id: string): string => `flab${id}`;
 
-/** A lab's paths, names and addresses. `slot` is the third number of its subnet. */
+/** A lab's paths, names and addresses. `slot` is the third octet of its subnet. */
 export function labLayout(name: string, slot: number): LabLayout {
   const id = labId(name);
   return {

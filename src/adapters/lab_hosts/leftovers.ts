@@ -4,9 +4,7 @@ import { capture, isAlive, signalPid, until } from "./process.ts";
 
 const CGROUPS = "/sys/fs/cgroup";
 const NAMESPACES = "/run/netns";
-/**
- * Rounds of killing; several are needed because a process can fork before the signal reaches it.
- */
+/** Maximum rounds of SIGKILL. One is not enough: a process can fork before the signal arrives. */
 const MAX_ROUNDS = 50;
 /** The environment variable that marks a lab's processes. Its value is the lab's folder. */
 export const LAB_VARIABLE = "FLEET_LAB";
@@ -48,7 +46,10 @@ export function findInner(namespace: string, inner: number): number | undefined 
   return pids().find((pid) => link(pid, "net") === wanted && innerPid(pid) === inner);
 }
 
-/** A process's pid in its own pid namespace; undefined in the machine's namespace. */
+/**
+ * A process's pid in its own pid namespace; undefined if the process runs in the machine's pid
+ * namespace.
+ */
 function innerPid(pid: number): number | undefined {
   const numbers = /^NSpid:\s+(.+)$/m.exec(read(`/proc/${pid}/status`))?.[1]?.split(/\s+/) ?? [];
   return numbers.length > 1 ? Number(numbers.at(-1)) : undefined;

@@ -4,8 +4,8 @@ const POLL_MS = 20;
 
 /**
  * Holds an advisory lock on `path` while `work` runs. The kernel releases the lock when the process
- * ends, even after a crash. The file is removed after `work`; a process that was waiting for its
- * lock then locks a new file.
+ * ends, even after a crash. The file is removed after `work`; a process that was waiting for the
+ * lock then creates a new file and locks that.
  * @throws FleetError conflict naming the pid that holds the lock, after `timeoutMs`
  */
 export async function withFileLock<T>(
@@ -42,9 +42,9 @@ export async function withFileLock<T>(
 }
 
 /**
- * Opens or creates the file; undefined when it was removed in the meantime. Anyone can write to
- * folders like /run/lock on Debian, so the file may belong to another user, or be a link to a file
- * that must not be changed.
+ * Opens or creates the lock file. Returns undefined if another process has just removed it. An
+ * existing file is checked first, because folders like /run/lock are world-writable on Debian: it
+ * could belong to another user, or be a symlink to a file that must not be changed.
  * @throws FleetError conflict if the file belongs to another user or is a link
  */
 async function openOwn(path: string): Promise<Deno.FsFile | undefined> {

@@ -67,7 +67,7 @@ export async function must(argv: readonly string[], options: CaptureOptions = {}
 }
 
 /**
- * Waits until `ready` returns true. For conditions outside this process, which cause no event here.
+ * Polls until `ready` returns true. Use it for external conditions that have no event to wait for.
  * @throws FleetError timeout, naming `what`; the signal's reason
  */
 export async function until(
@@ -102,7 +102,8 @@ export function isAlive(pid: number): boolean {
 }
 
 /**
- * Attempts to read an environment; during `execve` it is empty or incomplete for some microseconds.
+ * Maximum attempts to read a process's environment. Retries are needed because the environment is
+ * empty or incomplete for a few microseconds during `execve`.
  */
 const ENVIRONMENT_LOOKS = 100;
 

@@ -2,14 +2,12 @@ import { ok, strictEqual } from "node:assert/strict";
 import { hasInEnvironment } from "./process.ts";
 
 const LOOKS = 2_000;
-/**
- * Failed reads that are allowed, because a busy machine can interrupt the test at the wrong moment.
- */
+/** A few reads may fail, because a busy machine can interrupt the test at the wrong moment. */
 const MOST_MISSED = LOOKS / 20;
 
 Deno.test("a process's environment can be read while it starts other programs", async () => {
-  // Each shell is replaced by the next one, so a fifth of single reads finds an empty or incomplete
-  // environment.
+  // The shell re-executes itself in a loop. Without retries, one read in five would find an empty
+  // or incomplete environment.
   const script = 'exec sh -c "$0" "$0"';
   const child = new Deno.Command("sh", {
     args: ["-c", script, script],

@@ -6,14 +6,14 @@ import { must } from "./process.ts";
 /** The facts about a lab that do not follow from its name, stored in `lab.json`. */
 export interface LabState {
   readonly format: 1;
-  /** The third number of the lab's addresses. */
+  /** The third octet of the lab's addresses. */
   readonly slot: number;
   readonly hosts: number;
   /** The command that starts fleet; empty in a lab without agents. */
   readonly binary: readonly string[];
   readonly agentArgs: readonly string[];
   /**
-   * Folders of engines, which the hosts use in turn; missing or empty if the hosts use the
+   * Engine folders, assigned to the hosts round-robin; missing or empty if the hosts use the
    * machine's own engine.
    */
   readonly engines?: readonly string[];

@@ -9,7 +9,7 @@ Deno.test("without tc, packets can be dropped, but not delayed", async () => {
   const lab = labLayout("lab", 0);
   const host = hostLayout(lab, 0, 1);
   try {
-    // This nsenter finds only nft, whose rules it keeps.
+    // A fake nsenter that saves the rules of `nft -f` to a file, and fails for any other command.
     const script = `#!/bin/sh\n[ "$2 $3" = "nft -f" ] && cat >${folder}/rules\n`;
     await Deno.writeTextFile(`${folder}/nsenter`, script, { mode: 0o755 });
     Deno.env.set("PATH", `${folder}:${path}`);

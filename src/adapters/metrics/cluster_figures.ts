@@ -11,9 +11,9 @@ import { repoFigures } from "./repo_figures.ts";
 import { refusalReason } from "./refusal_reason.ts";
 import { PREFIX } from "./registry.ts";
 
-/** Services with their own time series; all others share the series {@link OTHERS}. */
+/** Maximum number of services with their own time series; the rest share {@link OTHERS}. */
 const MAX_SERVICES = 2_000;
-/** Nodes whose certificates have a time series; further nodes have none. */
+/** Maximum number of nodes that get a time series for their certificate. */
 const MAX_NODES = 2_000;
 const OTHERS = "(others)";
 

@@ -1,4 +1,4 @@
-/** Second segments of the engine's paths that are part of the API, not names of objects. */
+/** Fixed words that can be the second segment of an engine API path, instead of an object name. */
 const WORDS = new Set(["create", "json", "prune", "search", "load", "get", "info", "events"]);
 const COLLECTIONS = new Set([
   "containers",

@@ -108,7 +108,7 @@ function meshFigures(registry: Registry): (networks: AgentFacts["networks"] | un
   };
 }
 
-/** A counter that follows an external count; when that count restarts at 0, this one continues. */
+/** A counter that mirrors an external count, but keeps rising when that count is reset to 0. */
 function following(
   registry: Registry,
   { name, prefix = PREFIX, ...rest }: {

@@ -35,10 +35,12 @@ export interface ContainerCable {
 }
 
 /**
- * The veth pairs of an engine network's running containers, by container. The device inside a
- * container names the index of its peer on the host, which identifies the pair. A pair in `known`
- * is used again if its device still exists and the container has the MAC address that other nodes
- * expect. Any other MAC address may be corrected later (`hardware_addresses.ts`).
+ * Returns the veth pairs of an engine network's running containers, by container. A pair is found
+ * through the device inside the container, which reports the index of its peer on the host.
+ *
+ * `known` is a cache of earlier results. An entry is reused only if its device still exists and its
+ * MAC address is the one that other nodes expect. An entry with another MAC address may be stale,
+ * because `hardware_addresses.ts` corrects such addresses.
  */
 export async function cablesOf(
   engine: EngineApi,
@@ -71,9 +73,9 @@ export async function cablesOf(
 }
 
 /**
- * Returns the index of the host's end, and the MAC address of the container's end. The engine may
- * report an outdated MAC address, because `hardware_addresses.ts` changes the container's. The
- * container's device is then found by its IP address.
+ * Returns the index of the host's end, and the MAC address of the container's end. The MAC address
+ * that the engine reports is stale if `hardware_addresses.ts` has changed it. In that case, the
+ * container's device is looked up by IP address.
  */
 async function farEnd(
   engine: EngineApi,

@@ -8,14 +8,14 @@ import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
 import { localIpv6 } from "./local_addresses.ts";
 import { ReceiveBuffers } from "./receive_buffers.ts";
 
-/** Listening sockets, one for each pair of address and port. */
+/** Maximum number of listening sockets. Each combination of address and port needs one. */
 const MAX_SOCKETS = 4_096;
 /**
- * Parallel flows, each with its own socket to the task. Beyond this, a new flow replaces the least
- * recently used one.
+ * Maximum number of concurrent flows. Each has its own socket to the task. Beyond this, a new flow
+ * replaces the least recently used one.
  */
 const MAX_FLOWS = 4_096;
-/** Datagrams that wait to be sent by one socket; more are dropped, as in any full queue. */
+/** Maximum length of a socket's send queue; further datagrams are dropped. */
 const MAX_SENDING = 64;
 
 export interface DatagramRelayOptions {
@@ -46,9 +46,9 @@ interface Upstream extends Socket {
 
 /**
  * Relays UDP from published ports over IPv6 to tasks over IPv4. Each client's datagrams go to one
- * task, and the task's answers go back to the client. The relay opens a socket for each address: a
- * socket for all addresses would answer from an address that the kernel chooses, and clients only
- * accept answers from the address that they asked.
+ * task, and the task's answers go back to the client. The relay binds one socket per local address,
+ * because clients accept replies only from the address they sent to. With a wildcard socket, the
+ * kernel would choose the source address.
  */
 export class DatagramRelay {
   readonly #options: DatagramRelayOptions;
@@ -64,9 +64,9 @@ export class DatagramRelay {
   }
 
   /**
-   * Listens at exactly these ports, on the machine's current addresses. Existing flows go on while
-   * their task exists. Call this regularly: addresses change, and this also ends idle flows.
-   * Returns why ports cannot be served, by `udp/port`.
+   * Listens at exactly these ports, on the machine's current addresses. Existing flows continue
+   * while their task exists. Call this regularly, to pick up address changes and to expire idle
+   * flows. Returns an error message for each port that cannot be served, keyed by `udp/port`.
    */
   serve(ports: readonly RelayedPort[]): ReadonlyMap<string, string> {
     const problems = new Map<string, string>();
@@ -115,8 +115,8 @@ export class DatagramRelay {
   }
 
   #passOn(local: Local, datagram: Uint8Array, client: Deno.NetAddr): void {
-    // Drop a datagram that seems to come from one of the relay's own ports: its sender is forged,
-    // and two tasks would answer each other for ever.
+    // Drop a datagram that seems to come from one of the relay's own ports: its source address is
+    // forged. Relaying it could make two tasks reply to each other in an endless loop.
     if (this.#locals.has(keyOf(client.hostname, client.port))) return;
     const now = this.#options.clock.monotonic();
     const key = `${client.hostname} ${client.port} ${local.key}`;
@@ -217,8 +217,8 @@ export class DatagramRelay {
 const keyOf = (hostname: string, port: number) => `${hostname} ${port}`;
 
 /**
- * Whether the address cannot be used at the moment: the kernel still checks whether another machine
- * has it, or the address or its interface has just been removed.
+ * Whether the address cannot be used at the moment: duplicate address detection is still running,
+ * or the address or its interface has just been removed.
  */
 const isAway = (error: unknown) =>
   error instanceof Deno.errors.AddrNotAvailable || /\(os error 19\)/.test(messageOf(error));

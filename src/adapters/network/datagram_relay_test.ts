@@ -227,7 +227,8 @@ Deno.test("datagram relay: a port in use is reported until it is free, and the o
 });
 
 Deno.test("datagram relay: it listens at an address as soon as the machine has it", async () => {
-  // No machine has the first address, and no interface has the index of the second.
+  // Neither address can be bound: the first is not assigned, and the second names an interface that
+  // does not exist.
   const addresses = ["2001:db8::1", "fe80::1%999999"];
   await withRelay(async ({ relay, port, published }) => {
     addresses.push("::1");

@@ -30,8 +30,9 @@ interface EngineNetworkJson {
 }
 
 /**
- * The short cut for packets between containers of different nodes: nftables rules move frames
- * directly between a container's veth device and the VXLAN device, past the bridge.
+ * Manages the short cut, a fast path for packets between containers on different nodes: nftables
+ * rules move frames directly between a container's veth device and the VXLAN device, bypassing the
+ * bridge.
  */
 export class DirectHost {
   readonly #engine: EngineApi;
@@ -65,8 +66,7 @@ export class DirectHost {
         return;
       }
       if (attempt < this.#attempts) continue;
-      // The kernel will probably refuse the rules of the next call, too, so each call makes only
-      // one attempt until one succeeds.
+      // The next `apply` will probably fail too, so disable retries until a call succeeds.
       this.#attempts = 1;
       // Remove the previous rules, too: they may name a device that no longer exists.
       await runTool(["nft", "-f", "-"], signal, NO_DIRECT_RULES);
@@ -90,8 +90,8 @@ export class DirectHost {
   }
 
   /**
-   * Calls `unplugged` with each container that leaves a network, until the signal; with undefined
-   * when events may have been missed.
+   * Calls `unplugged` with each container that leaves a network, or with undefined if events may
+   * have been missed. Runs until `signal` is aborted.
    */
   async watch(
     unplugged: (container: string | undefined) => void,

@@ -8,7 +8,7 @@ import { localIpv6 } from "./local_addresses.ts";
 const PROGRAM = "docker-proxy";
 /**
  * Folders where distributions and Docker's packages install the program. PATH is searched, too, but
- * it may lack some of them in a service.
+ * a system service's PATH may lack some of these folders.
  */
 const FOLDERS = ["/usr/bin", "/usr/sbin", "/usr/local/bin", "/usr/libexec/docker"];
 /**
@@ -20,15 +20,17 @@ const TARGET = "127.0.0.1";
 const MAX_PROCESSES = 256;
 /** Minimum time between two starts of the program for one port. */
 const RESTART_MS = 5_000;
-/** Characters kept of a process's output. */
+/** Maximum number of characters to keep from a process's output. */
 const MAX_TOLD = 1_000;
 
 /**
  * A shell script that runs its arguments as a program, and kills the program when the script's
- * input closes. The agent holds the other end of this input, so the program never outlives the
- * agent, however the agent ends. Signals of a terminal or a service manager do not end the script.
- * The script closes its own output, so that the output pipe ends with the program. `docker-proxy`
- * reports on descriptor 3 whether it listens: "0", or "1" and the reason.
+ * stdin closes. The agent holds the other end of that pipe, so the program never outlives the
+ * agent, even after a crash.
+ *
+ * The script ignores signals from a terminal or a service manager. It closes its own stdout, so
+ * that the agent reads EOF when the program exits. `docker-proxy` writes its status to descriptor
+ * 3: "0" if it is listening, or "1" and the reason if it is not.
  */
 const HELD = `trap "" INT TERM HUP
 "$@" 3>&1 2>&1 &
@@ -50,8 +52,7 @@ interface Process {
   readonly startedAt: number;
   readonly stop: AbortController;
   /**
-   * Why the port is not served. While a new process starts, the reason of the previous process
-   * stays.
+   * Why the port is not served. The previous process's error is kept while a new process starts.
    */
   problem: string | undefined;
   ended: boolean;
@@ -60,8 +61,8 @@ interface Process {
 /**
  * Serves published ports over IPv6 with `docker-proxy`, the program that Docker Engine uses for its
  * own ports. It also supports SCTP, for which Deno has no sockets. `docker-proxy` forwards clients
- * to the same port of this node over IPv4. The kernel balances there, so a change of tasks needs no
- * new process.
+ * to the same port of this node over IPv4. The kernel load-balances that port, so the proxy needs
+ * no restart when the tasks change.
  */
 export class EngineProxy {
   readonly #options: EngineProxyOptions;
@@ -78,7 +79,8 @@ export class EngineProxy {
 
   /**
    * Serves these ports and no others, without waiting for the processes. Call it regularly: that
-   * restarts processes that have ended. Returns why ports are not served, by `protocol/port`.
+   * restarts processes that have ended. Returns an error message for each port that is not served,
+   * keyed by `protocol/port`.
    */
   serve(ports: readonly RelayedPort[]): ReadonlyMap<string, string> {
     const problems = new Map<string, string>();

@@ -89,7 +89,7 @@ Deno.test("engine proxy: a failure to listen is reported, and retried after a pa
     for (let i = 0; i < 20; i++) proxy.serve([port(9000)]);
     assert.equal((await starts()).length, 1);
     clock.now += 5_000;
-    // The problem is reported until the next process has a result.
+    // The old problem is still reported while the new process is starting.
     assert.deepEqual(Object.fromEntries(proxy.serve([port(9000)])), expected);
     await until("the process was started again", async () => (await starts()).length === 2);
     // Nothing is reported for a port that is no longer published.

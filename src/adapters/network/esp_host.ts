@@ -55,8 +55,8 @@ export class EspHost {
   }
 
   /**
-   * Why the kernel cannot encrypt; undefined when it can. Each call tries to add an ESP state,
-   * until one call has succeeded.
+   * Why the kernel cannot encrypt; undefined when it can. The check tries to add an ESP state. A
+   * success is cached; a failure is not.
    */
   async problem(signal: AbortSignal): Promise<string | undefined> {
     if (this.#can) return undefined;
@@ -84,9 +84,8 @@ async function probe(run: typeof runTool, signal: AbortSignal): Promise<string |
 
 /**
  * Derives the key for one direction between two nodes from a key of the cluster, by HMAC-SHA256. No
- * two directions share a key, as AES-GCM demands. The kernel starts each association's
- * initialisation vectors at a random value, so an association that is created again with the same
- * key does not repeat them.
+ * two directions share a key, as AES-GCM demands. Re-creating a security association with the same
+ * key does not repeat initialisation vectors, because the kernel starts them at a random value.
  */
 export function deriveKey({ id, key }: NetworkKey, src: string, dst: string): string {
   const mac = createHmac("sha256", Uint8Array.fromBase64(key));

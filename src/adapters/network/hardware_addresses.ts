@@ -44,9 +44,11 @@ export interface BridgedNetwork {
 
 /**
  * Corrects the MAC addresses of containers on this node. Other nodes derive a container's MAC
- * address from its IP address. Engines from 28.0 on choose another MAC address when a container is
- * connected to a network that it was not created on (API versions before 1.54 ignore the requested
- * address), or when an old client creates the container.
+ * address from its IP address. Since version 28.0, the engine chooses a different MAC address in
+ * two cases:
+ * - The container is connected to a network after its creation. API versions before 1.54 then
+ *   ignore the requested address.
+ * - An old client creates the container.
  */
 export class HardwareAddressHost {
   readonly #engine: EngineApi;
@@ -58,8 +60,8 @@ export class HardwareAddressHost {
   }
 
   /**
-   * Gives running containers the MAC addresses that other nodes expect. Returns a sentence about
-   * each network with a container that could not be corrected, by network name.
+   * Gives running containers the MAC addresses that other nodes expect. Returns an error message
+   * for each network where a correction failed, keyed by network name.
    */
   async mend(
     networks: readonly BridgedNetwork[],
@@ -170,9 +172,9 @@ async function strangeNeighbours(signal: AbortSignal): Promise<ReadonlySet<strin
 }
 
 /**
- * Deletes a container's previous MAC address from a bridge's forwarding table. If a container of
- * another node has this address now, the bridge would send packets for the remote container to the
- * local one.
+ * Deletes a container's previous MAC address from a bridge's forwarding table. A container on
+ * another node may use this address now, and the stale entry would send its packets to the local
+ * container.
  */
 async function forget(mac: string, bridge: string, signal: AbortSignal): Promise<void> {
   const { stdout } = await runTool(["bridge", "-j", "fdb", "show", "br", bridge], signal);

@@ -11,11 +11,13 @@ const NO_MODULE =
   "the kernel has no IPVS: load the modules ip_vs and ip_vs_rr (modprobe -a ip_vs ip_vs_rr), or start the agent with --mesh-backend nftables";
 
 /**
- * Settings of IPVS in this network namespace. `conntrack` gives IPVS connections an entry in
- * conntrack, so that their source addresses can be translated. `expire_nodest_conn` ends a
- * connection to a removed task at its next packet. `conn_reuse_mode` balances a reused client port
- * as a new connection. It is off before Linux 5.9, as in kube-proxy: with conntrack, it would drop
- * the first packet of the new connection, and the client would wait a second (moby#35082).
+ * The IPVS sysctls for this network namespace:
+ * - `conntrack` gives IPVS connections a conntrack entry, so that their source addresses can be
+ *   translated.
+ * - `expire_nodest_conn` ends a connection to a removed task at its next packet.
+ * - `conn_reuse_mode` balances a reused client port as a new connection. It is off before Linux
+ *   5.9, as in kube-proxy: combined with conntrack, it would drop the first packet of the new
+ *   connection, and the client would wait a second (moby#35082).
  *
  * @param release of the kernel, as `uname -r` prints it
  */
@@ -29,13 +31,13 @@ export function ipvsSettings(release: string): Readonly<Record<string, string>> 
   };
 }
 /**
- * Seconds for which IPVS keeps an idle TCP connection: the kernel's default, and fleet's setting,
- * which is the same as conntrack's. With the default of 15 minutes, idle connections of
- * applications, above all those of database pools, hung or were reset (moby#31208).
+ * The IPVS timeout for idle TCP connections, in seconds. `kernels` is the kernel's default of 15
+ * minutes, which made idle connections hang or get reset, especially in database pools
+ * (moby#31208). `ours` is fleet's setting, and equals conntrack's timeout.
  */
 const IDLE_S = { kernels: 900, ours: 432_000 };
 const SETTINGS_FOLDER = "/proc/sys/net/ipv4/vs";
-/** Attempts at a change before a remaining difference becomes an error. */
+/** Maximum attempts to bring the kernel to the desired state, before `apply` throws. */
 const MAX_ATTEMPTS = 3;
 
 export interface IpvsHostOptions {
@@ -46,7 +48,7 @@ export interface IpvsHostOptions {
   readonly settings?: string;
 }
 
-/** IPVS of this machine, driven by `ipvsadm`; decides whether to use IPVS at all. */
+/** Manages this machine's IPVS through `ipvsadm`, and decides whether to use IPVS at all. */
 export class IpvsHost {
   readonly #options: IpvsHostOptions;
   #told: string | undefined;

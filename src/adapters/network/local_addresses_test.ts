@@ -38,8 +38,8 @@ async function echoAt(hostname: string): Promise<void> {
   const socket = Deno.listenDatagram({ transport: "udp", hostname, port: 0 });
   try {
     const { port } = socket.addr as Deno.NetAddr;
-    // Leave out the interface's index. The relay also answers without it, because Deno reports a
-    // sender's address without an index.
+    // Send without the interface index (`%N`), as the relay does for its replies: Deno reports a
+    // sender's address without the index.
     await socket.send(new Uint8Array([7]), {
       transport: "udp",
       hostname: hostname.replace(/%.*/, ""),

@@ -36,13 +36,13 @@ const OPEN_MODE = "nat-unprotected";
 const ENGINE_TABLE = /^table ip docker-bridges$/m;
 /**
  * Limit for the number of addresses whose conntrack entries are deleted after one change. The
- * entries of further addresses expire.
+ * entries of any further addresses are left to expire.
  */
 const MAX_FORGOTTEN = 64;
 /**
- * Selects conntrack entries of TCP clients that have had no answer yet (SYN_SENT), and all entries
- * of UDP. In the state SYN_RECV, a TCP client has had an answer. If its entry were deleted, its
- * next packet would reach another task, which would reset the connection.
+ * Selects all UDP entries of conntrack, and the TCP entries that have seen no reply yet (SYN_SENT).
+ * SYN_RECV is excluded, because the client already has a reply. If that entry were deleted, the
+ * client's next packet would reach another task, which would reset the connection.
  */
 const UNANSWERED = [
   ["-p", "udp"],
@@ -135,8 +135,9 @@ export class OverlayHost {
   }
 
   /**
-   * Executes the operations in order; a failed one does not stop the others. Between two operations
-   * on engine networks, all `ip` commands run before all `bridge` commands.
+   * Executes the operations in order; a failed one does not stop the others. Consecutive operations
+   * that do not involve the engine form a batch, in which all `ip` commands run before all `bridge`
+   * commands.
    * @throws FleetError unavailable without an engine or a tool
    */
   async execute(operations: readonly Operation[], signal: AbortSignal): Promise<Failure[]> {
@@ -186,7 +187,8 @@ export class OverlayHost {
 
   /**
    * Whether conntrack still has TCP connections to one of the addresses. Always false if the
-   * timeouts could not be shortened, because the entries then stay too long to wait for their end.
+   * timeouts could not be shortened, because waiting for the entries to expire would then take too
+   * long.
    */
   async remembers(addresses: readonly string[], signal: AbortSignal): Promise<boolean> {
     if (!this.#forgetsSoon) return false;
@@ -213,7 +215,7 @@ export class OverlayHost {
     }
   }
 
-  /** Real servers of TCP connections without an answer yet, and of all UDP flows. */
+  /** Addresses of the backends of all UDP flows and of all TCP connections without a reply yet. */
   async unanswered(signal: AbortSignal): Promise<string[]> {
     const listed = await Promise.all(
       UNANSWERED.map((which) => runTool(["conntrack", "-L", ...which], signal)),
@@ -250,9 +252,9 @@ export class OverlayHost {
 
   /**
    * Lets packets from outside and from other bridges reach `bridge`, the bridge of the ingress
-   * network, and removes such rules for all other bridges. The engine drops these packets unless
-   * its chain for users' rules accepts them. An engine that filters by nftables has no such chain,
-   * but accepts packets to networks with the gateway mode {@link OPEN_MODE}.
+   * network, by adding rules to DOCKER-USER; without them, the engine drops these packets. Removes
+   * the same rules for any other bridge. An engine that filters by nftables has no such chain, but
+   * accepts packets to networks with the gateway mode {@link OPEN_MODE}.
    * @throws FleetError when iptables refuses a rule, or drops what the engine accepts
    */
   async openMesh(bridge: string | undefined, signal: AbortSignal): Promise<void> {
@@ -306,7 +308,7 @@ export class OverlayHost {
     return answers(from, to, signal);
   }
 
-  /** Whether the device leaves the checksums of its packets to the hardware below it. */
+  /** Whether transmit checksum offload is enabled on the device. */
   async leavesChecksums(device: string, signal: AbortSignal): Promise<boolean> {
     const shown = await runTool(["ethtool", "-k", device], signal);
     return !/^tx-checksumming: off/m.test(shown.stdout);
@@ -382,9 +384,9 @@ function engineNetwork({ Id, Name, Labels, Options, IPAM }: EngineNetworkJson): 
 }
 
 /**
- * The request for the engine's part of a network: a bridge with this node's address as gateway. It
- * sets every option that the engine's `default-network-opts` could change; engines ignore options
- * that they do not know.
+ * The request that makes the engine create a network's bridge, with this node's address as the
+ * gateway. It sets every option explicitly that the engine's `default-network-opts` could change.
+ * Engines ignore options that they do not know.
  */
 function engineRequest(network: DesiredNetwork, open: boolean): Record<string, unknown> {
   return {

@@ -12,7 +12,7 @@ import { runTool } from "./run_tool.ts";
 const MAX_SUBNETS = 64;
 /**
  * Arguments of `ip` that create a VXLAN device, to check whether the kernel supports VXLAN. The
- * device is deleted at once. No network uses its VNI, which is the last one.
+ * device is deleted at once. It has the highest possible VNI, which no network uses.
  */
 const PROBE = ["link", "add", "fl-probe", "type", "vxlan", "id", "16777215", "dstport", "0"];
 /** After this time, a check runs again although nothing seems to have changed. */
@@ -32,7 +32,7 @@ export class OverlaySupportCheck {
   readonly #machineState: () => string;
   #last: Checked | undefined;
 
-  /** @param machineState a text that differs when the result of a check may differ */
+  /** @param machineState returns a fingerprint of the machine state that a check depends on */
   constructor(
     esp: EspHost,
     clock: Clock,
@@ -46,9 +46,9 @@ export class OverlaySupportCheck {
   }
 
   /**
-   * The result of the last check, or of a new one if that found a problem, is old, or the machine
-   * has changed since. A check starts up to nine processes, too many for each report of an idle
-   * node.
+   * Returns the cached result of the last check. Checks again if that result is a failure or has
+   * expired, or if the machine has changed. The cache is needed because a check starts up to nine
+   * processes, too many to run for every report of an idle node.
    */
   async recent(dataPathAddr: string, signal: AbortSignal): Promise<OverlaySupport> {
     const last = this.#last;
@@ -115,8 +115,9 @@ export class OverlaySupportCheck {
 }
 
 /**
- * The MTU of the interface that has `address`, this node's data path address, in the output of `ip
- * -j addr show`. @throws FleetError unavailable when no interface has the address
+ * Finds the MTU of the interface that has `address`, this node's data path address. `addresses` is
+ * the output of `ip -j addr show`.
+ * @throws FleetError unavailable when no interface has the address
  */
 export function mtuAt(address: string, addresses: string): number {
   const found = interfaceOf(addresses, address);
@@ -127,7 +128,10 @@ export function mtuAt(address: string, addresses: string): number {
   );
 }
 
-/** This machine's addresses, routes, name servers and loaded kernel modules, without a process. */
+/**
+ * Reads this machine's addresses, routes, name servers and loaded kernel modules, without spawning
+ * a process.
+ */
 function networkAndModules(): string {
   const read = (path: string): string => {
     try {

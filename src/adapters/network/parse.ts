@@ -161,9 +161,9 @@ export function parseRoutes(text: string): { readonly own: string[]; readonly ro
 }
 
 /**
- * Single addresses, as CIDR: this machine's own, its routers, and hosts with a route of their own.
- * Many clouds have such a route to the router, instead of a subnet. The arguments list all
- * addresses, and all routes of the main table.
+ * Returns, as CIDRs, the addresses of this machine, of its routers, and of the targets of host
+ * routes. Many clouds give a machine a host route to its router instead of a subnet. The arguments
+ * list all addresses, and all routes of the main table.
  */
 export function parseNeighbourhood(addresses: string, routes: string): string[] {
   const found = new Set<string>();
@@ -201,8 +201,8 @@ function rows<T>(text: string): T[] {
 }
 
 /**
- * Real destinations of the connections with a translated destination in the output of `conntrack
- * -L`, each once.
+ * Parses the output of `conntrack -L`, and returns the real destinations of DNAT connections,
+ * without duplicates.
  */
 export function parseTranslated(text: string): string[] {
   const found = new Set<string>();

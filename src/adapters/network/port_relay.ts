@@ -12,7 +12,7 @@ import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
 const MAX_CONNECTIONS = 8_192;
 /** How long a task may take to accept a connection before the next task is tried. */
 const CONNECT_TIMEOUT_MS = 3_000;
-/** Tasks tried for one client. */
+/** Maximum number of tasks to try for one client. */
 const MAX_TRIES = 3;
 
 export interface PortRelayOptions {
@@ -40,8 +40,8 @@ export class PortRelay {
   }
 
   /**
-   * Listens at these ports and no others; existing connections stay. Returns why ports cannot be
-   * served, by `tcp/port`.
+   * Listens at these ports and no others; existing connections stay open. Returns an error message
+   * for each port that cannot be served, keyed by `tcp/port`.
    */
   serve(ports: readonly RelayedPort[]): ReadonlyMap<string, string> {
     const problems = new Map<string, string>();
@@ -161,7 +161,7 @@ export class PortRelay {
 const isIpv4 = (hostname: string) => !unmapped(hostname).includes(":");
 
 /**
- * Connects to one task, chosen in turn. If it does not answer, tries the next, up to
+ * Connects to one task, chosen round-robin. If it does not answer, tries the next, up to
  * {@link MAX_TRIES} tasks.
  */
 async function connect({ reals, target }: RelayedPort, turn: number): Promise<Deno.TcpConn> {

@@ -1,6 +1,6 @@
 /** Size of a buffer in bytes, enough for the longest UDP datagram. */
 const BUFFER = 65_536;
-/** Buffers that are allocated together. */
+/** Number of buffers per allocation. */
 const SLAB = 64;
 
 /**

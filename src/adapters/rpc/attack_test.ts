@@ -258,7 +258,7 @@ Deno.test("silent, very slow and overstaying callers are disconnected in time", 
   }
   await eventually("half a frame", () => dripping.destroyed);
 
-  // Pings keep a connection alive, but a caller without a certificate only for a limited time.
+  // Pings keep a connection alive, but only for a limited time if the caller has no certificate.
   const overstaying = await rawTls(lab.address);
   await eventually("served", () => clock.timers > 0);
   const ping = frameBytes(FrameKind.Ping, 0, new Uint8Array(8));

@@ -1,7 +1,7 @@
 /**
  * A bounded set of items from untrusted sources. If one source has too many, its own oldest item is
  * removed. If the total is too high, the source with the most items loses its oldest. So a flood
- * from one address replaces itself, and new sources always get a place.
+ * from one address evicts only its own items, and there is always room for a new source.
  */
 export class BoundedBySource<T> {
   readonly #bySource = new Map<string, Set<T>>();

@@ -252,7 +252,7 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
         return this.#accept(id, payload);
     }
     const stream = this.#streams.get(id);
-    // A frame that was on its way when the stream ended here is dropped, and is no protocol error.
+    // A frame may have been in flight when this side ended the stream. Drop it without an error.
     if (!stream) return this.#wasOpen(id) ? undefined : `frame kind ${kind} on idle stream ${id}`;
     switch (kind) {
       case FrameKind.Window:

@@ -112,7 +112,8 @@ function headerFault(
 
 /**
  * Splits a byte stream into frames. `push` never throws for malformed data: it returns an error,
- * also at every later call. Holds at most one incomplete frame, and only the part that has arrived.
+ * and so does every later call. The decoder buffers at most one incomplete frame, and only the
+ * bytes received so far.
  */
 export class FrameDecoder {
   readonly #partial = new GrowBuffer(4096);

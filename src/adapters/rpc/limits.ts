@@ -10,23 +10,29 @@ export const PROTOCOL = "fleet/1";
  * The ALPN name of the bulk lane: connections for long or large streams, with the same protocol.
  */
 export const BULK_PROTOCOL = "fleet/1+bulk";
-/** The name in every manager's certificate, which contains no addresses because they can change. */
+/**
+ * The server name in every manager's certificate. Certificates list no addresses, because addresses
+ * can change.
+ */
 export const MANAGER_SERVER_NAME = "swarm-manager";
 
 /** Bytes that a stream can send before the receiver has granted more. */
 export const INITIAL_WINDOW_BYTES = 64 * 1024;
 /**
- * Bytes that each piece of a message uses of the window in addition to its size, because the
- * receiver needs memory even for an empty piece.
+ * Overhead charged against the flow-control window for each fragment of a message, on top of its
+ * size. The receiver needs memory even for an empty fragment.
  */
 export const FRAME_COST_BYTES = 128;
-/** A smaller piece waits until the window grows, unless it is the last piece of its message. */
+/**
+ * If the window has less room than this, the sender waits for more, unless the rest of the message
+ * fits.
+ */
 export const MIN_FRAGMENT_BYTES = 4096;
 /** Above this many unsent bytes, messages wait; control frames such as pings are still sent. */
 export const OUT_HIGH_WATER_BYTES = 512 * 1024;
 /** Above this many unsent bytes, the peer counts as not reading, and the connection is closed. */
 export const OUT_LIMIT_BYTES = 16 * 1024 * 1024;
-/** Messages of one stream that can wait to be sent, if the caller does not await `send`. */
+/** Maximum number of queued messages per stream, for callers that do not await `send`. */
 export const MAX_PENDING_SENDS = 1024;
 export const MAX_ROUTE_CHARS = 128;
 
@@ -47,8 +53,8 @@ export const PING_AFTER_MS = 5_000;
 /** After this much silence, the peer counts as gone. */
 export const IDLE_TIMEOUT_MS = 15_000;
 /**
- * Connections without a certificate are closed after this time. They only serve to join a cluster,
- * which takes less.
+ * Connections without a certificate are closed after this time. They are only used to join a
+ * cluster, which takes less time.
  */
 export const ANONYMOUS_LIFETIME_MS = 120_000;
 /** How long a closing connection has to send its last frames. */
@@ -59,16 +65,19 @@ export const MAX_HALF_OPEN_PER_SOURCE = 128;
 export const MAX_ANONYMOUS = 256;
 export const MAX_ANONYMOUS_PER_SOURCE = 64;
 export const MAX_CONNECTIONS = 16_384;
-/** Connections of one node in each lane; a new one replaces the oldest of its lane. */
+/** Maximum connections per node and lane. Beyond this, a new connection replaces the oldest. */
 export const MAX_CONNECTIONS_PER_NODE = 64;
 
 export interface ConnectionLimits {
-  /** Streams that the peer has opened, including ended ones whose handlers are still running. */
+  /**
+   * Maximum number of streams opened by the peer, including ended ones whose handlers are still
+   * running.
+   */
   readonly maxStreams: number;
-  /** Unread bytes of one stream. */
+  /** Maximum unread bytes per stream. */
   readonly windowBytes: number;
   readonly maxMessageBytes: number;
-  /** Unread bytes of all streams together; a stream that would exceed this fails. */
+  /** Maximum unread bytes across all streams; a stream that would exceed this fails. */
   readonly maxBufferedBytes: number;
   readonly maxFrameBytes: number;
   /** The longest JSON payload of an Open frame. */

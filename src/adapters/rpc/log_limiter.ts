@@ -6,7 +6,7 @@ const LINES_PER_WINDOW = 20;
 
 /**
  * Passes on a limited number of lines per ten seconds, so that a flood of bad connections does not
- * flood the log. The next line after the ten seconds also logs how many lines were dropped.
+ * flood the log. The number of dropped lines is logged with the first line of the next interval.
  */
 export function limitedLogger(logger: Logger, clock: Clock): Logger {
   let windowStart = clock.monotonic();

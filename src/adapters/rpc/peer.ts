@@ -14,8 +14,8 @@ const ROLES: Readonly<Record<string, "manager" | "worker">> = {
 export type Identified = Exclude<Peer, { role: "anonymous" }>;
 
 /**
- * The peer's identity, or a sentence that says why the certificate is not acceptable. Does not
- * check chain and key, which is the task of TLS.
+ * The peer's identity, or a sentence that says why the certificate is not acceptable. The
+ * certificate chain and the key are checked by TLS, not here.
  */
 export function identify(
   certificate: Pick<PeerCertificate, "subject" | "valid_from" | "valid_to">,

@@ -70,8 +70,8 @@ export class RaftPeer {
   /** Both sides have exchanged and accepted their hellos. */
   #admitted = false;
   /**
-   * This node has refused the member's hello, so the error of the stream is not a refusal by the
-   * member.
+   * True once this node has refused the member's hello. The resulting stream error must then not be
+   * mistaken for the member refusing this node.
    */
   #refusing = false;
   #endWait: (() => void) | undefined;
@@ -212,8 +212,8 @@ export class RaftPeer {
   #lose(wasConnected: boolean, wasAdmitted: boolean): void {
     this.#state = "waiting";
     const { events } = this.#options;
-    // Report a snapshot whose transfer has not begun. A transfer that has begun fails with the
-    // connection, and `#startSnapshot` reports the failure.
+    // If a snapshot is still waiting to be sent, report it as failed. A transfer in progress fails
+    // with the connection, and `#startSnapshot` reports that failure.
     if (!wasAdmitted && this.#snapshot) {
       this.#snapshot = undefined;
       events.snapshotSent(false);

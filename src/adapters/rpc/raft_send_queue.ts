@@ -11,8 +11,8 @@ import type { RpcStream } from "../../model/rpc.ts";
 /** Above this, appends are dropped. The loss is reported to raft, which sends them again. */
 const MAX_QUEUED_APPEND_BYTES = 16 * 1024 * 1024;
 /**
- * Above this, all messages are dropped. The limit is higher than that of appends, because votes,
- * heartbeats and replies are small.
+ * Above this, all messages are dropped. The margin over the limit for appends leaves room for
+ * votes, heartbeats and replies, which are small.
  */
 const MAX_QUEUED_BYTES = MAX_QUEUED_APPEND_BYTES + 1024 * 1024;
 /** A batch ends at this size; smaller messages from the same turn share one write. */

@@ -22,11 +22,11 @@ import { limitedLogger } from "./log_limiter.ts";
 /** How long a removed member can still receive its last messages. */
 const FAREWELL_MS = 1_000;
 /**
- * How long a connected member has to answer that it is still running, when a second process
- * connects with its id. If it answers in time, the second process is refused.
+ * Timeout of the liveness check that a connected member gets when a second process connects with
+ * the same id. If the member replies in time, the second process is refused.
  */
 const ALIVE_MS = 1_000;
-/** Snapshots that are received at the same time; each is held in memory until it is complete. */
+/** Maximum number of concurrent incoming snapshots; each is held in memory until it is complete. */
 const MAX_INCOMING_SNAPSHOTS = 2;
 
 /** Events for raft. None of these methods is called during `send`. */
@@ -78,8 +78,8 @@ export interface RaftEndpointOptions {
 }
 
 /**
- * Raft's routes and its transport. The routes exist as long as the listener, the transport as long
- * as this node is a manager.
+ * Raft's routes and its transport. The routes live as long as the listener does. The transport
+ * exists only while this node is a manager.
  */
 export class RaftEndpoint {
   readonly #options: RaftEndpointOptions;
@@ -130,11 +130,14 @@ interface Incoming {
   readonly stream: RpcStream;
   readonly run: Run;
   readonly remoteAddress: string;
-  /** Called when the member confirms that it is still running, one for each waiting newcomer. */
+  /**
+   * Callbacks for the member's reply to a liveness check. Each process that waits to connect with
+   * the same id adds one.
+   */
   readonly onAlive: Set<() => void>;
   /**
-   * Messages to the member that are sent on the connection that it opened, because this node cannot
-   * connect to it yet. For example, the address of a new leader may not be in the local log.
+   * Messages to send back over the member's own connection, while this node cannot connect to the
+   * member. For example, the address of a new leader may not be in the local log yet.
    */
   readonly replies: RaftSendQueue;
 }

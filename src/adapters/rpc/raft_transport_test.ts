@@ -178,7 +178,7 @@ Deno.test("a manager cannot send messages in another one's name", async () => {
     const [from, to, words] of [["mgrx", "mgrb", "another node"], ["mgra", "mgrx", "for mgrx"]]
   ) {
     const caller = await dialer.connect(b.listener.address);
-    // Use the hello of the connected process, so that only the messages are refused.
+    // Reuse the connected process's hello, so that the hello passes and the messages are refused.
     const stream = caller.open("raft.messages", { hello: a.run });
     const batch = new BatchEncoder(from!, to!);
     batch.add(heartbeat(from!, to!, 2));

@@ -31,7 +31,7 @@ export function socketChannel(socket: TLSSocket): Channel {
       socket.on("error", (cause: Error) => {
         error ??= cause;
       });
-      // Close the connection when the peer ends its side. Only streams can end one direction alone.
+      // Close the connection when the peer ends its side. Only streams support half-close.
       socket.on("end", close);
       socket.on("close", close);
       if (socket.destroyed) queueMicrotask(close);
