@@ -251,10 +251,12 @@ export class OverlayHost {
   }
 
   /**
-   * Lets packets from outside and from other bridges reach `bridge`, the bridge of the ingress
-   * network, by adding rules to DOCKER-USER; without them, the engine drops these packets. Removes
-   * the same rules for any other bridge. An engine that filters by nftables has no such chain, but
-   * accepts packets to networks with the gateway mode {@link OPEN_MODE}.
+   * Adds rules to DOCKER-USER that let packets from outside and from other bridges reach `bridge`,
+   * the bridge of the ingress network. Without these rules, the engine drops the packets. Removes
+   * the same rules for any other bridge.
+   *
+   * An engine that filters with nftables has no such chain; it accepts packets to networks with the
+   * gateway mode {@link OPEN_MODE} instead.
    * @throws FleetError when iptables refuses a rule, or drops what the engine accepts
    */
   async openMesh(bridge: string | undefined, signal: AbortSignal): Promise<void> {
@@ -385,7 +387,7 @@ function engineNetwork({ Id, Name, Labels, Options, IPAM }: EngineNetworkJson): 
 
 /**
  * The request that makes the engine create a network's bridge, with this node's address as the
- * gateway. It sets every option explicitly that the engine's `default-network-opts` could change.
+ * gateway. It explicitly sets every option that the engine's `default-network-opts` could change.
  * Engines ignore options that they do not know.
  */
 function engineRequest(network: DesiredNetwork, open: boolean): Record<string, unknown> {

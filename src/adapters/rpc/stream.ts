@@ -77,8 +77,8 @@ export class MuxStream implements RpcStream {
   #remoteEnded = false;
   #closedByPeer = false;
   /**
-   * There is no reader any more: arriving data is dropped, and the peer may send the same amount
-   * again.
+   * True once the reader is gone. Incoming data is then dropped, and its window credit is returned
+   * to the peer.
    */
   #discarding = false;
   /** Called once when both directions have ended. */
@@ -315,9 +315,9 @@ export class MuxStream implements RpcStream {
   }
 
   /**
-   * Grants the free part of the window, if at least half of it is free. An incomplete message only
-   * takes room while unread messages are before it; otherwise a message larger than the window
-   * could never arrive.
+   * Grants the peer the free part of the window, once at least half of it is free. A partly
+   * received message counts against the window only while unread messages are queued ahead of it.
+   * Otherwise a message larger than the window could never be completed.
    */
   #grant(): void {
     if (this.#remoteEnded || this.#failure) return;
@@ -380,8 +380,8 @@ export class MuxStream implements RpcStream {
     return {
       next: () => this.next(),
       return: () => {
-        // Do not cancel the stream of a handler: if the handler threw, the peer still gets its
-        // error.
+        // Do not cancel a stream that a handler is serving. If the handler threw, its error must
+        // still be sent to the peer.
         if (!this.served && !this.#remoteEnded) this.cancel("the reader left the stream");
         this.#discard();
         return Promise.resolve(DONE);

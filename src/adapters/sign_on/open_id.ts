@@ -108,7 +108,7 @@ export class OpenIdProvider {
     try {
       const response = await oauth.discoveryRequest(issuer, requestOptions(signOn));
       // Some providers write their issuer with a slash at the end, and others without. Use the
-      // provider's own form, because the issuer in its tokens must be equal.
+      // provider's own form, because it must exactly match the issuer in the provider's tokens.
       const server = await oauth.processDiscoveryResponse(
         await issuerIn(response, issuer),
         response,
@@ -127,7 +127,10 @@ export class OpenIdProvider {
   }
 }
 
-/** The issuer in the provider's form, if only a slash at the end differs; otherwise `issuer`. */
+/**
+ * The issuer as the provider spells it, if that differs from `issuer` only by a trailing slash;
+ * otherwise `issuer`.
+ */
 async function issuerIn(response: Response, issuer: URL): Promise<URL> {
   const body = await response.clone().json().catch(() => ({})) as { issuer?: unknown };
   const own = typeof body.issuer === "string" ? URL.parse(body.issuer) : null;

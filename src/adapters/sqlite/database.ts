@@ -111,7 +111,10 @@ export class Database<S> {
     }
   }
 
-  /** Compiles a query. When it runs, real values replace the query's own, in the same order. */
+  /**
+   * Compiles a query into a prepared statement. The values in `query` are only placeholders: pass
+   * the real values, in the same order, when running the statement.
+   */
   prepare(query: Compilable): StatementSync {
     return this.raw.prepare(query.compile().sql);
   }

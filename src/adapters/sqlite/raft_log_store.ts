@@ -68,8 +68,8 @@ export class RaftLogStore implements RaftLogStorage {
   static create(path: string, key: RecordKeys | Uint8Array): RaftLogStore {
     Database.create<RaftSchema>(path, RAFT_FORMAT, (database) => {
       database.transaction(() => new RaftRows(database, recordKeys(key)).saveState(EMPTY_LOG));
-      // Remove the count of an earlier log's writes. With this count, the new log would be refused
-      // as an old copy.
+      // Remove the write mark of any earlier log. Its higher write count would make the new log
+      // look like an outdated copy, which `open` refuses.
       RaftLogStore.#forgetMark(path);
     });
     return RaftLogStore.open(path, key);
@@ -338,7 +338,9 @@ export class RaftLogStore implements RaftLogStorage {
     }
   }
 
-  /** The record about the other members; undefined if {@link keepMemory} never got one. */
+  /**
+   * The record about the other members; undefined if none was ever saved with {@link keepMemory}.
+   */
   memory<T>(): T | undefined {
     return this.#memory as T | undefined;
   }
@@ -422,8 +424,8 @@ export class RaftLogStore implements RaftLogStorage {
 }
 
 /**
- * Pause between two steps of a snapshot, a compaction or a change of the key. Each step needs a
- * sync, and most of the time must remain for new entries.
+ * Pause between two steps of a snapshot, a compaction or a change of the key. Each step syncs to
+ * disk, so the pause keeps the disk mostly free for appending new entries.
  */
 const PAUSE_MS = 10;
 

@@ -28,9 +28,9 @@ const NOTHING = new Uint8Array(0);
 const MEMORY_PLACE = "record of the other members";
 
 /**
- * Reads and writes the rows of a raft log. Each record is encrypted for its own row. Reading a
- * record that was changed, truncated, moved to another row or encrypted with another key throws an
- * error that names the record.
+ * Reads and writes the rows of a raft log. Each record is encrypted for its own row. A read fails
+ * if the record was changed, truncated, moved to another row or encrypted with another key. The
+ * error names the record.
  */
 export class RaftRows {
   readonly #keys: RecordKeys;

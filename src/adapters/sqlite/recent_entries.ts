@@ -3,7 +3,7 @@ import { entryBytes } from "../../core/raft/size.ts";
 import type { Entry } from "../../core/raft/types.ts";
 
 /**
- * Limit for the decrypted entries that stay in memory, because followers may request them. Older
+ * Size limit of the cache of decrypted entries, which followers are likely to request. Older
  * entries are read from disk.
  */
 const RECENT_MAX_BYTES = 32 * 1024 * 1024;

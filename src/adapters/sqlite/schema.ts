@@ -18,8 +18,8 @@ export interface RaftSchema {
     base_term: number;
     last_index: number;
     /**
-     * How often this row has been written. If the last confirmed number is higher, writes are
-     * missing.
+     * Number of times this row has been written. If the write mark (`write_mark.ts`) has a higher
+     * number, writes have been lost.
      */
     writes: number;
     seal: Uint8Array;

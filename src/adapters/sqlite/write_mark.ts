@@ -1,10 +1,13 @@
-/** Digits of the count, with leading zeros: a new count overwrites the old one completely. */
+/**
+ * The count is zero-padded to this width, so that a new count overwrites the old one completely.
+ */
 const DIGITS = 20;
 
 /**
- * Stores the number of confirmed transactions in a file beside the database. If the database has
- * fewer, some are missing. SQLite does not notice this: if the write-ahead log was damaged or lost,
- * or an old copy was restored, SQLite opens an older state that looks complete.
+ * Stores the number of confirmed transactions in a file beside the database. If the database's own
+ * count is lower, transactions have been lost. SQLite cannot detect such a loss: if the write-ahead
+ * log was damaged or lost, or an old copy was restored, SQLite opens an older state that looks
+ * complete.
  *
  * The mark is written after the transaction, without a sync. After a power loss the mark can be too
  * low, so that missing transactions go unnoticed. It is never too high.

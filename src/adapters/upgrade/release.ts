@@ -22,15 +22,15 @@ export interface ReleaseMachine {
 /** The release that matches a request, before the executable is fetched. */
 export interface Offer {
   /**
-   * The version in the signed file `RELEASE`. If the signature is not checked, the version that the
-   * release server names, or an empty string for a single file.
+   * The version in the signed file `RELEASE`. If the signature is not checked, this is the version
+   * that the release server reports, or an empty string if the source is a single executable.
    */
   readonly version: string;
   /** The path or URL of the executable. */
   readonly path: string;
   /**
-   * `text` has a line `SHA-256  name` for each executable, and `name` is the name of the offered
-   * one. Absent for an unsigned file without a checksum.
+   * The checksums. `text` has a line `SHA-256  name` for each executable, and `name` selects the
+   * line of the offered executable. Absent for an unsigned file without a checksum.
    */
   readonly sums?: { readonly text: string; readonly name: string };
 }

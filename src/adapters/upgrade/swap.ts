@@ -2,7 +2,7 @@ import { dirname } from "node:path";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { quoted } from "../../base/shell_words.ts";
 
-/** Failed starts of a new executable before the old one is restored. */
+/** Number of failed starts of a new executable before the old one is restored. */
 export const TRIAL_STARTS = 3;
 
 /** Files next to the executable. */
@@ -58,7 +58,10 @@ export async function stage(executable: string, bytes: Uint8Array): Promise<stri
   return path;
 }
 
-/** The version that an executable prints. @throws FleetError invalid if it prints none here */
+/**
+ * The version that an executable prints. @throws FleetError invalid if it does not run on this
+ * machine or prints no version
+ */
 export async function versionOf(path: string): Promise<string> {
   // If the file cannot be started, `Deno.Command` throws at once, before it returns a promise.
   const output = await Promise.try(() =>

@@ -116,7 +116,7 @@ export class VolumeDoor {
       serve = this.#tickets.get(shown);
       this.#tickets.delete(shown);
     } catch {
-      // The connection ended before it sent a ticket, for example one of a port scanner.
+      // The client disconnected before sending a ticket, as a port scanner does.
     } finally {
       clearTimeout(timer);
       this.#strangers--;

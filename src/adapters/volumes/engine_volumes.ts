@@ -131,8 +131,8 @@ export class EngineVolumes {
 
   /**
    * The folder for received data, copies, and data that was set aside. It is in the engine's data
-   * directory, like the volumes, so that a rename puts the data into place. The engine ignores this
-   * folder.
+   * directory, like the volumes, so that data can be moved into a volume with a rename. The engine
+   * ignores this folder.
    */
   async ownFolder(signal: AbortSignal): Promise<string> {
     const { DockerRootDir } = await engineJson<{ DockerRootDir: string }>(

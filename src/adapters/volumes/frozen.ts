@@ -42,9 +42,9 @@ export class FrozenContainers {
   }
 
   /**
-   * Runs `work` while these containers are frozen. Calls run one after the other, because the end
-   * of one call would unfreeze the containers of another. A container that a person has paused
-   * stays paused.
+   * Runs `work` while these containers are frozen. Calls are serialized; otherwise one call could
+   * unfreeze a container while another call still needs it frozen. A container that a person has
+   * paused stays paused.
    * @throws the engine's error if a container cannot be frozen; `work` then does not run, because
    * it would see files that change
    */
@@ -55,8 +55,8 @@ export class FrozenContainers {
   }
 
   async #during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
-    // An earlier agent has frozen these containers, so they count as fleet's own although they are
-    // paused already.
+    // Containers that an earlier agent left frozen. They are already paused, but not by a user, so
+    // fleet must unpause them afterwards.
     const leftFrozen = new Set(this.#frozen);
     const own = new Set(ids);
     for (const id of ids) this.#frozen.add(id);
@@ -76,8 +76,8 @@ export class FrozenContainers {
           this.#frozen.delete(id);
         }),
       );
-      // Throw only after the engine has answered for all containers. A container that the engine
-      // pauses after `#thaw` would stay frozen.
+      // Throw only after all pause requests have settled. Otherwise a pause could take effect after
+      // `#thaw`, and leave the container frozen.
       for (const each of paused) if (each.status === "rejected") throw each.reason;
       if (own.size < ids.length) await this.#save();
       return await work();

@@ -33,7 +33,8 @@ export class Gate {
   async open(): Promise<void> {
     if (this.#isOpen) return;
     this.#isOpen = true;
-    // Opening a pipe for reading and writing never blocks, and ends the wait for a reader.
+    // Opening a pipe read-write never blocks. It also unblocks the constructor's `Deno.open`, which
+    // is waiting for a reader.
     const both = await Deno.open(this.path, { read: true, write: true });
     await this.reached;
     this.#writer?.close();

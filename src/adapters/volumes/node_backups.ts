@@ -11,7 +11,7 @@ import { endOrphans, Restic } from "./restic.ts";
 
 /**
  * `WHOLE` is the tag of the snapshots that users see. `PASS` is the tag of preliminary snapshots,
- * which only shorten the time with frozen containers.
+ * which are only taken to shorten the time for which containers are frozen.
  */
 const WHOLE = "fleet-volume";
 const PASS = "fleet-pass";
@@ -23,8 +23,9 @@ const clusterTags = ({ cluster }: RepositoryAccess) =>
 const NODE_TAG = "fleet-node-";
 const nodeTag = () => `${NODE_TAG}${Deno.hostname().replaceAll(",", "")}`;
 /**
- * Limit for passes over the data while tasks use it. A pass shorter than {@link SHORT_PASS_MS} is
- * the last one, because little is then left to read while the containers are frozen.
+ * Maximum number of preliminary backup passes while tasks still use the data. The passes stop early
+ * once one takes less than {@link SHORT_PASS_MS}: little data is then left for the final pass,
+ * which freezes the containers.
  */
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 10_000;
@@ -52,8 +53,8 @@ export interface Tidying {
   readonly keep: KeepRules;
   readonly prune: boolean;
   /**
-   * Host names of the cluster's nodes, whose old locks are removed; empty if another restic run of
-   * the cluster may be active.
+   * Host names of the cluster's nodes. Stale locks held by these hosts are removed. Empty if the
+   * cluster may have another restic run in progress.
    */
   readonly hosts: readonly string[];
   /** Whether `keep` applies only to snapshots of this node's data. */
@@ -76,10 +77,10 @@ interface Listed {
 }
 
 /**
- * Makes restic read all files again that changed after the file `mark` was created. File times have
- * steps of some ms, so a file that was written just after restic read it can look unchanged.
- * `chmod u+` changes only the time of a file's last status change, and restic then reads the file
- * again.
+ * Forces restic to re-read all files that were modified after the file `mark` was created. File
+ * timestamps have a resolution of a few milliseconds, so a file that was written just after restic
+ * read it can look unchanged. `chmod u+` updates only the file's ctime, which is enough to make
+ * restic read it again.
  */
 async function readAgain(folder: string, mark: string): Promise<void> {
   const args = [folder, "-type", "f", "-newer", mark, "-exec", "chmod", "u+", "{}", "+"];
@@ -166,7 +167,8 @@ export class NodeBackups {
   }
 
   /**
-   * Saves the data of one moment: while containers are frozen, or after they have ended.
+   * Saves a point-in-time snapshot, either while the containers are frozen or after they have
+   * stopped.
    * @throws FleetError conflict if containers would be frozen for too long, or if a container uses
    * data that must be unused; invalid if files cannot be read
    */
@@ -222,7 +224,8 @@ export class NodeBackups {
         frozen.addEventListener("abort", () => stop.abort(frozen.reason), { once: true });
         await gate.open();
         const done = await saving;
-        // `read` passes on `signal` itself if there was no container to freeze, and thus no pause.
+        // If `frozen` is the caller's own signal, `read` found no container to freeze, so there was
+        // no pause.
         const pauseMs = frozen === signal ? 0 : Math.round(performance.now() - beganMs);
         return { ...done, pauseMs };
       }, signal);
@@ -307,9 +310,9 @@ export class NodeBackups {
   }
 
   /**
-   * Removes locks of killed restic runs. restic itself removes those of this machine, and all that
-   * are older than half an hour. The remaining locks are removed if all of them belong to `hosts`
-   * and are older than {@link DEAD_LOCK_MS}.
+   * Removes locks of killed restic runs. `restic unlock` removes this machine's stale locks, and
+   * any lock older than half an hour. The remaining locks are removed if all of them belong to
+   * `hosts` and are older than {@link DEAD_LOCK_MS}.
    */
   async clearLocks(
     access: RepositoryAccess,

@@ -195,7 +195,7 @@ Deno.test("a file that changes during the first pass of a backup is marked to be
     );
     await reading;
     /**
-     * Whether the file's status changed after its data. Uses `stat`, because Deno's ctime has only
+     * Whether the file's ctime is later than its mtime. Uses `stat`, because Deno's ctime has only
      * whole seconds.
      */
     const isChanged = async (name: string) => {
@@ -282,7 +282,7 @@ Deno.test("the lock of a killed run on this machine does not prevent a backup", 
   withBackups(async ({ backups, backup, folder }) => {
     const { access } = backup;
     const env = { RESTIC_REPOSITORY: access.url, RESTIC_PASSWORD: access.password, HOME: folder };
-    // This command locks the repository for itself, and then waits for the new password.
+    // This command takes an exclusive lock on the repository, and then waits for the new password.
     const child = new Deno.Command("restic", {
       args: ["key", "passwd"],
       env,

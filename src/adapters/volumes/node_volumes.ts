@@ -16,11 +16,13 @@ const MAX_FROZEN_MS = 30_000;
 /** Free space that a transfer leaves on the disk. */
 const SPARE_BYTES = 256 * 1024 * 1024;
 /**
- * Limit for measuring the data that this node already has. It is short, because the transfer's
- * ticket expires soon.
+ * Timeout for measuring how much of the data this node already has. It is short, because the
+ * transfer's ticket expires soon.
  */
 const HELD_TIMEOUT_MS = 10_000;
-/** Limit for measuring sizes. `GET /fleet/volumes` waits only a little longer for them. */
+/**
+ * Timeout for measuring volume sizes; slightly shorter than the timeout of `GET /fleet/volumes`.
+ */
 const SIZE_TIMEOUT_MS = 10_000;
 
 /** The system's message for a full disk, as rsync repeats it. */
@@ -135,7 +137,8 @@ export class NodeVolumes {
     if (quiet === "unused" && users.length > 0) {
       throw new FleetError("conflict", `a container still uses volume ${name}`);
     }
-    // Measure only while tasks run, because measuring would lengthen a pause.
+    // Measure only while the tasks keep running. In the other modes, measuring would add to their
+    // downtime.
     const [bytes, holes] = quiet === "use"
       ? await Promise.all([sizeOf(volume.folder, signal), hasHoles(volume.folder, signal)])
       : [0, true];
@@ -256,10 +259,11 @@ export class NodeVolumes {
   }
 
   /**
-   * Prepares to receive a new copy beside the current one. An unfinished copy is removed, because
-   * it shares files with the current copy, which must not change. If the current copy has other
-   * data, it is set aside, because it may be the last copy of that data. With `isSpare`, it is
-   * removed instead.
+   * Prepares to receive a new copy next to the current copy. Removes any unfinished copy, because
+   * it shares hard-linked files with the current copy, which must not change.
+   *
+   * If the current copy holds unrelated data (`continues` is false), it is set aside, because it
+   * may be the last copy of that data. With `isSpare`, it is removed instead.
    */
   async #beginCopy(
     place: string,
@@ -275,9 +279,10 @@ export class NodeVolumes {
 
   /**
    * Prepares to receive a volume's data. If this node's copy is an older state of the same data
-   * (`continues`), the received data shares files with the copy. Otherwise nothing is shared, and
-   * the file `.separate` records this. Unfinished data without this file is removed first, because
-   * it may share files.
+   * (`continues`), the received data is hard-linked to the copy's files.
+   *
+   * Otherwise no files may be shared, and the marker file `.separate` records this. If the marker
+   * is missing, data from an interrupted transfer may contain such links, so it is removed first.
    */
   async #beginMove(place: string, continues: boolean): Promise<void> {
     const separate = `${place}.separate`;
@@ -331,8 +336,8 @@ export class NodeVolumes {
       const aside = exists(folder) && !isEmpty(folder)
         ? await this.#place("aside", `${name}@${new Date().toISOString()}`, signal)
         : undefined;
-      // From here on, no step can be cancelled or needs the engine. Otherwise the volume could be
-      // left without its data.
+      // The remaining steps must not be cancellable or depend on the engine: an interruption could
+      // leave the volume without its data.
       await Deno.writeTextFile(`${place}.adopted`, "");
       if (aside !== undefined) await move(folder, `${aside}/data`);
       else if (exists(folder)) await Deno.remove(folder);
@@ -344,9 +349,9 @@ export class NodeVolumes {
 
   /**
    * Removes this node's copy before received data replaces the volume's data. An older copy of the
-   * same data shares files with the received data, so every change of the volume would also change
-   * the copy. A copy of other data (`isOther`) is set aside, because it may be the last copy of
-   * that data.
+   * same data cannot be kept: it shares hard-linked files with the received data, so writes to the
+   * volume would also change the copy. A copy of unrelated data (`isOther`) is set aside instead,
+   * because it may be the last copy of that data.
    */
   async #endCopy(name: string, isOther: boolean, signal: AbortSignal): Promise<void> {
     const place = await this.#place("copies", name, signal);
@@ -357,7 +362,8 @@ export class NodeVolumes {
 
   /**
    * Runs one operation at a time on the data that is received for a volume. A new call cancels the
-   * running operation: the call comes from a new leader, which continues the work of the lost one.
+   * running operation, because it means that a new leader has taken over the previous leader's
+   * work.
    */
   async #alone<T>(
     name: string,
@@ -382,7 +388,7 @@ export class NodeVolumes {
     }
   }
 
-  /** Returns when the volume's data is on the disk. */
+  /** Flushes the volume's data to disk. */
   async flush(name: string, signal: AbortSignal): Promise<void> {
     await flush((await this.#find(name, signal)).folder);
   }

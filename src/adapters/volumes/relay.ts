@@ -4,8 +4,8 @@ import type { Duplex } from "../../base/duplex.ts";
 const BUFFER_BYTES = 256 * 1024;
 
 /**
- * Copies bytes, and reads more during each write. Bytes that arrive during a write are written
- * together, because TLS delivers at most 16 KiB at a time.
+ * Copies bytes, and reads more during each write. TLS delivers at most 16 KiB per read, so the
+ * bytes that arrive during one write are batched into the next write.
  */
 export async function relay(
   from: { read(buffer: Uint8Array): Promise<number | null> },
@@ -53,8 +53,9 @@ export async function relay(
 }
 
 /**
- * Copies a program's output to a connection, then ends the connection's sending side. Two buffers
- * take turns, because a new buffer for each piece would cost more time than the encryption.
+ * Copies a program's output to a connection, then ends the connection's sending side. Alternates
+ * between two buffers, because allocating one per chunk would take longer than encrypting the
+ * chunk.
  */
 export async function relayStream(from: ReadableStream<Uint8Array>, to: Duplex): Promise<void> {
   const reader = from.getReader({ mode: "byob" });
@@ -71,7 +72,7 @@ export async function relayStream(from: ReadableStream<Uint8Array>, to: Duplex):
       [buffer, other] = [other, new Uint8Array(value.buffer)];
     }
   } catch (error) {
-    // Otherwise, the program would wait for its output to be read.
+    // Cancel the reader, or the program would block on a full output pipe.
     await reader.cancel().catch(() => {});
     throw error;
   }

@@ -151,7 +151,7 @@ function stopWith(signal: AbortSignal, child: Deno.ChildProcess): () => void {
   };
 }
 
-/** The files in restic's error messages. A message that names no file in JSON is returned whole. */
+/** Extracts the file names from restic's JSON error lines. A line without one is returned as is. */
 function unreadable(text: string): string[] {
   return text.split("\n").filter((line) => line.trim() !== "").map((line) => {
     try {

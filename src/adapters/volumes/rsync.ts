@@ -21,7 +21,9 @@ const OPTIONS = [
 export interface Receiving {
   /** The folder that becomes equal to the sender's. */
   readonly folder: string;
-  /** A folder on this node. Files that are equal there are linked instead of sent. */
+  /**
+   * A reference folder on this node. Identical files in it are hard-linked instead of transferred.
+   */
   readonly like?: string | undefined;
   /** Only compares the folders. The first difference is thrown as an error. */
   readonly compare?: boolean;
@@ -53,7 +55,7 @@ export async function receiveFolder(connection: Duplex, receiving: Receiving): P
     `${folder}/`,
   ], signal);
   const [said, wrong] = [firstText(child.stdout), firstText(child.stderr)];
-  // Ignore its error: rsync then fails, too, and says why.
+  // Ignore errors from `join`: rsync then fails too, and reports the reason.
   const joined = join(listener, connection, onBytes).catch(() => {});
   const { code } = await child.status;
   close(connection);
@@ -67,7 +69,9 @@ export async function receiveFolder(connection: Duplex, receiving: Receiving): P
   }
 }
 
-/** Joins the local rsync with the other node. Connections of other users are refused. */
+/**
+ * Relays bytes between the local rsync and the other node. Connections of other users are refused.
+ */
 async function join(
   listener: Deno.TcpListener,
   connection: Duplex,

@@ -3,13 +3,13 @@ const CGROUPS = "/sys/fs/cgroup";
 const START_MS = 200;
 
 /**
- * Lets a paused container's processes run for a moment, without the engine. This ends a deadlock:
- * an engine that pauses a container while starting a program in it (`docker exec`, a health check)
- * waits for the frozen program for ever, and never unpauses the container. The processes are frozen
+ * Briefly thaws a paused container's processes, bypassing the engine, to break a deadlock. If a
+ * container is paused while a program is starting in it (`docker exec`, a health check), the engine
+ * waits forever for that frozen program and never unpauses the container. The processes are frozen
  * again afterwards, because the engine refuses to unpause processes that are not frozen.
  *
- * If the engine has unpaused the container in the meantime, the processes are frozen without its
- * knowledge: call {@link thawProcesses} after the engine's next answer.
+ * If the engine unpauses the container in the meantime, the processes end up frozen without its
+ * knowledge. So call {@link thawProcesses} after the engine's next response.
  */
 export async function stirProcesses(id: string): Promise<void> {
   const files = await freezerFiles(id);

@@ -20,7 +20,8 @@ Deno.test("frozen processes can run for a moment, and then be thawed for good", 
   const [file, frozen, thawed] = isOld
     ? ["freezer.state", "FROZEN", "THAWED"]
     : ["cgroup.freeze", "1", "0"];
-  // Ask what was ordered: `freezer.state` says FREEZING until the last process has stopped.
+  // Read the requested state, not `freezer.state`, which says FREEZING until the last process has
+  // stopped.
   const order = `${folder}/${isOld ? "freezer.self_freezing" : file}`;
   const isFrozen = async () => (await Deno.readTextFile(order)).trim() === "1";
   await Deno.mkdir(folder);
@@ -33,7 +34,7 @@ Deno.test("frozen processes can run for a moment, and then be thawed for good", 
     await Deno.writeTextFile(`${folder}/${file}`, frozen!);
     const writer = child.stdin.getWriter();
     await writer.write(new TextEncoder().encode("ran"));
-    // On a busy machine, the process may not get a processor during the first moment.
+    // Retry: on a busy machine, the process may not be scheduled during the first brief thaw.
     await until("the process has run", async () => {
       await stirProcesses(id);
       return echoed === "ran";

@@ -51,9 +51,9 @@ export class Haproxy {
     const runs = await runningStructure(folder);
     await this.#certificates(folder, state.certificates, runs !== undefined);
     if (runs === undefined) {
-      // If HAProxy has refused this configuration, leave out the user's additions, so that a new
-      // task can start. Even additions that HAProxy once accepted can fail after a domain was
-      // added.
+      // If HAProxy has refused this configuration, leave out the user's custom configuration, so
+      // that a new task can still start. A custom configuration that used to be valid can become
+      // invalid when a domain is added.
       const isRefused = [...this.#refused.values()].some(({ name }) => name === files.name);
       const { config: _, ...web } = state.web;
       return await write(folder, isRefused ? this.#files({ ...state, web }) : files, "haproxy.cfg");
@@ -227,16 +227,16 @@ async function runningStructure(folder: string): Promise<string | undefined> {
   try {
     return /^description: (\S+)$/im.exec(await ask(folder, "show info"))?.[1];
   } catch (error) {
-    // Only a missing or closed socket proves that no process runs. A running process must not get
-    // an unchecked configuration.
+    // Only a missing or closed socket proves that no process runs. Rethrow other errors: the caller
+    // writes the configuration unchecked if it believes that no process runs.
     if (isNobody(error)) return undefined;
     throw error;
   }
 }
 
 /**
- * Writes a configuration and its files. Each structure has its own folder, so that a new
- * configuration does not change the files of the one in use.
+ * Writes a configuration and its files. The files go into a folder named after {@link Named.name},
+ * so that a new configuration does not change the files of the one in use.
  */
 async function write(folder: string, files: Named, config: string): Promise<void> {
   const own = `${folder}/${files.name}`;
@@ -253,7 +253,7 @@ async function writeIfNew(path: string, text: string): Promise<void> {
   await Deno.rename(`${path}.new`, path);
 }
 
-/** Removes files of earlier structures and of certificates that are gone. */
+/** Removes the files of earlier configurations and of removed certificates. */
 async function tidy(folder: string, isKept: (file: string) => boolean): Promise<void> {
   for await (const { name: file } of Deno.readDir(folder)) {
     const isOld = /^([0-9a-f]{16}|certificate-.*\.pem|next\.cfg)$/.test(file) && !isKept(file);
