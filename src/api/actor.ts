@@ -20,7 +20,8 @@ export function withCall(backend: Backend, call: Backend["call"]): Backend {
       const value = Reflect.get(target, key, target) as unknown;
       if (typeof value !== "function") return value;
       let method = bound.get(key);
-      // Methods use private fields, which a proxy does not have, so they are bound to `target`.
+      // Bind methods to `target`: they use private fields, which are not accessible through a
+      // proxy.
       if (!method) bound.set(key, method = value.bind(target));
       return method;
     },

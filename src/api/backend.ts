@@ -67,7 +67,7 @@ export interface RestoreRequest {
   readonly dataPathAddr?: string | undefined;
 }
 
-/** Requests an address on a cluster network for a container outside any service. */
+/** A request for an address on a cluster network, for a standalone container. */
 export interface AttachRequest {
   readonly networkId: string;
   readonly aliases: readonly string[];
@@ -143,7 +143,7 @@ export interface Backend {
    * @throws FleetError not-found, unavailable naming the node, timeout
    */
   exchange(request: ExchangeRequest, signal: AbortSignal): Promise<Duplex>;
-  /** This node's answer to a request about itself; works outside a cluster too. */
+  /** Answers a request about this node itself. Also works when the node is not in a cluster. */
   answerSelf(path: string, signal: AbortSignal): Promise<HttpAnswer>;
   /**
    * Addresses on cluster networks for containers that a user runs on this node. Also available on

@@ -8,15 +8,15 @@ export type EngineFetch = (
     readonly headers?: Record<string, string>;
     readonly body?: string;
     readonly signal?: AbortSignal;
-    /** The target has no version prefix: add one that engine and fleet both support. */
+    /**
+     * Set this for a target without a version prefix. An API version that both the engine and fleet
+     * support is then added.
+     */
     readonly negotiated?: true;
   },
 ) => Promise<Response>;
 
-/**
- * Headers that describe how one connection carries the answer, so they are not forwarded (RFC 9110,
- * section 7.6.1).
- */
+/** Hop-by-hop headers, which must not be forwarded (RFC 9110, section 7.6.1). */
 const HOP_BY_HOP = ["connection", "transfer-encoding", "content-length", "keep-alive"];
 
 /** Path and query of a request, with its version prefix. */

@@ -1,6 +1,6 @@
 import { apiPath } from "./front/route_choice.ts";
 
-/** Segments after the first that are words of the API, not names. */
+/** Fixed words of the API that can follow the first path segment, as opposed to object names. */
 const WORDS = new Set([
   ..."create update logs json top stats resize join init leave unlock unlockkey".split(" "),
   ..."connect disconnect prune info ping ui links audit tokens backup policy rotate".split(" "),

@@ -3,7 +3,7 @@ import type { Role } from "../../model/roles.ts";
 /** The objects that an action may concern: all, those of the person's stacks, or none. */
 export type Reach = "all" | "stacks" | "none";
 
-/** An action of people with accounts, and the requests that belong to it. */
+/** An action that account holders can be allowed to perform, and the API routes that it covers. */
 export interface Action {
   readonly what: string;
   readonly reach: { readonly [R in Exclude<Role, "administrator">]: Reach };

@@ -17,8 +17,8 @@ type Labels = Readonly<Record<string, string>> | undefined;
 type Check<M extends ControlMethod> = (view: View, person: Person, args: ControlArgs<M>) => void;
 
 /**
- * Checks of the changes that people without administrator's rights can request. All other changes
- * are refused.
+ * The permission check for each change that a non-administrator can request. Changes that are not
+ * listed here are refused.
  */
 const CHECKS: { readonly [M in ControlMethod]?: Check<M> } = {
   "service.create": (view, person, { spec }) => checkSpec(view, person, spec),
@@ -87,8 +87,9 @@ export function checkStack(person: Person, stack: string, what = `the stack ${st
 }
 
 /**
- * Checks that the person is a deployer and may change the object's stack. Without `spec`, the
- * object does not exist, and the managers refuse the change with an error that names the object.
+ * Checks that the person is a deployer and may change the object's stack. `spec` is undefined if
+ * the object does not exist. The stack check is then skipped, so that the managers can report the
+ * missing object.
  */
 function isDeployers(
   person: Person,

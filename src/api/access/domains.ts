@@ -9,9 +9,9 @@ import type { View } from "../../model/view.ts";
 import { stackOf } from "./uses.ts";
 
 /**
- * Refuses a new domain on a host that leads to a service outside the person's stacks. With a longer
- * path or an exact name, the new domain could take requests away from that service. Domains that
- * the service had before can stay.
+ * Refuses a new domain if its host name already routes to a service outside the person's stacks.
+ * With a longer path or an exact name, the new domain could take requests away from that service.
+ * The service's existing domains are not checked.
  * @throws FleetError forbidden
  */
 export function checkDomains(
@@ -36,9 +36,10 @@ export function checkDomains(
 }
 
 /**
- * Refuses a service that would take over schedules or domains of other stacks. swarm-cronjob runs
- * the schedules of all stacks. If Traefik runs, or a service publishes port 80 or 443, fleet's
- * proxy stops serving the domains in labels for Traefik.
+ * Refuses a service that would take over the schedules or domains of other stacks:
+ * - swarm-cronjob would run the schedules of all stacks.
+ * - Traefik, or any service that publishes port 80 or 443, would make fleet's proxy stop serving
+ *   the domains that are defined by Traefik labels.
  * @throws FleetError forbidden
  */
 export function checkTakeOver(
@@ -64,7 +65,7 @@ export function checkTakeOver(
   }
 }
 
-/** Whether a name can match both hosts, each of which can be a wildcard. */
+/** Whether two host names overlap. Either can be a wildcard. */
 function overlap(one: string, other: string): boolean {
   return one === other || isBelow(one, other) || isBelow(other, one);
 }

@@ -76,8 +76,8 @@ export function engineFor(engine: EngineFetch, person: Person): EngineFetch {
 }
 
 /**
- * Checks the person's rights before each route that is added to `app` afterwards. `own` is the
- * backend without the person's limits, for recording refusals.
+ * Adds middleware that checks the person's rights. It guards all routes that are added to `app`
+ * after this call. `own` is the unrestricted backend, which is used to record refusals.
  */
 export function guardRoutes(
   app: Hono,

@@ -13,7 +13,8 @@ type Named = { readonly Name?: string; readonly Labels?: Labels };
 
 /**
  * Checks that the name of a new secret, config or network begins with its stack's name. Deployments
- * find these objects by name, so a stack would use any object that is named after it.
+ * find these objects by name, so a person could otherwise plant an object that another stack would
+ * then use.
  * @throws FleetError forbidden
  */
 export function checkName({ name, stacks }: Person, { Name = "", Labels }: Named, kind: string) {
@@ -28,8 +29,8 @@ export function checkName({ name, stacks }: Person, { Name = "", Labels }: Named
 }
 
 /**
- * Checks that a kept compose file names this person as its author, because administrators trust
- * this name. The cluster keeps the compose file of each deployment as a config.
+ * The cluster keeps the compose file of each deployment as a config. Checks that the author label
+ * of such a config names this person, because administrators rely on that label.
  * @throws FleetError forbidden
  */
 export function checkAuthor({ name }: Person, { Labels }: Named): void {

@@ -14,9 +14,8 @@ export interface PasswordHasher {
 }
 
 /**
- * How many wrong passwords within {@link WINDOW_MS} make further attempts wait: for one name from
- * one address, for all names from one address, and for one name from all addresses without an
- * earlier login to this account.
+ * Numbers of wrong passwords within {@link WINDOW_MS} after which further attempts are throttled.
+ * The limit per name does not apply to addresses from which the account has logged in before.
  */
 export const MAX_WRONG_PER_NAME_AND_ADDRESS = 10;
 export const MAX_WRONG_PER_ADDRESS = 30;
@@ -25,8 +24,8 @@ export const WINDOW_MS = 15 * 60_000;
 /** The first waiting time once a limit is reached; each further wrong password doubles it. */
 export const FIRST_WAIT_MS = 5_000;
 /**
- * Maximum number of counts, and of known pairs of account and address. Beyond it, the oldest
- * entries are removed.
+ * Size limit of two maps: the failure counters, and the known pairs of account and address. Beyond
+ * it, the oldest entries are evicted.
  */
 const MAX_COUNTED = 10_000;
 /**
@@ -47,8 +46,8 @@ interface Count {
 
 /**
  * Checks passwords, and refuses further attempts for a while after many wrong ones. An attacker
- * causes this wait for its own address, but not for addresses from which the account's owner has
- * logged in before.
+ * locks out their own address, but cannot lock the account's owner out of addresses from which the
+ * owner has logged in before.
  */
 export class Passwords {
   readonly #hasher: PasswordHasher;

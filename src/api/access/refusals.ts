@@ -4,7 +4,7 @@ import type { Person } from "../../model/user.ts";
 import type { Backend } from "../backend.ts";
 
 /**
- * How many refusals are recorded at the same time, and how many of one person within
+ * Limits for recording refusals: the number of concurrent writes, and the number per person within
  * {@link WINDOW_MS}. Further refusals are not recorded, because they would not help a reader of the
  * audit log and would push other entries out of it.
  */
@@ -40,8 +40,8 @@ export function noteRefusedChange<M extends ControlMethod>(
 }
 
 /**
- * Records that a person had no right to a request. Requests that only read are left out, because
- * programs repeat them.
+ * Records that a person had no right to a request. Read-only requests are not recorded, because
+ * programs send them over and over.
  */
 export function noteRefusedRequest(
   backend: Backend,

@@ -21,8 +21,8 @@ const SHARED_LABEL = "fleet.stacks";
 export const stackOf = (labels: Labels): string => labels?.[STACK_LABEL] ?? "";
 
 /**
- * Checks that a service only uses objects and volumes that are open to the person or to the
- * service's stack. Objects and volumes that the service used before can stay.
+ * Checks that a service only uses objects and volumes that the person or the service's stack is
+ * allowed to use. Those that the service already uses are not checked.
  * @throws FleetError forbidden
  */
 export function checkUses(
@@ -56,7 +56,7 @@ export function checkUses(
 }
 
 /**
- * Refuses a volume that a service with access to its hosts uses or has used. The service may
+ * Refuses a volume if a service with host access uses it, or has used it. Such a service may
  * execute files in the volume, so the person could become root. Nothing is refused if the cluster's
  * policy gives deployers access to hosts anyway.
  * @throws FleetError forbidden
@@ -153,9 +153,10 @@ function isFreeVolume(view: View, person: Person, stack: string, name: string): 
 }
 
 /**
- * Whether a removed service without a recorded stack counts as one of `stack`: its name fits, and
- * fits no stack with a longer name that the person may not change. For example, the service
- * `shop_db_web` with the volume `shop_db_data` can belong to the stack `shop` or `shop_db`.
+ * Decides by name whether a removed service belonged to `stack`, when its stack was not recorded.
+ * Names can be ambiguous: the service `shop_db_web` with the volume `shop_db_data` can belong to
+ * the stack `shop` or `shop_db`. The result is false if the names also match a longer stack name
+ * that the person has no rights to.
  */
 function isOfStack(person: Person, stack: string, volume: string, service: string): boolean {
   if (!service.startsWith(`${stack}_`)) return false;

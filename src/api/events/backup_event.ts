@@ -7,7 +7,7 @@ export interface VolumeEvent {
   readonly attributes: Record<string, string>;
 }
 
-/** The end of a volume's backup or restore, if the change reports one. */
+/** The event for a finished backup or restore of a volume; undefined for any other change. */
 export function backupEvent({ object, previous }: Applied<"volume">): VolumeEvent | undefined {
   const ended = (["LastBackup", "LastRestore"] as const).find((which) =>
     object[which] && object[which].ID !== previous?.[which]?.ID

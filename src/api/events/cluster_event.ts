@@ -25,7 +25,7 @@ export interface ClusterEvent {
   readonly timeNano: number;
 }
 
-/** All events of a change. `nowMs` is the time of a removal. */
+/** All events of a change. `nowMs` is used as the time of removal events. */
 export function eventsOf(change: Applied, nowMs: number): ClusterEvent[] {
   const event = eventOf(change, nowMs);
   return event ? [event, ...runEvents(change, event)] : [];
@@ -60,8 +60,8 @@ function runEvents(change: Applied, event: ClusterEvent): ClusterEvent[] {
 }
 
 /**
- * The event of a change, or undefined for internal changes. `nowMs` is the time of a removal:
- * objects only record when they were created and updated.
+ * The event of a change, or undefined for internal changes. A removal event gets `nowMs` as its
+ * time, because objects only record when they were created and updated.
  */
 function eventOf(change: Applied, nowMs: number): ClusterEvent | undefined {
   if (change.table === "volume") return volumeEvent(change);
@@ -94,7 +94,10 @@ function ofRepo(change: Applied<"repo">): ClusterEvent | undefined {
   };
 }
 
-/** Events of a volume's data. The creation and removal of volumes are events of the engines. */
+/**
+ * The event for a change to a volume's data. The engines report the creation and removal of volumes
+ * themselves.
+ */
 function volumeEvent(change: Applied<"volume">): ClusterEvent | undefined {
   const event = change.op === "remove" ? undefined : backupEvent(change) ?? dataEvent(change);
   return event && {
@@ -135,8 +138,8 @@ function attributesOf(change: Applied): Record<string, string> | undefined {
     const { object: task, previous: before } = change;
     if (
       before && before.Status.State === task.Status.State &&
-      // A new reason why no node fits the task is an event, although the task's state stays the
-      // same.
+      // A change in the reason why the task cannot be scheduled is also an event, even though the
+      // task's state stays the same.
       before.Status.Err === task.Status.Err &&
       before.DesiredState === task.DesiredState
     ) return undefined;

@@ -4,7 +4,7 @@ import type { ClusterEvent } from "./cluster_event.ts";
 import { isInTime, isWanted } from "./event_query.ts";
 import type { EventQuery } from "./event_query.ts";
 
-/** Past events that are kept; the engine keeps 256 of its own. */
+/** Maximum number of past events to keep; the engine keeps 256 of its own. */
 export const MAX_HISTORY = 4_096;
 
 /** The newest events of the cluster as this manager saw them, and a feed of new ones. */
@@ -26,7 +26,7 @@ export class EventHistory {
     for (const listener of this.#listeners) listener(event);
   }
 
-  /** Past events that match the query, oldest first, as far as they are kept. */
+  /** Past events that match the query, oldest first. */
   past(query: EventQuery): ClusterEvent[] {
     return this.#events.filter((event) => isInTime(event, query) && isWanted(event, query))
       .toSorted((a, b) => a.timeNano - b.timeNano);

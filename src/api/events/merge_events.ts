@@ -1,13 +1,13 @@
 import type { ClusterEvent } from "./cluster_event.ts";
 
 /**
- * How many events can wait for a slow reader. Beyond this, the next event of the cluster ends the
- * stream, and the engine's events are not read until the reader continues.
+ * Maximum number of queued events for a slow reader. When the queue is full, reading from the
+ * engine pauses, and the next cluster event ends the stream.
  */
 const MAX_WAITING = 50_000;
 /**
- * How long the cluster's past events wait for older events of the engine. The engine sends its past
- * events first, without a pause.
+ * How long the cluster's past events are held back, so that they can be merged in time order with
+ * the engine's past events. The engine sends those in one burst at the start.
  */
 const PAST_MS = 150;
 const encoder = new TextEncoder();
@@ -47,8 +47,8 @@ export function mergeEvents(
   };
   const unfollow = follow((event) => {
     catchUp(Infinity);
-    // End the stream only for a reader that no longer reads. The limit is high, because one change
-    // of the cluster can cause thousands of events.
+    // A full queue means that the reader has stalled, so end the stream. The limit is high, because
+    // one change in the cluster can cause thousands of events.
     if (outbox.waiting >= MAX_WAITING) abort();
     else outbox.put(event);
   });

@@ -46,8 +46,8 @@ export class BodyReader {
   }
 
   /**
-   * Checks the announced length before anything is read, so that a client that waits for `100
-   * Continue` need not send a body that is too large.
+   * Checks Content-Length before the body is read. A client that waits for `100 Continue` is then
+   * refused before it sends an oversized body.
    * @throws BodyTooLargeError
    */
   checkLength(): void {

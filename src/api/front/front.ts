@@ -42,9 +42,7 @@ export interface FrontOptions {
  * config of 1,000 KiB in base64.
  */
 const MAX_BODY_BYTES = 8 * 1024 * 1024;
-/**
- * Bytes of a refused request's body that are read and discarded before the connection is closed.
- */
+/** Maximum number of bytes to drain from a refused request's body before closing the connection. */
 const MAX_THROWN_BYTES = 64 * 1024 * 1024;
 /** Backups are sent in one body; a backup of 100,000 tasks has about 20 MB. */
 const MAX_BACKUP_BYTES = 512 * 1024 * 1024;
@@ -56,7 +54,7 @@ const REQUEST_TIMEOUT_MS = 60_000;
 /** Bytes per read from a client; most requests are smaller. */
 const READ_BYTES = 16 * 1024;
 const encoder = new TextEncoder();
-/** Marks answers that are sent while they are produced. Clients do not get this header. */
+/** Marks streaming responses. Clients do not get this header. */
 export const STREAM_HEADER = "fleet-stream";
 /** The first byte that a TLS client sends. */
 const TLS_HANDSHAKE = 0x16;
@@ -196,7 +194,8 @@ async function readHead(
     const n = await client.read(buffer);
     if (n === null) return undefined;
     if (held === 0) {
-      // Engines that push through this API try TLS first, and would wait for an answer.
+      // Reject a TLS handshake at once. An engine that pushes images through this API tries TLS
+      // first, and would otherwise hang waiting for a reply.
       if (buffer[0] === TLS_HANDSHAKE) {
         throw new FleetError("invalid", "this socket speaks plain HTTP: connect without TLS");
       }
@@ -255,8 +254,8 @@ async function answer(
     // An endless stream must stop when its reader has left.
     void watchForEnd(client, request);
     await writeResponse(client, response, { keepAlive: false, head }, (error) => {
-      // The head has been sent, so the client would read a second answer as part of the first.
-      // Without the last chunk, the client sees that the stream was cut.
+      // The headers have been sent, so it is too late for an error response. The missing final
+      // chunk tells the client that the stream was cut short.
       options.logger.log("debug", "a stream was cut", { error: messageOf(error) });
       request.abort(error);
     });
@@ -277,7 +276,7 @@ function watchForEnd(client: Duplex, request: FrontRequest): Promise<void> {
 }
 
 /**
- * Writes a complete answer in one write: a second write would cost as much as making the answer.
+ * Writes a complete answer in one write: a second write would take as long as building the answer.
  */
 async function writeWhole(
   client: Duplex,

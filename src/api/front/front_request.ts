@@ -5,10 +5,10 @@ import type { RequestHead } from "./request_head.ts";
 const decoder = new TextDecoder();
 
 /**
- * A request as the routes need it: Hono reads url, method, headers and the body as text, and the
- * routes read the signal. The platform's `Request` costs several times as much as all of fleet's
- * own work for a small change, because it prepares streams and conversions that are not needed
- * here.
+ * A lightweight substitute for the platform's `Request`. It has only what is used: Hono reads url,
+ * method, headers and the body as text, and the routes read the signal. A real `Request` sets up
+ * streams and conversions that are not needed here. For a small change, that takes several times as
+ * long as all of fleet's own work.
  */
 export class FrontRequest {
   readonly url: string;

@@ -110,8 +110,9 @@ export function header(head: RequestHead, name: string): string | undefined {
 }
 
 /**
- * The head for the engine. It has `Connection: close`, so that fleet also reads the client's next
- * request, unless this request upgrades the connection.
+ * The request head to forward to the engine. Unless the request upgrades the connection, it gets
+ * `Connection: close`. The client's next request then passes through fleet again instead of going
+ * straight to the engine.
  */
 export function engineHead(head: RequestHead): Uint8Array {
   const upgrade = header(head, "upgrade") !== undefined;

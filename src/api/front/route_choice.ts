@@ -27,8 +27,8 @@ export function isRegistryRoute(target: string): boolean {
 }
 
 /**
- * Whether fleet always answers this kind of request. The requests of {@link readContainer} go to
- * fleet or to the engine, depending on the container's node.
+ * Whether fleet always answers this kind of request. Requests that {@link readContainer} matches go
+ * to fleet or to the engine, depending on the container's node.
  */
 export function isFleetRoute(method: string, target: string): boolean {
   const segments = apiPath(target).split("/");
@@ -56,8 +56,8 @@ export function readContainer(method: string, target: string): string | undefine
 }
 
 /**
- * The container of a request that must go to the engine of the container's node; undefined for all
- * other requests.
+ * If the request must be forwarded to the engine on a container's node, returns that container;
+ * otherwise undefined.
  */
 export function exchangedContainer(method: string, target: string): string | undefined {
   const found = containerRequest(target);

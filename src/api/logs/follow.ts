@@ -20,10 +20,10 @@ interface Waiting {
 }
 
 /**
- * Lines of all selected tasks as they arrive, also of tasks that start later. If the log of a
- * running task fails, because its node was away or its agent restarted, reading continues after the
- * last line. The stream ends when no more lines can come. At most two batches per task are held,
- * however slow the reader is.
+ * Streams the log lines of all selected tasks as they arrive, including tasks that start later. If
+ * a running task's log stream breaks (its node was unreachable or its agent restarted), reading
+ * resumes after the last line received. The stream ends when no more lines can come. At most two
+ * batches per task are held, however slow the reader is.
  */
 export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array> {
   const { backend, selection, query, seen, failures, signal } = gathering;
@@ -33,7 +33,10 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
    */
   const reading = new Set<string>();
   const ended = new Set<string>();
-  /** Tasks whose log failed and is requested again after a pause, which can be aborted. */
+  /**
+   * Tasks that are waiting to retry a failed log request, each with a controller that ends the
+   * wait.
+   */
   const pauses = new Map<string, AbortController>();
   const controller = new AbortController();
   const inner = AbortSignal.any([signal, controller.signal]);
@@ -46,8 +49,8 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
   const find = async ({ ID }: Task) =>
     (await backend.read((view) => selection.tasks(view).find((task) => task.ID === ID))).value;
   /**
-   * Whether the task's log should be requested again. If so, waits `waitMs` before it returns, or
-   * until the task has ended.
+   * Whether the task's log should be requested again. Before returning true, waits for `waitMs`;
+   * the wait is cut short if the task ends.
    */
   const mayRetry = async (task: Task, waitMs: number) => {
     const now = await find(task).catch(() => task);
@@ -116,7 +119,7 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
       } else if (!look) {
         const over = reading.size === 0 &&
           !(await backend.read((view) => selection.goesOn(view))).value;
-        // First handle lines or changes that arrived while `goesOn` was read.
+        // First handle lines or changes that arrived during the `await` above.
         if (look || waiting.length > 0 || signal.aborted) continue;
         if (over) return;
         await new Promise<void>((resolve) => wake = resolve);

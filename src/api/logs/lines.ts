@@ -189,8 +189,8 @@ interface Head {
 }
 
 /**
- * The task whose next line is the oldest. `until` is the time of the oldest next line of the other
- * tasks.
+ * Finds the task whose next line is the oldest. `until` is the timestamp of the runner-up: the
+ * earliest next line among the other tasks.
  */
 function earliest(heads: readonly Head[]): { head: Head; until: string } | undefined {
   let first: Head | undefined;

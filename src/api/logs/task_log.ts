@@ -15,7 +15,7 @@ export interface LogQuery extends LineFormat {
   readonly follow: boolean;
   /** How many of the newest lines of each task to return; undefined for all lines. */
   readonly tail: number | undefined;
-  /** Like `until`, in seconds since 1970 with up to nine decimals; empty for no limit. */
+  /** `since` and `until` are seconds since 1970, with up to nine decimals; empty for no limit. */
   readonly since: string;
   readonly until: string;
 }
@@ -29,7 +29,7 @@ export interface LogSelection {
   goesOn(view: View): boolean;
 }
 
-/** Tasks whose logs are read for one request at the same time. */
+/** Maximum number of task logs that one request reads concurrently. */
 export const MAX_TASKS = 1_024;
 /** Limit for the engine's error message when there is no log. */
 const MAX_REFUSAL_BYTES = 64 * 1024;
@@ -59,10 +59,10 @@ export async function* linesOf(
   query: LogQuery,
   signal: AbortSignal,
 ): LineSource {
-  // The setting of the task, not of the service: older tasks keep theirs when the service changes.
+  // Use the task's TTY setting, not the service's: the service may have changed since.
   const terminal = task.Spec.ContainerSpec?.TTY ?? false;
-  // Request no details from a terminal's log. Its long lines are split at the length of the
-  // engine's pieces, and details would change this length.
+  // Do not request details for a TTY log. Its long lines are parsed by the engine's fixed chunk
+  // length, which the details would change.
   const hasDetails = query.details && !terminal;
   const params = new URLSearchParams({
     stdout: query.stdout ? "1" : "0",

@@ -3,7 +3,7 @@ import { timeMs } from "../../model/meta.ts";
 import { nodeName } from "../../model/node.ts";
 import type { View } from "../../model/view.ts";
 
-/** Limit for the nodes named in warnings; one more sentence counts the rest. */
+/** Maximum number of nodes to name in warnings. A final sentence gives the number of the others. */
 const MAX_NAMED = 5;
 
 /**
@@ -15,7 +15,8 @@ export function certificateWarnings(view: View, nowMs: number): string[] {
     .filter((node) => node.CertificateExpiry !== undefined)
     .map((node) => {
       const notAfterMs = timeMs(node.CertificateExpiry);
-      // If the start is unknown, only an expired certificate is overdue.
+      // If the start of the validity period is unknown, the certificate is overdue only once it has
+      // expired.
       const notBeforeMs = node.CertificateBegin === undefined
         ? notAfterMs
         : timeMs(node.CertificateBegin);

@@ -62,8 +62,8 @@ export function networkResource(network: Network): Record<string, unknown> {
 }
 
 /**
- * Like {@link networkResource}, with the nodes that have a part of the network. `verbose` adds the
- * network's services and tasks.
+ * Like {@link networkResource}, plus the nodes that the network extends to (`Peers`). `verbose`
+ * adds the network's services and tasks.
  */
 export function networkDetails(
   view: View,

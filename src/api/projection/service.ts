@@ -18,8 +18,8 @@ export function serviceSpecJson(spec: ServiceSpec): Json {
   return {
     ...rest,
     Labels: spec.Labels ?? {},
-    // The stored template, not the copy with defaults: `taskSpecJson` caches its result by this
-    // object.
+    // Pass the stored template, not the copy with defaults, because `taskSpecJson` caches by object
+    // identity.
     TaskTemplate: taskSpecJson(spec.TaskTemplate),
     ...(update ? { UpdateConfig: withoutZero(update, "Delay") } : {}),
     ...(rollback ? { RollbackConfig: withoutZero(rollback, "Delay") } : {}),

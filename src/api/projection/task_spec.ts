@@ -17,8 +17,8 @@ const GIVEN: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Templates in Docker's format, by stored template. Thousands of tasks share one template, and
- * stored templates never change.
+ * Cache of task templates converted to Docker's format, keyed by the stored template. Thousands of
+ * tasks share one template, and stored templates never change.
  */
 const shown = new WeakMap<TaskSpec, Json>();
 

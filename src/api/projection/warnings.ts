@@ -3,9 +3,11 @@ import type { View } from "../../model/view.ts";
 import { toleranceSentence } from "../tolerance.ts";
 import { certificateWarnings } from "./certificates.ts";
 
-/** Limit for the networks named in warnings; one more sentence counts the rest. */
+/**
+ * Maximum number of networks to name in warnings. A final sentence gives the number of the others.
+ */
 const MAX_NAMED = 5;
-/** How long the number of used addresses is reused: counting them needs a pass over all tasks. */
+/** How long the count of used addresses is cached: counting them needs a pass over all tasks. */
 const COUNTED_FOR_MS = 10_000;
 
 /** Problems of the cluster that its owner should see without asking. */
@@ -32,8 +34,8 @@ export function clusterWarnings(): Warnings {
 }
 
 /**
- * Warns of an even number of managers; Docker only warns of two. A cluster of four managers
- * survives the loss of one, like a cluster of three, and has one more manager that can fail.
+ * Warns of an even number of managers; Docker only warns of two. Four managers tolerate only one
+ * failure, the same as three, so the fourth just adds a machine that can fail.
  */
 function managerWarnings(voters: number, reachable: number): string[] {
   return voters > 0 && voters % 2 === 0 ? [toleranceSentence(voters, reachable)] : [];

@@ -16,8 +16,8 @@ export async function getBlob(
   const [, from, to] = /^bytes=(\d+)-(\d*)$/.exec(headers.get("range") ?? "") ?? [];
   const start = Number(from ?? 0);
   const end = Math.min(size, to ? Number(to) + 1 : size);
-  // A range may begin at the end of the file, although HTTP forbids an empty part. After a 416, an
-  // engine that already has all bytes would download the whole layer again.
+  // Accept an empty range at the end of the file, although HTTP forbids it. An engine that already
+  // has all bytes asks for such a range, and a 416 would make it download the whole layer again.
   if (start > end) return refusal(416, "RANGE_INVALID", `the file has ${size} bytes`);
   const described = {
     status: from === undefined ? 200 : 206,

@@ -24,10 +24,11 @@ export function refusal(status: number, code: RegistryCode | string, message: st
 }
 
 /**
- * The answer for an error. For a pull, a temporary failure gets status 500 and not 503: engines
- * show the message of a 500, but silently repeat the request after a 503. For a push, a temporary
- * failure gets status 400 and the code `UNKNOWN`: engines only show messages of a status below 500,
- * and repeat the request after an unknown code.
+ * The response for an error. The status of a temporary failure is chosen so that engines show its
+ * message:
+ * - A pull gets 500, because engines silently retry after a 503.
+ * - A push gets 400, because engines show the message only for a status below 500. The code
+ *   `UNKNOWN` makes them retry anyway.
  */
 export function failure(error: unknown, isPush: boolean): Response {
   const [status, code] = KINDS[kindOf(error)] ?? [isPush ? 400 : 500, "UNKNOWN"];

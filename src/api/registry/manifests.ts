@@ -68,9 +68,9 @@ export async function putManifest(
 }
 
 /**
- * Copies missing files of the manifest from other nodes to this node, because the engine does not
- * send files that the cluster has. Returns the contents of the image, or the digest of a file that
- * no node has.
+ * Fetches the manifest's missing files from other nodes. This node can lack files, because the
+ * engine skips uploading those that any node already has. Returns the image's blobs and manifests;
+ * if a file exists on no node, returns its digest instead.
  */
 async function collect(
   { files, cluster }: RegistryParts,
@@ -80,7 +80,7 @@ async function collect(
 ): Promise<string | Pick<PushedImage, "Blobs" | "Manifests">> {
   const Manifests: string[] = [];
   const Blobs = [...blobs];
-  // An unknown digest counts as a file: the index of a build cache lists layers, not manifests.
+  // Treat an unknown digest as a blob: the index of a build cache lists layers, not manifests.
   for (const part of manifests) {
     if (await cluster.find(name, part.Digest, signal)) Manifests.push(part.Digest);
     else Blobs.push(part);

@@ -30,8 +30,8 @@ export interface ClusterImages {
    */
   copyEarly(name: string, upload: string, signal: AbortSignal): Promise<void>;
   /**
-   * Records an image that this node has stored. Resolves when other nodes have all the copies that
-   * are possible now.
+   * Records an image that this node has stored. Resolves when the image has been copied to as many
+   * other nodes as is currently possible.
    */
   push(image: PushedImage, signal: AbortSignal): Promise<void>;
   remove(name: string, reference: string, signal: AbortSignal): Promise<void>;

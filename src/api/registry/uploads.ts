@@ -4,8 +4,8 @@ import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";
 
 /**
- * Smaller files are only copied to another node after the push, because their copy takes little
- * time.
+ * Uploads above this size are copied to another node while they arrive. Smaller files are quick to
+ * copy, so that is done after the push.
  */
 const EARLY_BYTES = 8 * 1024 * 1024;
 const MAX_EARLY_MS = 60 * 60_000;

@@ -14,8 +14,8 @@ function isCalled(table: TableName, object: Objects[TableName], name: string): b
 }
 
 /**
- * Leaves out nodes that match only by a released host name, which another machine may use now. If
- * no other node matches, they are kept.
+ * Drops nodes that match only by a host name that they have released, since another machine may use
+ * that name now. If this would drop all matches, returns them all instead.
  */
 function withoutLeft<T extends TableName>(found: Objects[T][], name: string): Objects[T][] {
   const here = found.filter((object) => {

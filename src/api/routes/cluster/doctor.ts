@@ -17,7 +17,7 @@ export type ProbePort = (
 
 /** Connections that are tried at the same time. */
 const PARALLEL = 32;
-/** Pairs of node and published port that are tested; the answer counts the skipped ones. */
+/** Maximum number of node/port pairs to test. The response says how many were skipped. */
 const MAX_CELLS = 5_000;
 
 interface PublishedPort {
@@ -106,9 +106,11 @@ function isWanted({ Spec }: Service): boolean {
 }
 
 /**
- * `failed` needs action. `idle` is correct, because no task should answer on this node. `untried`
- * is a port that is not TCP and cannot be tested; its node reports no problem, or only a problem
- * with IPv6.
+ * The result of testing a port on a node. Besides `open`:
+ * - `failed`: the user must act.
+ * - `idle`: nothing answers, as expected, because no task should serve the port on this node.
+ * - `untried`: the port is not TCP, so it cannot be tested. Its node reports no problem, or only a
+ *   problem with IPv6.
  */
 type Outcome = "open" | "failed" | "idle" | "untried";
 

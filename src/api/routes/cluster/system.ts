@@ -142,7 +142,7 @@ async function fleetInfo(
   const joining = managers.length - voters.length;
   const { value: nodes, stale } = await backend.read((view) => view.count("node"));
   if (stale) c.header("Fleet-Stale", "true");
-  // If the state is stale, no majority answered, so at most half of the managers are reachable.
+  // A stale read means that no quorum responded, so at most half of the managers are reachable.
   const minority = Math.max(1, Math.floor(voters.length / 2));
   const reachable = stale ? Math.min(seen, minority) : seen;
   return c.json({

@@ -87,8 +87,8 @@ export function attachmentRoutes(app: Hono, backend: Backend, engine: EngineFetc
         `${container.Name.replace(/^\//, "")} is already attached to network ${network.name}`,
       );
     }
-    // An earlier attachment may be left over. The agent would move the container back and forth
-    // between its address and the new one.
+    // Release any leftover attachment first. Otherwise the agent would keep switching the container
+    // between the old address and the new one.
     await detach(backend, network, container);
     const endpoint = request?.EndpointConfig ?? {};
     const place = await attach(c, backend, network, endpoint, {
@@ -111,8 +111,8 @@ export function attachmentRoutes(app: Hono, backend: Backend, engine: EngineFetc
     const container = await inspect(c, engine, request?.Container ?? "").catch(() => undefined);
     const response = await passOn(c, engine);
     const isOn = container?.NetworkSettings?.Networks?.[network.name] !== undefined;
-    // If the container was not on the network, the engine refuses the request, but an attachment may
-    // be left over.
+    // Also detach if the engine refused because the container was not on the network: the cluster
+    // may still hold a leftover attachment.
     if (container && (response.ok || !isOn)) await detach(backend, network, container);
     return response;
   });
@@ -186,8 +186,8 @@ async function clusterNetwork(
   const { state, manager } = backend.localState();
   if (state !== "active") return undefined;
   if (manager) return await backend.attachments.find(reference);
-  // A worker has to ask a manager. The engine's own networks must work without managers, so the
-  // engine is asked first.
+  // On a worker, the lookup needs a manager. Ask the engine first, so that its own networks keep
+  // working while no manager is reachable.
   const here = await whoseNetwork(context, engine, reference);
   if (here === "the engine's") return undefined;
   const found = await backend.attachments.find(reference);
@@ -221,9 +221,9 @@ function settings(
   return {
     ...endpoint,
     // An internal network must not become the default gateway if the container has another network.
-    // The cluster does not know the engine's own networks, so an internal network always gets a low
-    // priority unless the user chose one. Clients send 0 when the user sets no priority. Engines
-    // before 28 ignore the priority, and choose the network whose name comes first.
+    // The cluster cannot tell whether it has one, because it does not see the engine's own
+    // networks. So always set a low priority, unless the user chose one (clients send 0 for "not
+    // set"). Engines before 28 ignore the priority, and choose the network whose name sorts first.
     ...(internal ? { GwPriority: endpoint["GwPriority"] || INTERNAL_PRIORITY } : {}),
     IPAMConfig: { ...endpoint.IPAMConfig, IPv4Address: address },
     ...(mac ? { MacAddress: mac } : {}),
@@ -231,8 +231,8 @@ function settings(
 }
 
 /**
- * Warnings about MAC addresses that the user chose and the cluster replaced: other nodes derive a
- * container's MAC address from its IP address.
+ * Returns a warning for each user-specified MAC address that the cluster overrides. The override is
+ * needed because other nodes derive a container's MAC address from its IP address.
  */
 function replacedAddresses(
   { MacAddress, HostConfig, NetworkingConfig }: ContainerBody,
@@ -276,7 +276,7 @@ function placed(
     dns.push(place.gateway);
   }
   // The engine only accepts a container-wide MAC address that equals the one on the first network.
-  // So leave it out if the cluster chooses the address there.
+  // So drop the field if the first network is a cluster network, where fleet assigns the address.
   const { MacAddress, ...others } = body;
   const isOurs = places.has(body.HostConfig?.NetworkMode ?? "");
   return {
@@ -337,7 +337,7 @@ async function detach(
 
 async function detachAll(backend: Backend, places: Iterable<AttachedPlace>): Promise<void> {
   const taskIds = [...places].map(({ taskId }) => taskId);
-  // If the release fails, the agent releases the addresses when it notices that the container does
-  // not exist. For an existing container, the next `connect` or `disconnect` releases them.
+  // A failure can be ignored. The agent releases the addresses once it sees that the container is
+  // gone. While the container exists, the next `connect` or `disconnect` releases them.
   if (taskIds.length > 0) await backend.attachments.release({ taskIds }).catch(() => {});
 }

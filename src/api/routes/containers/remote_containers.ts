@@ -17,18 +17,19 @@ import { STREAM_HEADER } from "../../front/front.ts";
 const ENGINE_TIMEOUT_MS = 5_000;
 const NAMED_TASKS = 3;
 /**
- * Ids as clients print them, with at least 12 digits. Shorter ids only find containers of this
- * node.
+ * Matches a container id of at least 12 hex digits, the length that clients print. Shorter ids are
+ * only looked up on this node.
  */
 const SHORTEST_ID = /^[0-9a-f]{12,64}$/;
 const EXEC_ID = /^[0-9a-f]{64}$/;
 
 /**
- * The task on another node whose container `reference` names, by id or name. Undefined for a
- * container of this node, and on a worker, which only knows its own containers.
- * This node's engine is asked first. Nodes report their own containers, so another node could
- * otherwise claim a local container. Local containers also work without the managers, which may
- * take seconds to answer after a leader died.
+ * Finds the task of a container on another node, by the container's id or name. Returns undefined
+ * for a local container, and always on a worker, which only knows its own containers.
+ *
+ * The local engine is asked first, for two reasons. Each node reports its own container ids, so
+ * another node could falsely claim a local container. And requests for local containers then do not
+ * wait for the managers, which can take seconds to answer after a leader dies.
  * @throws FleetError conflict when several tasks claim the container
  */
 export async function findRemoteTask(
@@ -65,7 +66,8 @@ function remoteTasks(view: View, reference: string, nodeId: string): Task[] {
   const byId = SHORTEST_ID.test(reference);
   const found: Task[] = [];
   for (const task of view.all("task")) {
-    // Skip containers outside services: their nodes choose the names, so the names prove nothing.
+    // Skip standalone containers: a node can report any name for them, so the name cannot be
+    // trusted.
     if (!task.NodeID || task.NodeID === nodeId || task.ServiceID === undefined) continue;
     const id = task.Status.ContainerStatus?.ContainerID;
     if (!id) continue;

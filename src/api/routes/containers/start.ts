@@ -8,8 +8,8 @@ import { attachmentsOf, whoseNetwork } from "./attachments.ts";
 /** The engine's own networks; the cluster gives out no addresses on them. */
 const ENGINE_NETWORKS: ReadonlySet<string> = new Set(["bridge", "host", "none"]);
 /**
- * A new container younger than this keeps the addresses from its creation, so its start needs no
- * manager. Most containers start right after their creation.
+ * A container that starts within this time of its creation still holds its addresses, so no manager
+ * has to be asked. Most containers start right after their creation.
  */
 const FRESH_MS = 5_000;
 
@@ -54,7 +54,7 @@ async function find(
   const path = `${version(context)}/containers/${encodeURIComponent(reference)}/json`;
   const response = await engine(path, { method: "GET" });
   const text = await response.text();
-  // The start request goes on to the engine, which answers it with its own error.
+  // On an error, the start request is still forwarded, and the engine reports the error itself.
   if (!response.ok || text === "") return undefined;
   return JSON.parse(text) as Container;
 }

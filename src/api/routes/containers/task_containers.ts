@@ -19,7 +19,8 @@ export function taskContainerRoute(app: Hono, engine: EngineFetch): void {
     const filters = parsed(url.searchParams.get("filters"));
     const asked = filters && valuesOf(filters["is-task"]);
     const wanted = asked?.[0]?.toLowerCase();
-    // The engine answers requests without this filter, and refuses invalid values.
+    // Forward the request unchanged if the filter is absent or invalid; the engine rejects bad
+    // values.
     if (!filters || asked?.length !== 1 || !["true", "1", "false", "0"].includes(wanted!)) {
       return await passOn(c, engine);
     }

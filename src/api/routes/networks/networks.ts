@@ -80,9 +80,9 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     requireManager(backend);
     const spec = specOf(request);
     const { value: taken } = await backend.read((view) => view.byName("network", name));
-    // The engine on this node cannot have a network of its own and its part of a cluster network
-    // under the same name. If the engine does not answer, create the network anyway, for the other
-    // nodes.
+    // Refuse the name if the local engine already has its own network of that name: the engine
+    // needs the name for its part of the cluster network. If the engine does not answer, create the
+    // network anyway, since other nodes can still use it.
     if (taken || await isEngines(c, engine, name).catch(() => false)) throw isTaken();
     const { id, warning } = await backend.call("network.create", { spec }, c.req.raw.signal);
     return c.json({ Id: id, Warning: warning }, 201);
@@ -92,7 +92,7 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     const scope = c.req.query("scope");
     const name = c.req.param("id");
     // Clients look up `host`, `none` and `bridge` in the scope `swarm` before they create a
-    // service, so the cluster has an answer for these names, too.
+    // service, so these predefined names must be found there, too.
     const found = await clusterNetwork(c, backend, name) ??
       (scope === "swarm" && isManager(backend)
         ? (await backend.read((view) => predefinedNetwork(view, name))).value
@@ -124,7 +124,8 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
         throw new FleetError("not-found", `network ${reference} not found`);
       }
       const response = await passOn(c, engine);
-      // The engine does not know the ids under which a worker lists the cluster's networks.
+      // A worker lists cluster networks under ids that its engine does not know. For such an id,
+      // report that a manager is needed instead of returning the engine's 404.
       if (response.status === 404 && await worker.find(c, reference)) requireManager(backend);
       return response;
     }
@@ -143,7 +144,7 @@ function isManager(backend: Backend): boolean {
 /** @throws FleetError unavailable if this node is not a manager */
 function requireManager(backend: Backend): void {
   if (isManager(backend)) return;
-  // Throws a more exact error if there is one for this node's state.
+  // Called only because it throws a more specific error for some states of this node.
   backend.managerState();
   throw new FleetError(
     "unavailable",
