@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 
-/** The client of an answer that is sent while it is produced. */
+/** The client that reads a streamed response. */
 export interface Reader {
   /** Aborts when the client has left. */
   readonly signal: AbortSignal;

@@ -1,9 +1,9 @@
 /**
- * Finds the first fault in standard base64 with padding: the index where Go's decoder stops, or
- * undefined when the text is valid. Line ends are allowed anywhere (RFC 2045), as in Go.
+ * Returns the index of the first error in standard padded base64, as Go's decoder reports it, or
+ * undefined if the text is valid. As in Go, line breaks are allowed anywhere (RFC 2045).
  */
 export function base64Fault(text: string): number | undefined {
-  // This one test is enough for nearly all texts, which have neither faults nor line ends.
+  // Fast path: nearly all input is valid and has no line breaks.
   if (text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text)) return undefined;
   const afterLineEnds = (from: number): number => {
     let at = from;

@@ -7,14 +7,14 @@ export interface Clock {
   now(): number;
   /** Monotonic time in milliseconds; only differences have a meaning. */
   monotonic(): number;
-  /** Calls `fn` once after `ms`. Returns a function to cancel this, which may be called twice. */
+  /** Calls `fn` once after `ms`. Returns an idempotent function that cancels the timer. */
   after(ms: number, fn: () => void): () => void;
 }
 
 /**
- * Milliseconds until the next multiple of `periodMs`, or until the one after it if less than a
- * tenth of the period is left. Periodic tasks that wait this long wake the process at the same
- * times: in an idle process, waking up costs more than the work itself.
+ * Milliseconds until the next multiple of `periodMs`. A multiple that is less than a tenth of a
+ * period away is skipped. This aligns periodic tasks so that they share wake-ups: in an idle
+ * process, waking up costs more than the work itself.
  */
 export function untilBeat(clock: Clock, periodMs: number): number {
   const left = periodMs - clock.monotonic() % periodMs;

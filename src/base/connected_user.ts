@@ -28,7 +28,7 @@ export function connectedUser(client: Address, server: Address): number | undefi
 /**
  * The user id of the client's end of a connection, from the text of the kernel's table of
  * connections. The table's columns are: number, local address, remote address, state, queues,
- * timer, retries, user id. In the line of the client's end, the local address is the client's.
+ * timer, retries, user id. The client's socket is the row whose local address is `client`.
  */
 export function userIn(table: string, client: Address, server: Address): number | undefined {
   const [local, remote] = [kernelAddress(client), kernelAddress(server)];

@@ -1,4 +1,4 @@
-/** A connection whose two directions end separately, such as Deno's unix and TCP connections. */
+/** A connection that can be half-closed, such as Deno's unix and TCP connections. */
 export interface Duplex {
   /** Resolves to null when the other side has finished sending. */
   read(buffer: Uint8Array): Promise<number | null>;

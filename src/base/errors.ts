@@ -10,7 +10,7 @@ export type ErrorKind =
   | "not-found"
   /** The name is taken, or the state forbids it: 409. */
   | "conflict"
-  /** The object changed since the caller read it: 500 with Docker's sentence. */
+  /** The object changed since the caller read it: 500 with Docker's error message. */
   | "out-of-sequence"
   /** The caller has not authenticated: 401. */
   | "unauthorized"
@@ -24,7 +24,7 @@ export type ErrorKind =
   | "timeout"
   /** The caller gave up: 500. */
   | "canceled"
-  /** Stored data cannot be trusted: 500. If it is the node's own, the node goes out of service. */
+  /** Stored data is corrupt: 500. A node whose own data is corrupt goes out of service. */
   | "corrupt"
   /** Anything else: 500. */
   | "internal";

@@ -18,10 +18,7 @@ export function isGlob(text: string): boolean {
   return /[*?]/.test(text);
 }
 
-/**
- * On a mismatch, goes back to the last `*` only. The time grows at most with the length of
- * `pattern` times the length of `name`.
- */
+/** Backtracks only to the last `*`, so matching takes O(pattern length × name length). */
 function matches(pattern: string, name: string): boolean {
   let [p, n, star, resume] = [0, 0, -1, 0];
   while (n < name.length) {

@@ -10,7 +10,8 @@ const SYSTEM_FOLDERS = [
 const searched = () => [...(Deno.env.get("PATH") ?? "").split(":"), ...SYSTEM_FOLDERS];
 
 /**
- * Those of `programs` that are in none of the folders; by default, the PATH and the system folders.
+ * The `programs` that are not found in any of `folders`, which default to the PATH and the system
+ * folders.
  */
 export function missingOf(
   programs: readonly Program[],
@@ -20,8 +21,9 @@ export function missingOf(
 }
 
 /**
- * The folder in which each program was found last. Agents look for all of them every 20 s, and with
- * this rarely in more than one folder. At most as many entries as {@link PROGRAMS} has names.
+ * Caches the folder where each program was last found. Agents check all programs every 20 s, and
+ * the cache usually reduces each check to one folder. Holds at most one entry per name in
+ * {@link PROGRAMS}.
  */
 const lastFolders = new Map<string, string>();
 

@@ -1,6 +1,6 @@
 import { FleetError } from "./errors.ts";
 
-/** No JSON that people write is nested this deeply. */
+/** The nesting limit. Handwritten JSON never gets this deep. */
 export const MAX_JSON_DEPTH = 64;
 
 const QUOTE = 34;

@@ -11,8 +11,8 @@ export type ProgramUser = "agent" | "cli" | "lab" | "tests" | "machines" | "benc
 export interface Program {
   readonly name: string;
   /**
-   * The package with the program. If two are listed, it depends on the distribution's release which
-   * of them has the program.
+   * The package that provides the program. If two are listed, the right one depends on the
+   * distribution's release.
    */
   readonly packages: Readonly<Partial<Record<Family, readonly string[]>>>;
   readonly users: readonly ProgramUser[];
@@ -221,7 +221,7 @@ export const PROGRAMS: readonly Program[] = [
     ["cfssl", "golang-cfssl"],
     ["nginx", "nginx-light"],
     ["patchelf", "patchelf"],
-    // Runs the arm64 build. The last package brings the C library that the build needs.
+    // Runs the arm64 build. The last package provides the C library that the build needs.
     ["qemu-aarch64-static", "qemu-user-static", "libgcc-s1-arm64-cross"],
   ]),
   ...checked("machines", "there are no emulated machines", [
@@ -271,8 +271,8 @@ export function familyOf(osRelease: string): Family {
 }
 
 /**
- * The beginning of every message about a missing program. {@link distinctProblems} finds repeated
- * messages by these words.
+ * The beginning of every message about a missing program. {@link distinctProblems} matches this
+ * text to find duplicates.
  */
 export const notInstalled = (name: string): string => `the program ${name} is not installed`;
 
@@ -299,8 +299,9 @@ export function isInstallCommand(text: string): boolean {
 }
 
 /**
- * One sentence: the program, the command that installs it, and what does not work without it. Each
- * possible package gets its own command, because apt installs nothing if one package is missing.
+ * The message for a missing program: its name, the install command, and what does not work without
+ * it. Each candidate package gets its own command, because apt installs nothing if any listed
+ * package is unavailable.
  */
 export function missingSentence(name: string, family: Family): string {
   const program = PROGRAMS.find((program) => program.name === name);
@@ -310,7 +311,7 @@ export function missingSentence(name: string, family: Family): string {
 }
 
 /**
- * Removes repeated problems of one machine. A missing program breaks every network with the same
+ * Deduplicates the problems of one machine. A missing program breaks every network with the same
  * message, so it is reported once, without the networks' names.
  */
 export function distinctProblems(problems: readonly string[]): string[] {

@@ -3,8 +3,8 @@ import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 
 /**
- * Answers with the result of `look`. The header `Fleet-Stale` marks a result that no majority of
- * the managers confirmed as current.
+ * Answers with the result of `look`. The header `Fleet-Stale` is set if a majority of the managers
+ * could not confirm that the result is current.
  */
 export async function read(
   context: Context,

@@ -28,14 +28,14 @@ export interface StackDeployment {
   /** The author's account, if they have one. */
   readonly person?: Person | undefined;
   /**
-   * The newest kept version when the user opened the file; 0 if there was none. If the stack has a
-   * newer version now, the deployment is refused.
+   * The stack's newest stored version when the user opened the file; 0 if there was none. If the
+   * stack has a newer version now, the deployment is refused.
    */
   readonly after?: number | undefined;
 }
 
 export interface DeployedStack {
-  /** The version under which the cluster keeps the file. */
+  /** The version number of the stored compose file. */
   readonly Version: number;
   readonly Services: readonly DeployedService[];
   readonly Warnings: readonly string[];
@@ -48,8 +48,8 @@ export interface DeployedService {
 }
 
 /**
- * Deploys a compose file as `fleet stack deploy` does, and keeps it. Returns when all services are
- * created or updated, without waiting for their tasks.
+ * Deploys a compose file as `fleet stack deploy` does, and stores the file. Returns when all
+ * services are created or updated, without waiting for their tasks.
  * @throws FleetError before any change: invalid or forbidden if a part of the file cannot be
  * deployed, conflict if the stack has a newer version than `after`
  */
@@ -78,7 +78,7 @@ export async function deployStack(
     Services.push({ ID: id, Name: service.name, Changed: service.step !== "none" });
     Warnings.push(...warnings);
   }
-  // Keep the file only now: a file that could not be deployed must not be offered for a rollback.
+  // Store the file last, so that a file that failed to deploy is never offered for a rollback.
   const Version = await keepFile(backend, { stack, text, author }, signal);
   return { Version, Services, Warnings };
 }

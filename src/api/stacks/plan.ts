@@ -20,7 +20,7 @@ import { plannedFile, withLabelStep } from "./planned_file.ts";
 import type { PlannedFile } from "./planned_file.ts";
 import { refusalsOf } from "./refusals.ts";
 
-/** In characters. Compose files are small, because people write them. */
+/** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_BYTES = 1024 * 1024;
 
 const ENGINE_NETWORKS = ["bridge", "host", "none"];
@@ -102,7 +102,7 @@ function missingData({ kind, name, entry, step }: PlannedFile): string[] {
   return [`the ${kind} ${name} does not exist, and its data is not in the file: create it first`];
 }
 
-/** Sentences about missing objects that the stack uses but does not create. */
+/** One message for each missing object that the stack uses but does not create. */
 function missingObjects(view: View, { files, externalNetworks, services }: DesiredStack): string[] {
   const own = new Set(files.map(({ kind, name }) => `${kind} ${name}`));
   const uses = services.map(referencesOf);
@@ -117,8 +117,8 @@ function missingObjects(view: View, { files, externalNetworks, services }: Desir
 }
 
 /**
- * Sentences about images that belong to the cluster's own registry but are missing there, such as
- * those of services with `build:`.
+ * One message for each image that should be in the cluster's own registry but is not, such as the
+ * image of a service with `build:`.
  */
 function missingImages(view: View, { services }: StackPlan): string[] {
   const imageOf = (spec?: ServiceSpec) => spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
@@ -133,8 +133,8 @@ function missingImages(view: View, { services }: StackPlan): string[] {
 }
 
 /**
- * Sentences about services that the cluster's policy refuses. This check before the first change
- * prevents a deployment that stops half-way.
+ * Messages about services that the cluster's policy refuses. Checking before the first change keeps
+ * a deployment from stopping halfway.
  */
 function refusedAccess(view: View, { services }: StackPlan): string[] {
   const policy = clusterOf(view)?.Policy;

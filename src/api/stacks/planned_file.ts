@@ -28,8 +28,9 @@ export function plannedFile(view: View, file: FileRequest, person?: Person): Pla
 }
 
 /**
- * Plans new labels for an otherwise unchanged secret or config of `stack`. An object from outside
- * the stack keeps its labels: with the stack's label, it would be removed together with the stack.
+ * Plans a label update for an otherwise unchanged secret or config of `stack`. Objects that do not
+ * belong to the stack are not relabelled, because the stack's label would cause them to be removed
+ * with the stack.
  */
 export function withLabelStep(view: View, stack: string, file: PlannedFile): PlannedFile {
   const now = view.byName(file.kind, file.name)?.Spec.Labels ?? {};

@@ -7,11 +7,11 @@ import type { Ask } from "./deploy.ts";
 const KINDS = ["service", "secret", "config", "network"] as const;
 
 /**
- * Removes all services, secrets, configs and networks of a stack, and its kept compose files.
- * Volumes stay.
+ * Removes all services, secrets, configs and networks of a stack, and its stored compose files.
+ * Volumes are not removed.
  * @returns how many objects were removed
- * @throws FleetError conflict with all reasons if some objects stay, for example because other
- * services use them; the rest is removed
+ * @throws FleetError conflict, listing all reasons, if some objects cannot be removed, for example
+ * because other services use them. The remaining objects are still removed.
  */
 export async function removeStack(backend: Backend, ask: Ask, stack: string): Promise<number> {
   const { value: found } = await backend.read((view) =>

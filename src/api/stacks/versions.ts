@@ -22,11 +22,11 @@ import { serviceSpecJson } from "../projection/service.ts";
 import { encoded } from "./planned_file.ts";
 
 /**
- * Limit for the stack's part in the name of a kept file. Kept files are configs, whose names have
- * at most 64 characters.
+ * The maximum length of the stack name within the name of a stored compose file. These files are
+ * configs, and a config's name has at most 64 characters.
  */
 const MAX_NAME = 44;
-/** How often keeping a file is tried: another deployment of the stack can take the same version. */
+/** Attempts to store a file. A concurrent deployment can take the same version number. */
 const MAX_ATTEMPTS = 10;
 
 /** A compose file that a stack was deployed from. */
@@ -37,7 +37,7 @@ export interface StackVersion {
   readonly Author: string;
 }
 
-/** The kept files of a stack, newest first. */
+/** The stored compose files of a stack, newest first. */
 export function versionsOf(view: View, stack: string): readonly StackVersion[] {
   return keptFiles(view, stack).map(({ version, config }) => ({
     Version: version,
@@ -47,8 +47,8 @@ export function versionsOf(view: View, stack: string): readonly StackVersion[] {
 }
 
 /**
- * The text of the version `wanted`, or of the newest one. If the cluster keeps no file because
- * another client deployed the stack, the text is written from the running services.
+ * The compose file with version `wanted`, or the newest one. A stack that another client deployed
+ * has no stored file, so a file is generated from its running services.
  * @throws FleetError not-found
  */
 export function fileOf(view: View, stack: string, wanted?: number): string {
@@ -87,7 +87,8 @@ function shown(network: Network): ShownNetwork {
 }
 
 /**
- * The name of a stack's kept files, without the version. A long stack name is cut and gets a hash.
+ * The config name for a stack's stored compose files, without the version. A long stack name is
+ * truncated, and a hash is appended.
  */
 export function keptName(stack: string): string {
   const short = stack.length <= MAX_NAME
@@ -97,7 +98,7 @@ export function keptName(stack: string): string {
 }
 
 /**
- * Keeps a file as the stack's newest version, without the values of secrets, and removes versions
+ * Stores a file as the stack's newest version, without the values of secrets, and removes versions
  * beyond the limit. If the newest version has the same text already, nothing is stored.
  * @returns the file's version
  */

@@ -85,7 +85,7 @@ export function createUi(options: UiOptions): {
     const nonce = newText(16);
     c.set("nonce" as never, nonce as never);
     await next();
-    // The platform creates the answer for a WebSocket, so its headers cannot be changed.
+    // The runtime creates the response to a WebSocket upgrade, and its headers are immutable.
     if (c.res.status === 101) return;
     for (const [name, value] of Object.entries(securityHeaders(nonce))) {
       if (!c.res.headers.has(name)) c.res.headers.set(name, value);
@@ -160,8 +160,8 @@ export function createUi(options: UiOptions): {
     const { role, user, person, csrf, expiresAtMs: untilMs } = c.get("session");
     const key = await hashOf(csrf);
     const login = person
-      // Managers of older versions reject the role `account`. With a role that they know, they
-      // would ignore the account and its limits.
+      // Send the role `account`, so that older managers reject the request. Given a role that they
+      // know, they would accept it but ignore the account's restrictions.
       ? { role: "account" as const, account: person.id, session: person.session ?? "" }
       : { role };
     return c.json(await others.links({ ...login, user, key, untilMs }, c.req.raw.signal));
@@ -227,7 +227,7 @@ export function createUi(options: UiOptions): {
     return new Response(body, { status: response.status, headers });
   });
 
-  // The page of another manager's dashboard sends this request before it moves to this dashboard.
+  // A page served by another manager calls this route before it fails over to this dashboard.
   app.get("/alive", (c) => c.body(null, 204, { "cross-origin-resource-policy": "cross-origin" }));
   app.get("/*", async (c) => {
     const path = c.req.path === "/" ? "index.html" : c.req.path.slice(1);

@@ -153,8 +153,8 @@ Deno.test("a cookie set by another port neither logs out nor logs in", async () 
 });
 
 Deno.test("two dashboards on different ports of one address do not log each other out", async () => {
-  // With `ssh -L` to two clusters, both dashboards have the same address. Browsers keep only one
-  // cookie of the same name for all its ports.
+  // With `ssh -L` to two clusters, the two dashboards differ only in their port. Browsers do not
+  // separate cookies by port, so cookies with the same name would overwrite each other.
   const [one, two] = [setUp(), setUp(3, undefined, undefined, 2)];
   const first = await one.logIn("operator");
   const body = JSON.stringify({ link: two.sessions.createLink("operator", "root") });

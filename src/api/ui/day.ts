@@ -6,7 +6,7 @@ import { answerOfNode } from "../node_answer.ts";
 
 const TIMEOUT_MS = 8_000;
 const MAX_ANSWER_BYTES = 256 * 1024;
-/** Limit for the nodes that are asked about one service. */
+/** The maximum number of nodes to query for one service. */
 const MAX_NODES = 64;
 
 /** The resources that a node used over the last day. @throws FleetError if it does not answer */

@@ -5,8 +5,8 @@ import type { FeedReader, LiveFeed } from "./live_feed.ts";
 /** Limit for open streams, so that idle ones cannot use up the memory. */
 export const MAX_STREAMS = 256;
 /**
- * Limit for bytes that wait for a slow reader. Beyond it, the stream ends and the reader must start
- * again.
+ * The most bytes buffered for a slow reader. Beyond this limit, the stream is closed and the reader
+ * must start over.
  */
 const MAX_WAITING_BYTES = 4 * 1024 * 1024;
 /** How often a heartbeat is sent; proxies close silent connections. */

@@ -7,8 +7,8 @@ import { bodyText } from "./body.ts";
 /** The body of a push lists all changed files, so it can be long. */
 const MAX_BODY_BYTES = 5 * 1024 * 1024;
 /**
- * Limit for bodies that are read at the same time: anybody who knows a repository's name can send
- * one.
+ * The most request bodies that are read concurrently. The limit is needed because anybody who knows
+ * a repository's name can send a webhook.
  */
 const MAX_BODIES = 8;
 const BODY_MS = 10_000;

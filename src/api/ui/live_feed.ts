@@ -7,18 +7,18 @@ import { ROW_TABLES, rowOf } from "./rows.ts";
 import type { Batch, ClusterRow, Rows, RowTable } from "./rows.ts";
 
 /**
- * How long changes are collected: too short to notice, and a burst of task changes becomes one
- * message.
+ * How long changes are batched: too short for a user to notice, but long enough to turn a burst of
+ * task changes into one message.
  */
 const GATHER_MS = 50;
 /** Batches that are kept for readers that reconnect: the last 25 seconds in a busy cluster. */
 const MAX_BATCHES = 512;
 /**
- * How often the managers' Raft status is polled while there are readers. It is not in the store, so
- * the feed gets no changes of it.
+ * How often the managers' Raft status is polled while there are readers. The status is not in the
+ * store, so the feed is not notified when it changes.
  */
 const CLUSTER_LOOK_MS = 500;
-/** Limits for the points in one service's history, and for the services with a history. */
+/** The maximum number of points in a service's history, and of services that have a history. */
 const MAX_POINTS = 720;
 const MAX_HISTORIES = 2_000;
 
@@ -119,8 +119,8 @@ export class LiveFeed {
     const seq = Number(text);
     const oldest = this.#seq - this.#batches.length;
     if (epoch !== this.#epoch || !(seq >= oldest && seq <= this.#seq)) return false;
-    // Add the reader before the loop. A reader that gets too much at once leaves during the loop,
-    // and would stay for ever if it were added afterwards.
+    // Add the reader before the loop, because a reader whose buffer overflows calls `leave` during
+    // the loop. Adding it afterwards would leave it subscribed forever.
     this.#readers.add(reader);
     for (const batch of this.#batches) {
       if (batch.seq > seq) reader.send(this.#at(batch.seq), batch.text);
@@ -184,7 +184,7 @@ export class LiveFeed {
     this.#publish({ put, gone } as Batch);
   }
 
-  /** Begins the history of all services. After a failure, the next change tries again. */
+  /** Starts recording the history of all services. A failure is retried on the next change. */
   async #beginHistory(): Promise<void> {
     await this.#backend.read((view) => this.#fill(view)).then(
       () => this.#notePoints(this.#rows.service.keys()),

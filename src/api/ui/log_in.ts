@@ -47,7 +47,7 @@ export class LogIn {
    */
   async byPassword(typed: string, password: string, origin: Origin): Promise<UiSession> {
     const { backend, passwords } = this.#options;
-    // Keyboards of phones add a space after a word, and no name ends with one.
+    // Phone keyboards add a space after a word. Trimming is safe: no name ends with a space.
     const name = typed.trim();
     const { value: user } = await backend.read((view) => view.byName("user", name));
     const { address } = origin;
@@ -59,7 +59,7 @@ export class LogIn {
   }
 
   /**
-   * Begins a session that every manager knows.
+   * Starts a session that is valid on every manager.
    * @throws FleetError forbidden for a disabled account, unauthorized if the account has just
    * changed
    */
@@ -74,7 +74,7 @@ export class LogIn {
     return this.#open(now, session);
   }
 
-  /** Continues a session of another manager here. */
+  /** Resumes on this manager a session that was started on another. */
   #continue(user: User, session: string, link: Link): UiSession {
     if (!hasSession(user, session, this.#options.nowMs())) throw ended();
     return this.#open(user, session, link);

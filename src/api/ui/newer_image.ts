@@ -6,7 +6,7 @@ const MAX_KEPT = 500;
 const MAX_SEEN = 50;
 /** How long a check of all services skips an image whose registry did not answer. */
 const SILENT_MS = 10 * 60_000;
-/** Limits for a check of all services: images in total, and images at the same time. */
+/** Limits when checking all services: the total number of images, and concurrent lookups. */
 const MAX_ASKED = 100;
 const AT_ONCE = 4;
 const TIMEOUT_MS = 15_000;
@@ -18,8 +18,8 @@ interface Known {
   readonly digest: string;
   readonly atMs: number;
   /**
-   * Digests that services had when the registry was asked. A service with another digest can have a
-   * newer image than `digest`, so the registry is asked again.
+   * The digests that services were using when the registry was queried. A service with any other
+   * digest may be running an image newer than `digest`, so it triggers a new query.
    */
   readonly seen: readonly string[];
 }
@@ -89,8 +89,8 @@ export class NewerImages {
   }
 
   /**
-   * The newest digest of an image, from the registry's last answer. Undefined if the answer is too
-   * old, or if a service has got `digest` since then.
+   * The cached newest digest of an image. Undefined if the cache entry has expired, or if `digest`
+   * was neither the newest nor in use when the registry was queried.
    */
   #kept(image: string, digest: string): string | undefined {
     const known = this.#known.get(image);

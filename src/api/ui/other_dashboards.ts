@@ -13,7 +13,8 @@ export interface OtherDashboard {
 }
 
 /**
- * The login that a link continues. For a person with an account, it is a session in the cluster.
+ * The login that a link carries over to another dashboard. For a person with an account, this is a
+ * cluster-wide session.
  */
 type Login =
   & Continued
@@ -36,8 +37,8 @@ const PATIENCE_MS = 300;
 const MAX_ASKED = 9;
 
 /**
- * The dashboards of the other managers. A page that loses its manager moves to one of them, so the
- * page gets login links while its manager still runs.
+ * The dashboards of the other managers. The page fails over to one of them when its own manager
+ * goes down. It fetches the login links in advance, while its manager is still up.
  */
 export class OtherDashboards {
   readonly #backend: Backend;

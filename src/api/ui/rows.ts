@@ -103,7 +103,7 @@ export interface NetworkRow {
   readonly attachable: boolean;
   readonly ingress: boolean;
   readonly labels: Readonly<Record<string, string>>;
-  /** Nodes with a part of the network. */
+  /** The nodes on which the network exists. */
   readonly nodes: readonly string[];
   readonly created: number;
 }
@@ -122,14 +122,15 @@ export interface FileRow {
 export interface VolumeRow {
   readonly id: string;
   readonly v: number;
-  /** Nodes whose tasks started with old data. `data` is the node that had newer data. */
+  /** Nodes whose tasks started with outdated data. `data` is the node that had the newer data. */
   readonly without: readonly { readonly node: string; readonly data: string }[];
   /** Why the last copy or backup failed; empty if neither did. */
   readonly problem: string;
 }
 
 /**
- * A domain. `problem` says why it has no certificate that browsers trust, and is otherwise empty.
+ * A domain's certificate status. `problem` explains why the domain has no browser-trusted
+ * certificate; it is empty if the domain has one.
  */
 export interface CertificateRow {
   readonly id: string;
@@ -195,7 +196,7 @@ export interface Batch {
 }
 
 const STACK_LABEL = "com.docker.stack.namespace";
-/** Longer messages of engines are cut, to keep rows small. */
+/** Engine messages are truncated to this length, to keep rows small. */
 const MAX_SENTENCE = 1_000;
 
 export function rowOf<T extends RowTable>(table: T, object: Objects[T]): Rows[T] {
@@ -219,8 +220,9 @@ function certificateRow({ ID, Version, Spec, Problem }: Certificate): Certificat
 }
 
 function repoRow(repo: Repo): RepoRow {
-  // The time 0 leaves out the warning that no manager has checked the repository for long. This
-  // warning depends on the current time, but the row is only updated when the repository changes.
+  // Passing 0 as the time suppresses the warning that the repository has not been checked recently.
+  // That warning depends on the current time, but the row is only updated when the repository
+  // changes.
   const troubles = repoTroubles(repo, 0);
   return { id: repo.ID, v: repo.Version.Index, name: repo.Spec.Name, troubles };
 }

@@ -1,7 +1,7 @@
 import { SESSION_LIFE_MS } from "./sessions.ts";
 import type { UiRole, UiSession } from "./sessions.ts";
 
-/** Limit for the session ids in a cookie, and for those that are checked in one request. */
+/** The maximum number of session ids stored in a cookie, or checked for one request. */
 const MAX_IDS = 4;
 /** Separates the ids in a cookie; no id contains it. */
 const SEPARATOR = ".";
@@ -12,9 +12,9 @@ function cookieName(secure: boolean): string {
 }
 
 /**
- * The cookie of a new session. Browsers keep one cookie of a name for all ports of an address. The
- * cookie therefore also contains `others`, the session ids of dashboards on other ports, such as
- * those behind `ssh -L`.
+ * The cookie for a new session. Browsers do not separate cookies by port, so dashboards on other
+ * ports (behind `ssh -L`, for example) share this cookie. `others` are their session ids, which the
+ * cookie must preserve.
  */
 export function sessionCookie(
   session: UiSession,
@@ -51,8 +51,8 @@ export function cookiesOf(header: string | null, secure: boolean): readonly stri
 }
 
 /**
- * The secret that only the page that logged in has. A page cannot set headers on a WebSocket, so
- * its WebSocket requests have the secret in the protocol name.
+ * The request's CSRF secret, which only the logged-in page knows. A page cannot set headers on a
+ * WebSocket, so WebSocket requests carry the secret in the protocol name.
  */
 export function pageSecretOf({ headers }: Request): string | undefined {
   return headers.get("x-fleet-csrf") ??
@@ -60,9 +60,9 @@ export function pageSecretOf({ headers }: Request): string | undefined {
 }
 
 /**
- * Allows content from this server only, and no inline code. `nonce` is for the style sheets that
- * the terminal creates at run time. `origins` are the other managers' dashboards: the page asks
- * whether they answer before it moves to one.
+ * Headers that allow content from this server only, and no inline code. `nonce` is for the style
+ * sheets that the terminal creates at run time. `origins` are the other managers' dashboards: the
+ * page must be able to probe them before it fails over.
  */
 export function securityHeaders(
   nonce: string,
@@ -107,8 +107,8 @@ export function isSameOrigin({ headers, url }: Request): boolean {
 }
 
 /**
- * Routes of the agent's API that both roles can read. `mayPass` allows only the routes in this
- * constant and in the two below.
+ * Routes of the agent's API that both roles can read. `mayPass` refuses any route that is not
+ * listed here, in `READ_TO_CHANGE` or in `CHANGE`.
  */
 const READ = [
   /^\/services(\/[^/]+(\/logs)?)?$/,
@@ -122,8 +122,8 @@ const READ = [
   /^\/events$/,
 ];
 /**
- * Routes that only operators can read: compose files, which can contain the values of configs and
- * variables, the cluster's accounts, and the settings of single sign-on.
+ * Routes that only operators can read: the cluster's accounts, the single sign-on settings, and
+ * compose files (which can contain the values of configs and variables).
  */
 const READ_TO_CHANGE = /^\/fleet\/(stacks\/[^/]+\/versions\/[^/]+|users|sign-on)$/;
 const CHANGE: Readonly<Record<string, readonly RegExp[]>> = {

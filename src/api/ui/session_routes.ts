@@ -16,7 +16,9 @@ import type { SignOnProvider } from "./sign_on.ts";
 export interface Variables {
   Variables: {
     session: UiSession;
-    /** Whether the session or token still has its rights. Long answers check this repeatedly. */
+    /**
+     * Whether the session or token is still authorized. Streaming responses check this repeatedly.
+     */
     isStanding: () => boolean | Promise<boolean>;
   };
   Bindings: {
@@ -36,12 +38,12 @@ interface SessionOptions {
 }
 
 /**
- * Limit for login requests, which are read before anyone has logged in. They contain a link, a name
- * with a password, or a provider's answer.
+ * The size limit for login requests, which are unauthenticated. They only contain a link, a name
+ * and password, or a sign-on provider's response.
  */
 const MAX_LOG_IN_BYTES = 8_192;
 /**
- * The answer to a request without the page's secret. The cookie alone proves nothing, because
+ * The error for a request without the CSRF secret. The cookie alone proves nothing, because
  * browsers send it to every server on this machine, whatever its port.
  */
 const COOKIE_ALONE =

@@ -18,8 +18,8 @@ export interface UiSession {
   readonly person?: Person | undefined;
   /**
    * A secret that the page must send with every request. The cookie alone is not enough, because
-   * browsers send it to every port of this machine. Only the answer to a login, and answers to
-   * requests that contain the secret, reveal it.
+   * browsers send it to every port of this machine. The server reveals the secret only at login,
+   * and to requests that already contain it.
    */
   readonly csrf: string;
   readonly expiresAtMs: number;
@@ -33,7 +33,7 @@ export interface Continued {
   readonly untilMs: number;
 }
 
-/** The account that a link logs in, with its session if the link continues one. */
+/** The account that a link logs in to. `session` is set if the link resumes an existing session. */
 export interface LinkedAccount {
   readonly id: string;
   readonly session?: string;
@@ -144,7 +144,10 @@ export class UiSessions {
     this.#sessions.delete(id);
   }
 
-  /** Ends a person's sessions here, except those that the cluster still knows. */
+  /**
+   * Ends an account's sessions on this manager, except those in `sessions`, which are still valid
+   * in the cluster.
+   */
   keepOnly(account: string, sessions: ReadonlySet<string>): void {
     for (const { id, person } of [...this.#sessions.values()]) {
       if (person?.id === account && !sessions.has(person.session ?? "")) this.#sessions.delete(id);

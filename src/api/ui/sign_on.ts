@@ -27,10 +27,10 @@ export interface SignOnProvider<Begun = unknown> {
 
 /** How long a person can take to log in at the provider. */
 const PATIENCE_MS = 10 * 60_000;
-/** Limit for unfinished logins. Beyond it, the oldest is forgotten. */
+/** The maximum number of pending logins. Beyond it, the oldest is dropped. */
 const MAX_BEGUN = 1_000;
 const ACTOR = "single sign-on";
-/** Limit for the characters of an account's name. */
+/** The maximum length of an account name. */
 const MAX_NAME = 64;
 
 /** Logs in people who come from the provider of single sign-on, and finds their accounts. */
@@ -140,9 +140,7 @@ export class SignOns<Begun> {
   }
 }
 
-/**
- * The account that names this person, by the subject or by an address that the provider confirms.
- */
+/** Finds the person's account, by the OIDC subject or by a verified email address. */
 function userOf(view: View, { Issuer: issuer }: SignOn, claims: Claims): User | undefined {
   const subject = text(claims["sub"]);
   const email = confirmedAddress(claims);
@@ -150,7 +148,7 @@ function userOf(view: View, { Issuer: issuer }: SignOn, claims: Claims): User | 
   return users.find(({ Spec: { SignOn }, Issuer }) =>
     SignOn !== undefined && SignOn === subject && (Issuer ?? issuer) === issuer
   ) ??
-    // A rule names a new account after the confirmed address, if there is one.
+    // Accounts created by a rule are named after the verified email address, if there is one.
     users.find(({ Spec: { SignOn, Name }, ByRule }) =>
       email !== "" && (SignOn?.toLowerCase() === email || (ByRule && Name === email))
     );
@@ -163,10 +161,10 @@ function confirmedAddress(claims: Claims): string {
 }
 
 /**
- * The name of a new account: the confirmed mail address, or else the person's name with the
- * provider's host. At many providers, people choose their own names. Without the host, such a name
- * could equal the name in another person's client certificate, which would then get the account's
- * rights.
+ * The name for a new account: the verified email address, or else the person's name combined with
+ * the provider's host. Many providers let people choose their own name. Without the host, that name
+ * could match the name in someone else's client certificate, and the certificate would get the
+ * account's rights.
  */
 function newName({ Issuer }: SignOn, claims: Claims): string {
   const address = confirmedAddress(claims);

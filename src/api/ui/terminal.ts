@@ -13,9 +13,9 @@ export type WebSocketUpgrade = (
   options: { protocol: string },
 ) => { socket: WebSocket; response: Response };
 
-/** Limit for typed messages that wait for the node; beyond it, the terminal ends. */
+/** The most input messages queued for the node. Beyond this limit, the terminal is closed. */
 const MAX_WAITING = 1_024;
-/** Limit for bytes that the browser has not received yet; beyond it, the command's output waits. */
+/** The most bytes buffered for the browser. Beyond this limit, the command's output is paused. */
 const MAX_BUFFERED = 1024 * 1024;
 const BUFFERED_LOOK_MS = 20;
 const MAX_TERMINALS = 64;
@@ -23,8 +23,8 @@ let open = 0;
 
 /**
  * Opens a terminal in a task's container on any node. Binary messages carry bytes in both
- * directions. A text message from the browser is the new size as `[columns, rows]`, and one to the
- * browser says why the terminal ended.
+ * directions. The browser sends a text message, `[columns, rows]`, to resize the terminal. The
+ * server sends a text message to say why the terminal ended.
  */
 export function openTerminal(
   c: Context,

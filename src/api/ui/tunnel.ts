@@ -3,9 +3,9 @@ import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { WebSocketUpgrade } from "./terminal.ts";
 
-/** Limit for answers that are sent over WebSockets at the same time. */
+/** The maximum number of concurrent tunnels. */
 const MAX_TUNNELS = 512;
-/** Limit for bytes that the browser has not received yet; beyond it, the answer waits. */
+/** The most bytes buffered for the browser. Beyond this limit, the response is paused. */
 const MAX_BUFFERED = 256 * 1024;
 const BUFFERED_LOOK_MS = 20;
 /**
@@ -20,7 +20,7 @@ let open = 0;
 /**
  * Sends the answer to a GET request over a WebSocket. Browsers open only six HTTP connections to a
  * server, for all tabs together. A followed log or the live feed would occupy one of them for as
- * long as its tab is open. WebSockets do not count.
+ * long as its tab is open. WebSockets are exempt from this limit.
  *
  * The first message is `{status, type}`. Binary messages are the body, and `beat` is a heartbeat.
  * `end` comes after the last byte; if it is missing, the answer was cut off.

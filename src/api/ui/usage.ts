@@ -13,7 +13,7 @@ export interface Usage {
   readonly memory: number;
 }
 
-/** Limit for containers that one request measures; each one keeps the engine busy for a second. */
+/** The most containers measured for one request. Each keeps the engine busy for a second. */
 const MAX_ASKED = 64;
 const TIMEOUT_MS = 8_000;
 /** The limit for one container's statistics; they usually have a few thousand bytes. */

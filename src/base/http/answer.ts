@@ -121,8 +121,8 @@ export async function textOf({ body }: HttpAnswer, maxBytes: number): Promise<st
 }
 
 /**
- * A connection from which {@link readAnswer} can read this answer. Bytes that are written to the
- * connection are dropped.
+ * Serializes an answer as a fake connection that {@link readAnswer} can read. Writes to the
+ * connection are discarded.
  */
 export function answerConnection({ status, contentType, body }: HttpAnswer): Duplex {
   const pieces = body[Symbol.asyncIterator]();

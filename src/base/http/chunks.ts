@@ -17,7 +17,7 @@ export class Dechunker {
   #line = 0;
   #extension = false;
 
-  /** Whether the whole body has come. */
+  /** Whether the whole body has been received. */
   get over(): boolean {
     return this.#inside === "end";
   }

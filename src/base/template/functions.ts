@@ -24,7 +24,7 @@ export const TEMPLATE_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
   len: ([value]) => length(value),
   index: ([value, ...keys]) => keys.reduce(member, value),
   not: ([value]) => !truth(value),
-  // If all values are true, the index is -1, which stands for the last value.
+  // If all values are true, `findIndex` returns -1, and `at(-1)` gives the last value.
   and: (args) => args.at(args.findIndex((value) => !truth(value))),
   or: (args) => args.find(truth) ?? args.at(-1),
   eq: ([first, ...others]) => others.some((other) => other === first),
@@ -54,7 +54,7 @@ function strings(list: unknown): string[] {
   return list.map(goText);
 }
 
-/** Cuts a longer text to `max` characters. The last of them is an ellipsis, unless `max` is 1. */
+/** Truncates text to `max` characters, ending in an ellipsis unless `max` is 1. */
 export function ellipsis(text: string, max: number): string {
   const characters = [...text];
   if (characters.length <= max) return text;

@@ -29,7 +29,7 @@ export type Operand =
   | { kind: "function"; name: string }
   | { kind: "group"; pipeline: Pipeline; fields: readonly string[] };
 
-/** Limit of nested blocks and of nested brackets; nobody writes this many by hand. */
+/** The nesting limit for blocks and for brackets. Handwritten templates never get this deep. */
 const MAX_DEPTH = 32;
 
 /** Parses a template in a subset of Go's text/template. @throws FleetError invalid */
@@ -186,8 +186,8 @@ function parsePipeline(all: readonly string[]): Pipeline {
 }
 
 /**
- * Removes a pipeline from the front of `list`. `depth` counts the brackets around it. With
- * brackets, the pipeline ends at the closing one, otherwise at the end of `list`.
+ * Consumes a pipeline from the front of `list`. `depth` is the number of enclosing brackets. The
+ * pipeline ends at the closing bracket or, at depth 0, at the end of `list`.
  */
 function readPipeline(list: string[], depth: number): Pipeline {
   if (depth > MAX_DEPTH) throw bad(`nested deeper than ${MAX_DEPTH}`);

@@ -10,7 +10,7 @@ import { TemplateMap, TemplateRow } from "./row.ts";
 /** Returns the template's text for `data`. @throws FleetError invalid if `data` does not fit */
 export type Template = (data: unknown) => string;
 
-/** Limit of items in one `range`. */
+/** The maximum number of items in one `range`. */
 const MAX_ITEMS = 1_000_000;
 
 /**

@@ -71,9 +71,7 @@ export class AddressPool {
     return undefined;
   }
 
-  /**
-   * Assigns this address if it is free. The next {@link take} continues where it would have anyway.
-   */
+  /** Assigns this address if it is free, without moving the cursor of {@link take}. */
   takeAgain(address: string, owner: string): string | undefined {
     const value = ipv4ToInt(address);
     if (value === undefined || !this.isFree(address)) return undefined;
@@ -82,8 +80,8 @@ export class AddressPool {
   }
 
   /**
-   * Records that `owner` has the address. {@link take} continues after this address, unless it is
-   * further on already.
+   * Records that `owner` holds the address. Moves the cursor of {@link take} past the address, but
+   * never backwards.
    */
   claim(address: string, owner: string): void {
     const value = ipv4ToInt(address);

@@ -14,9 +14,9 @@ import { occupiesNode, Room } from "./room.ts";
 /** The use of one network's addresses. */
 export interface Usage {
   readonly network: Network;
-  /** Number of addresses that services, tasks, containers and nodes have. */
+  /** Number of addresses held by services, tasks, containers and nodes. */
   readonly used: number;
-  /** Number of addresses that nodes have. */
+  /** Number of addresses held by nodes. */
   readonly nodes: number;
   readonly capacity: number;
 }
@@ -39,9 +39,9 @@ type Followed<O> = Pick<Applied, "op"> & { readonly object: O; readonly previous
 
 /**
  * Assigns addresses on overlay networks to services (virtual addresses), tasks and nodes. An
- * address is in use only while a live object has it, so no address can leak. {@link resync} reads
- * all objects, {@link apply} follows every change, and {@link audit} checks that both give the same
- * result.
+ * address is in use only while a live object holds it, so no address can leak. {@link resync}
+ * rebuilds the state from all objects, {@link apply} updates it incrementally, and {@link audit}
+ * checks that both give the same result.
  */
 export class Allocator {
   #pools = new Map<string, AddressPool>();
@@ -59,7 +59,7 @@ export class Allocator {
     }
   }
 
-  /** Follows one stored change. Returns whether there may be something to allocate. */
+  /** Applies one stored change. Returns whether there may be something to allocate. */
   apply(change: Applied): boolean {
     switch (change.table) {
       case "network":
@@ -84,7 +84,8 @@ export class Allocator {
   }
 
   /**
-   * Differences between the followed changes and the stored objects; empty unless there is a bug.
+   * Differences between the incrementally updated state and the stored objects. Empty unless there
+   * is a bug.
    */
   audit(view: View): string[] {
     const fresh = new Allocator();
@@ -120,8 +121,8 @@ export class Allocator {
   /** Returns the changes that assign missing addresses and release unneeded ones. */
   allocate(view: View, nowMs: number): Change[] {
     const pass = new Pass(view, this.#pools, nowMs);
-    // Nodes come first: a task with an address still waits until its node has one on the same
-    // network.
+    // Allocate for nodes first: a task cannot start, even with an address, until its node has an
+    // address on the same network.
     const changes = [...pass.gateways(), ...pass.services(), ...pass.tasks()];
     // Release the addresses of this pass: they only count as used once the changes are stored.
     pass.undo();
@@ -148,7 +149,9 @@ class Pass {
   readonly #pools: ReadonlyMap<string, AddressPool>;
   readonly #nowMs: number;
   readonly #taken: (() => void)[] = [];
-  /** Services that wait for a virtual address: the id of the full network, by service id. */
+  /**
+   * Maps each service that is waiting for a virtual address to the id of the network that is full.
+   */
   readonly #waiting = new Map<string, string>();
   /** The nodes' addresses by network id, including the changes of {@link gateways}. */
   readonly #gateways = new Map<string, Readonly<Record<string, string>>>();
@@ -232,10 +235,10 @@ class Pass {
   }
 
   /**
-   * Assigns an address to each node on each network that the node's tasks use, and releases it
-   * after the last of these tasks. When a task ends, its node keeps the address until the task's
-   * successor has a node: otherwise each restart would remove the network from the node and create
-   * it again. On a network with few free addresses, the node's address is released at once.
+   * Gives each node an address on every network that its tasks use, and releases the address when
+   * the last such task ends. The release is delayed until the task's successor has been scheduled;
+   * otherwise every restart would delete and recreate the network on the node. On a network with
+   * few free addresses, there is no such delay.
    */
   *gateways(): Iterable<Change> {
     const needed = new Map<string, Set<string>>();
@@ -288,7 +291,8 @@ class Pass {
     const room = this.#roomForNodes();
     const whom = task.Spec.NetworkAttachmentSpec ? "the container" : "the task";
     const wanted = task.NetworksAttachments ?? [];
-    // Look at all networks first: a task that has to wait must not take addresses from others.
+    // Check all networks before assigning anything, so that a task that has to wait does not hold
+    // addresses that other tasks could use.
     for (const { NetworkID, Name = NetworkID, Addresses } of wanted) {
       const network = this.#view.get("network", NetworkID);
       if (!network) return `network ${Name} does not exist any more`;
@@ -352,8 +356,8 @@ class Pass {
   }
 
   /**
-   * Says that the network is full. Every waiting task stores this sentence. It contains no figures
-   * that change, because each change would write all these tasks again.
+   * The message for a full network, which is stored in every waiting task. It avoids numbers that
+   * change, because each change would rewrite all these tasks.
    */
   #fullSentence(networkId: string, whom: string): string {
     const network = this.#view.get("network", networkId);
@@ -370,8 +374,8 @@ class Pass {
 }
 
 /**
- * Returns a function that tells whether an ended task's successor is still to be created, or still
- * waits for a node. The answer is false if the ended task's node is down or drained.
+ * Returns a predicate for ended tasks: true if the task's successor has yet to be created or
+ * scheduled. Always false if the ended task's node is down or drained.
  */
 function awaitingSuccessor(view: View): (task: Task) => boolean {
   const replaced = new Set<string>();
@@ -434,8 +438,8 @@ const NETWORKS: Holders<Network> = {
 
 /**
  * The address of the newest task on each network, by network id, even if the task has ended. A new
- * leader continues after this address; otherwise it would reuse the addresses of the tasks that
- * ended last.
+ * leader resumes allocation after this address, to avoid reusing the most recently released
+ * addresses.
  */
 function newestAddresses(view: View): Map<string, string> {
   const newest = new Map<string, { readonly task: Task; readonly address: string }>();
@@ -450,7 +454,7 @@ function newestAddresses(view: View): Map<string, string> {
   return new Map([...newest].map(([id, { address }]) => [id, address]));
 }
 
-/** Whether `a` was created after `b`. Ids decide between equal times. */
+/** Whether `a` was created after `b`. Ties are broken by id. */
 function isNewer(a: Task, b: Task): boolean {
   return a.CreatedAt === b.CreatedAt ? a.ID > b.ID : a.CreatedAt > b.CreatedAt;
 }
@@ -461,7 +465,7 @@ function* allClaims(view: View): Iterable<Claim> {
   for (const task of sorted(view.attachedTasks())) yield* TASKS.claims(task);
 }
 
-/** Whether the change of a node affects which nodes tasks can go to. */
+/** Whether a node's change affects where tasks can be scheduled. */
 function isOtherNode(node: Node, before: Node | undefined): boolean {
   return node.Status.State !== before?.Status.State ||
     node.Spec.Availability !== before.Spec.Availability;

@@ -11,17 +11,16 @@ export function occupiesNode(task: Task): boolean {
 interface Expected {
   /** Nodes that have tasks on the network, but no address there yet. */
   readonly nodes: Set<string>;
-  /** Number of tasks without a node, each of which may go to any node. */
+  /** Number of unscheduled tasks, each of which may land on any node. */
   loose: number;
-  /**
-   * Number of other nodes that tasks without a node can go to, and that have no address there yet.
-   */
+  /** Number of schedulable nodes that have no address on the network and are not in `nodes`. */
   others: number;
 }
 
 /**
  * Counts how many addresses of a network must stay free for nodes: a task can only start on a node
- * that has an address on the network. Each task without a node may go to a different node.
+ * that has an address on the network. In the worst case, each unscheduled task lands on a different
+ * node.
  */
 export class Room {
   readonly #hasAddress: (networkId: string, nodeId: string) => boolean;
@@ -58,7 +57,7 @@ export class Room {
   }
 
   /**
-   * Number of addresses to keep free. With `more`, the number includes one more task: on the node
+   * Number of addresses to keep free for nodes. `more` adds one hypothetical task, which runs on
    * `more.nodeId`, or on any node if that is undefined.
    */
   kept(networkId: string, more?: { readonly nodeId: string | undefined }): number {

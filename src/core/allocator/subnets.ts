@@ -50,7 +50,8 @@ interface Taken {
 /**
  * Returns the subnet, IP range, gateway and reserved addresses of a new network. If the user gave
  * no subnet, the network gets the first free one of the cluster's pools.
- * @throws FleetError invalid, with the mistake or the owner of the subnet
+ * @throws FleetError invalid, if the settings are wrong or the subnet is taken; the message names
+ * its owner
  */
 export function chooseSubnet(view: View, spec: NetworkSpec): IPAMConfig {
   const given = (spec.IPAMOptions?.Config ?? []).filter((config) => Object.keys(config).length > 0);
@@ -100,8 +101,7 @@ export function chooseVni(view: View, spec: NetworkSpec): number {
     }
     return vni;
   }
-  // Do not reuse the VNIs of removed networks yet: a node that is away may still have their
-  // devices.
+  // Do not reuse the VNIs of removed networks yet: an offline node may still have their devices.
   const lingering = new Set((clusterOf(view)?.RemovedNetworks ?? []).map(({ VNI }) => VNI));
   highest = Math.max(highest, ...lingering);
   if (highest < LAST_VNI) return highest + 1;
@@ -206,9 +206,9 @@ function resolvers(view: View): Taken[] {
 }
 
 /**
- * Ranges that nodes reach through routers, without the default route. New networks avoid them if
- * possible. A subnet that a user chose may overlap with them and only causes a warning: every
- * subnet hides some addresses behind the default route anyway.
+ * The ranges in the nodes' routing tables that go through a router, except the default route. New
+ * networks avoid them if possible. If a user chooses an overlapping subnet, this is only a warning,
+ * because any subnet shadows some addresses that the default route would otherwise reach.
  */
 function routes(view: View): Taken[] {
   return [...view.all("node")].flatMap((node) =>
@@ -220,7 +220,7 @@ function routes(view: View): Taken[] {
 }
 
 /**
- * Describes addresses outside the cluster that a network with this subnet would hide; undefined
+ * Describes addresses outside the cluster that a network with this subnet would shadow; undefined
  * when there are none.
  */
 export function hiddenBy(view: View, subnet: string): string | undefined {
@@ -249,7 +249,7 @@ function fromPools(view: View, spec: NetworkSpec): Cidr {
     parseCidr(Subnet) ?? []
   );
   const routed = routes(view).map(({ range }) => range);
-  // If a router leads to all of 10.0.0.0/8, as in some companies, use another private range.
+  // If all of 10.0.0.0/8 is routed, as in some company networks, use another private range.
   return firstFree(pools, length, [...taken, ...lingering, ...routed]) ??
     (isDefault ? firstFree(OTHER_POOLS, length, [...taken, ...lingering, ...routed]) : undefined) ??
     firstFree(pools, length, [...taken, ...lingering]) ?? firstFree(pools, length, taken) ??

@@ -5,8 +5,8 @@ import type { ControlContext } from "./context.ts";
 import { find, findCluster } from "./lookup.ts";
 
 /**
- * Keys kept per node: the newest one, and the previous one, which the node still uses if its newest
- * certificate was lost on the way.
+ * Keys kept per node: the newest and the previous one. A node still uses the previous key if it
+ * never received its newest certificate.
  */
 const KEPT_KEYS = 2;
 
@@ -23,8 +23,7 @@ export interface IssuedCertificate {
 const UNKNOWN_TOKEN = "a valid join token is necessary to join this cluster";
 
 /**
- * Returns the role and labels that a join token gives. Uses up one use of a token whose uses are
- * limited.
+ * Returns the role and labels that a join token grants. For a limited-use token, consumes one use.
  * @throws FleetError unauthorized for a token that is unknown, rotated, expired or used up
  */
 export function redeemToken(
@@ -56,8 +55,9 @@ export function redeemToken(
 }
 
 /**
- * Refuses a certificate request whose key belongs to another node. Otherwise, a copy of the request
- * could give the key a second node id, and a certificate that its owner never asked for.
+ * Refuses a certificate request whose key belongs to another node. Otherwise, a replayed request
+ * could obtain a certificate for that key under a second node id, without the consent of the key's
+ * owner.
  * @throws FleetError conflict
  */
 function assertKeyIsNew({ tx }: ControlContext, nodeId: string, keyId: string): void {
@@ -111,18 +111,19 @@ export function noteRenewal(
   context.tx.update("node", { ...rest, ...certificateFields(certificate, node) });
 }
 
-/** Limit of blocked keys; beyond it, those that expire first are dropped. */
+/** The maximum number of blocked keys. Beyond it, the keys that expire first are dropped. */
 const MAX_BLOCKED_KEYS = 1_000;
 /** Blocked keys are kept this much longer than their certificates, because clocks differ. */
 const BLOCK_GRACE_MS = 7 * 24 * 3_600_000;
 
 /**
- * Blocks an earlier key of a node until its certificate has expired. Also refuses the node's older
- * certificates from now on, unless the node object lists their keys.
- * `ownKeyId` is the node's present key. Listed keys that are older than the present key are blocked
- * too: a copy of the retired key may have been used to get certificates for them. Newer keys stay
- * valid, because a renewal may be under way.
- * @throws FleetError conflict for the newest key, without which the node could not come back
+ * Blocks a node's old key until its certificate has expired. From now on, the node's older
+ * certificates are also refused unless their keys are listed in `CertificateKeys`.
+ *
+ * `ownKeyId` is the key that the node currently uses. All listed keys older than that are blocked
+ * too, because someone with a copy of the retired key may have had them certified. Newer keys stay
+ * valid, because a renewal may be in progress.
+ * @throws FleetError conflict for the newest key, which the node needs to reconnect
  */
 export function retireKey(
   { tx, nowMs }: ControlContext,
@@ -144,7 +145,8 @@ export function retireKey(
   const blocked = Object.entries(cluster.BlockedKeys ?? {})
     .filter(([, until]) => Date.parse(until) > nowMs)
     .sort(([, a], [, b]) => Date.parse(b) - Date.parse(a)).slice(0, MAX_BLOCKED_KEYS - gone.size);
-  // The certificates of the other keys expire no later than the newest certificate.
+  // Block additional keys until the node's newest certificate expires, which outlasts all their
+  // certificates.
   const lastMs = gone.size === 1 ? 0 : Date.parse(node.CertificateExpiry ?? "") || 0;
   const until = timeText(Math.max(notAfterMs, lastMs) + BLOCK_GRACE_MS);
   tx.update("cluster", {
@@ -153,8 +155,8 @@ export function retireKey(
   });
   tx.update("node", {
     ...node,
-    // Remove the blocked keys from the list, too: a listed key can renew a certificate that has
-    // expired.
+    // Also remove the blocked keys from this list, because a listed key can request a renewal even
+    // after its certificate has expired.
     CertificateKeys: CertificateKeys.filter((id) => !gone.has(id)),
     ...(node.CertificateBegin ? { CertificatesFrom: node.CertificateBegin } : {}),
   });

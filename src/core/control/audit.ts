@@ -18,7 +18,7 @@ export interface Asker {
   readonly via: string;
 }
 
-/** Limit in characters, because a refusal can quote a whole spec. */
+/** Messages are truncated to this many characters, because a refusal can quote a whole spec. */
 const MAX_SENTENCE = 500;
 const MAX_ACTOR = 200;
 
@@ -48,8 +48,8 @@ export function auditRefusal(
 }
 
 /**
- * Whether an error belongs in the audit log: a refusal does, a failure that may pass (such as
- * `unavailable`) does not.
+ * Whether an error belongs in the audit log. Refusals do; transient failures such as `unavailable`
+ * do not.
  */
 export function isRefusal(error: unknown): error is FleetError {
   return error instanceof FleetError &&

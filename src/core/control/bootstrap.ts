@@ -7,7 +7,7 @@ import type { IssuedCertificate } from "./admission.ts";
 import { initialClusterSpec } from "./cluster.ts";
 import { PREDEFINED_LABEL, PREDEFINED_NETWORKS } from "./networks.ts";
 
-/** The founder's choices for a new cluster. */
+/** The settings with which a new cluster is initialized. */
 export interface Foundation {
   readonly clusterId: string;
   readonly nodeId: string;

@@ -15,7 +15,7 @@ const MAX_CONFIG = 64 * 1024;
 const SETTINGS = ["Email", "Authority", "AuthorityRoot", "DnsHook", "Config"] as const;
 
 /**
- * Changes the settings for the cluster's domains; omitted settings stay.
+ * Changes the settings for the cluster's domains; omitted settings are unchanged.
  * @throws FleetError invalid
  */
 export function updateWeb(
@@ -47,8 +47,8 @@ export function updateWeb(
     else next[key] = settings[key];
   }
   tx.update("cluster", { ...cluster, Web: next });
-  // Forget failed attempts, because the next one may succeed with the new settings. A new authority
-  // also replaces the certificates of the old one.
+  // Clear failed attempts, because the next attempt may succeed with the new settings. If the CA
+  // has changed, also renew the certificates that the old CA issued.
   const isOther = authorityOf(next) !== authorityOf(cluster.Web ?? {});
   for (const record of [...tx.all("certificate")]) {
     const renews = isOther && record.Signer === "public";
@@ -67,8 +67,8 @@ function withoutFailure(record: Certificate): Certificate {
 }
 
 /**
- * Stores the keys that the leader has created: for its account at a certificate authority, or for
- * the cluster's own authority. Removes the account at the authority `lost`.
+ * Stores keys that the leader has generated, for its account at a public CA or for the cluster's
+ * own CA. If `lost` names a CA, the stored account for that CA is removed.
  */
 export function keepWebKeys(
   { tx }: ControlContext,
@@ -84,7 +84,8 @@ export function keepWebKeys(
   const Web: WebSettings = {
     ...cluster.Web,
     Accounts,
-    // Users import the root into their browsers, so a second leader must not replace it.
+    // Never replace an existing root, even if another leader has generated a new one: users have
+    // imported it into their browsers.
     ...(root && !cluster.Web?.RootCert ? { RootCert: root.cert, RootKey: root.key } : {}),
   };
   tx.update("cluster", { ...cluster, Web });
@@ -100,7 +101,7 @@ export function putCertificate(
     context,
     name,
   );
-  // An order that was under way must not replace a user's certificate.
+  // An order that was already in progress must not replace a user-supplied certificate.
   if (record.Signer === "own" && signer !== "own") return null;
   store(context, {
     ...record,

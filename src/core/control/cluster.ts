@@ -55,9 +55,9 @@ export function updateCluster(context: ControlContext, args: ControlArgs<"cluste
 }
 
 /**
- * Removes the signing CA from a spec after the change of the root, because the key must be stored
- * in one place only. `ForceRotate` stays even when a client omits it: a client requests the next
- * rotation with a higher number.
+ * Strips the signing CA from a spec once the root has been changed, so that its key is stored in
+ * one place only. `ForceRotate` is preserved even if the client omits it, because clients request
+ * the next rotation by incrementing it.
  */
 function withoutSigningCa(spec: ClusterSpec, forcedRotations: number | undefined): ClusterSpec {
   const { SigningCACert: _cert, SigningCAKey: _key, ...CAConfig } = spec.CAConfig ?? {};
@@ -119,9 +119,7 @@ export function validateClusterSpec(spec: ClusterSpec): void {
   }
 }
 
-/**
- * The settings of a new cluster: those that the founder gave, and Docker's defaults for the rest.
- */
+/** The settings of a new cluster: the user's, with Docker's defaults for the rest. */
 export function initialClusterSpec(given: ClusterSpec | undefined): ClusterSpec {
   const spec = given ?? {};
   validateClusterSpec(spec);
@@ -154,8 +152,8 @@ export function initialClusterSpec(given: ClusterSpec | undefined): ClusterSpec 
 }
 
 /**
- * Refuses a spec that brings a root, or an external CA for the cluster's first root: a new cluster
- * creates this root itself, and no external CA has its key yet.
+ * Refuses a spec that supplies its own root, or an external CA for the initial root. A new cluster
+ * generates its initial root itself, so no external CA can have that root's key yet.
  * @throws FleetError invalid
  */
 function refuseExternalRoot({ CAConfig }: ClusterSpec): void {

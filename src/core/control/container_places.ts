@@ -77,7 +77,8 @@ function attachment(
 }
 
 /**
- * Ids of the tasks that attach stopped containers to a network. They are removed with the network.
+ * Ids of the attachment tasks of stopped containers on a network. These tasks are removed with the
+ * network.
  */
 export function idlePlaces(view: View, { ID }: Network): string[] {
   return [...view.all("task")].filter(({ Spec, NetworksAttachments }) =>

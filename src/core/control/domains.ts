@@ -18,10 +18,11 @@ export interface ServiceDomains {
 }
 
 /**
- * Returns the domains in the labels of a new or changed service. Creates the proxy's service for
- * the cluster's first domain.
- * @throws FleetError conflict if another service has a domain of the label `fleet.domain`, invalid
- * if the service cannot have a domain, unavailable while a manager does not know domains
+ * Returns the domains in the labels of a new or changed service. Creates the proxy service when the
+ * cluster gets its first domain.
+ * @throws FleetError conflict if another service already uses a domain named in `fleet.domain`,
+ * invalid if the service cannot have a domain, unavailable while a manager is too old to support
+ * domains
  */
 export function settleDomains(
   { tx, newId }: Context,
@@ -45,8 +46,8 @@ export function settleDomains(
     }
     ensureProxy({ tx, newId }, spec, id);
   } catch (error) {
-    // Services with labels for Traefik worked before fleet read these labels, so a problem with the
-    // labels only causes a warning.
+    // A problem with Traefik labels is only a warning: services with such labels worked before
+    // fleet began to read them, and must keep working.
     if (isOwn || !(error instanceof FleetError)) throw error;
     return {
       stored: {},
@@ -58,10 +59,10 @@ export function settleDomains(
 }
 
 /**
- * Removes the proxy if `spec` publishes port 80 or 443 itself, unless a service has the label
- * `fleet.domain`. Domains from labels for Traefik are removed, too, because the service may be
- * Traefik itself: Docker's client creates the services of a stack in any order, so Traefik can come
- * last.
+ * Removes the proxy if `spec` publishes port 80 or 443, unless some service uses the label
+ * `fleet.domain`. Domains derived from Traefik labels are removed with it, because the new service
+ * may be Traefik itself. Docker's client creates a stack's services in any order, so Traefik can be
+ * created after the services that it routes to.
  */
 export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, id: string): void {
   const cluster = clusterOf(tx);

@@ -50,8 +50,8 @@ export function checkData(kind: Kind, data: string): void {
 }
 
 /**
- * Changes labels only: after a change of the data, tasks of one service could run with different
- * versions.
+ * Only labels can be updated. If the data could change, tasks of one service could run with
+ * different versions of it.
  */
 export function updateFileObject(
   { tx }: ControlContext,

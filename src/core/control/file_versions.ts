@@ -17,8 +17,8 @@ const STACK_LABEL = "com.docker.stack.namespace";
 /** Longest name of a secret or config. */
 const MAX_NAME = 64;
 /**
- * Limit in base64 characters for the old and the new version together: both are written in one log
- * entry.
+ * The maximum combined size of the old and new versions, in base64 characters. Both are written in
+ * one log entry.
  */
 const MAX_TOGETHER = 1.4 * 1024 * 1024;
 
@@ -26,7 +26,7 @@ const MAX_TOGETHER = 1.4 * 1024 * 1024;
  * Creates a new version of a secret or config under the same name. The old version is renamed to
  * `NAME.vN` for the tasks that run with it, and is removed when nothing refers to it any more.
  * Services that use the old version are updated in the same change, except those in `except`, which
- * the caller updates itself. Unchanged data makes no new version.
+ * the caller updates itself. If the data is unchanged, no version is created.
  */
 export function rotateFileObject(
   context: ControlContext,
@@ -67,7 +67,7 @@ export function rotateFileObject(
     if (args.except.includes(service.ID)) continue;
     const spec = withVersions(service.Spec, kind, old.ID, id);
     if (spec === service.Spec) continue;
-    // A new version does not run a job again; the job's next run uses it.
+    // Do not rerun a job for a new version. The job picks it up on its next run.
     if (isJobMode(modeOf(spec))) tx.update("service", { ...service, Spec: spec });
     else storeNewSpec(context, service, spec);
     services.push(service.Spec.Name ?? service.ID);
@@ -76,9 +76,9 @@ export function rotateFileObject(
 }
 
 /**
- * Refuses a new version from another stack than the one that owns the secret or config. A
- * deployment finds secrets by name, so the owner's services would get the new data. Without user
- * accounts, nobody is limited to some stacks, and nothing is checked.
+ * Prevents one stack from rotating another stack's secret or config. Deployments find these by
+ * name, so a name clash would give the owner's services the new data. The check is skipped in a
+ * cluster without user accounts, where everyone has access to all stacks.
  * @throws FleetError conflict
  */
 function checkStack(view: View, what: string, before: Labels, after: Labels): void {

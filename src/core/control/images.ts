@@ -9,26 +9,25 @@ import type { ControlContext } from "./context.ts";
 import { find } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
 
-/** Limit of images in the cluster. The record of each takes some kilobytes on every manager. */
+/** The maximum number of images in the cluster. Each takes a few kilobytes on every manager. */
 const MAX_IMAGES = 5_000;
 const MAX_TAGS = 100;
-/**
- * Limit for the images that one worker has pushed, so that it cannot use up the cluster's limit.
- */
+/** The most images that one worker may push, so that it cannot use up the cluster's limit. */
 const MAX_OF_WORKER = 500;
 /**
- * Limit of digests in one record. The usual image has some twenty layers, and engines accept 127.
+ * The maximum number of digests in one record. A typical image has about twenty layers, and engines
+ * accept 127.
  */
 const MAX_PARTS = 1_000;
 const NAME = /^[a-z0-9._/-]{1,255}$/;
 const TAG = /^[\w][\w.-]{0,127}$/;
 
 /**
- * Records an image that a node has stored, and moves the tag to it from the image that had the tag
- * before. A worker cannot take a tag from an image that was pushed on another node: services would
- * run the worker's image after their next update.
- * @throws FleetError invalid, forbidden for such a tag, conflict at a limit, unavailable while a
- * manager does not know images
+ * Records an image that a node has stored, and points the tag at it. A worker cannot retarget the
+ * tag of an image that was pushed on another node, because services would then run the worker's
+ * image after their next update.
+ * @throws FleetError invalid, forbidden for such a tag, conflict when a limit is reached,
+ * unavailable while a manager is too old to support images
  */
 export function putImage(
   { tx, newId }: ControlContext,
@@ -125,9 +124,9 @@ export function placeImage(
 }
 
 /**
- * Removes a tag, and the image with its last tag; without `tag`, the whole image. Nodes delete the
- * files later. If an image index (for several platforms) contains the image, it stays without a tag
- * until the index is removed.
+ * Removes a tag, or the whole image if `tag` is omitted. Removing the last tag also removes the
+ * image. Nodes delete the files later. An image that is part of a multi-platform index remains,
+ * untagged, until the index is removed.
  * @throws FleetError not-found; conflict while a service or an index needs the image
  */
 export function removeImage(

@@ -6,7 +6,7 @@ import type { View } from "../../model/view.ts";
 
 /**
  * The object with this full id.
- * @throws FleetError not-found, in Docker's words
+ * @throws FleetError not-found, with Docker's error message
  */
 export function find<T extends TableName>(view: View, table: T, id: string): Objects[T] {
   const object = view.get(table, id);

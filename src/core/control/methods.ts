@@ -14,9 +14,9 @@ import type { CopyPlan, MoveResult, VolumeCopy, VolumeMove } from "../../model/v
 import type { BackupPlan, JobKind, JobResult, VolumeJob } from "../../model/volume_backup.ts";
 
 /**
- * All control methods by name. Arguments and results are plain JSON, because a manager that does
- * not lead forwards the call to the leader. The API resolves names and prefixes first, so `id` is a
- * full id, except in `token.revoke`.
+ * All control methods by name. Arguments and results are plain JSON, because a follower forwards
+ * the call to the leader. The API resolves names and prefixes first, so `id` is a full id, except
+ * in `token.revoke`.
  */
 export interface ControlMethods {
   "service.create": { args: { spec: ServiceSpec }; result: { id: string; warnings: string[] } };
@@ -82,7 +82,7 @@ export interface ControlMethods {
   "config.create": { args: { spec: ConfigSpec }; result: { id: string } };
   "config.update": { args: { id: string; version: number; spec: ConfigSpec }; result: null };
   "config.remove": { args: { id: string }; result: null };
-  /** Changes fleet's own settings; omitted ones stay. */
+  /** Changes fleet's own settings; omitted settings are unchanged. */
   "policy.update": { args: { policy: Policy }; result: null };
   /**
    * Spreads the running tasks of one service, or of all, evenly over all nodes, or moves them to
@@ -113,8 +113,8 @@ export interface ControlMethods {
    */
   "terminal.open": { args: { id: string; command: string }; result: null };
   /**
-   * Only records in the audit log that a person lacked the right to a request: to a change, to the
-   * deployment of a stack, or to another request to the API.
+   * Changes nothing, but writes an audit log entry: a person was denied a change, a stack
+   * deployment or another API request.
    */
   "access.refuse": {
     args: {
@@ -141,7 +141,10 @@ export interface ControlMethods {
   "image.put": { args: { image: PushedImage; nodeId: string }; result: { id: string } };
   /** Records whether a node has all files of an image. */
   "image.place": { args: { id: string; nodeId: string; isThere: boolean }; result: null };
-  /** Removes a tag, and the image with its last tag; without `tag`, the whole image. */
+  /**
+   * Removes a tag, or the whole image if `tag` is omitted. Removing the last tag also removes the
+   * image.
+   */
   "image.remove": { args: { id: string; tag?: string; force: boolean }; result: null };
   /** Changes the settings for the cluster's domains. */
   "web.update": {
@@ -173,10 +176,10 @@ export interface ControlMethods {
     };
     result: null;
   };
-  /** Stores a certificate that a user supplies; only another certificate of a user replaces it. */
+  /** Stores a user-supplied certificate. Only another user-supplied certificate can replace it. */
   "certificate.bring": { args: { name: string; chain: string; key: string }; result: null };
   "certificate.failed": {
-    /** With `counts`, the failure makes further attempts less frequent. */
+    /** If `counts` is true, the failure increases the retry backoff. */
     args: { name: string; problem: string; retryAt: string; counts: boolean };
     result: null;
   };
@@ -197,7 +200,7 @@ export interface ControlMethods {
     result: { id: string; to: string };
   };
   "volume.cancel": { args: { name: string }; result: null };
-  /** Records the progress of a move. The result is false if the move was given up. */
+  /** Records the progress of a move. The result is false if the move was aborted. */
   "volume.progress": {
     args: {
       id: string;
@@ -212,14 +215,12 @@ export interface ControlMethods {
   /** Lets tasks start without the data that they wait for. */
   "volume.reset": { args: { name: string }; result: null };
   "volume.update": { args: { name: string; plan: Partial<CopyPlan> }; result: null };
-  /**
-   * Records a finished copy, or why there is none; `lost` is a node that no longer has its copy.
-   */
+  /** Records a completed copy, or why the copy failed. `lost` is a node that has lost its copy. */
   "volume.copied": {
     args: { name: string; copy?: VolumeCopy; problem?: string; lost?: string };
     result: null;
   };
-  /** Makes tasks use the copy of a volume that a node has. */
+  /** Switches a volume's tasks over to the copy on this node. */
   "volume.take-over": { args: { name: string; nodeId: string }; result: null };
   /** Sets the repository for backups of volumes. */
   "repository.set": {
@@ -240,7 +241,7 @@ export interface ControlMethods {
     args: { name: string; kind: JobKind; nodeId?: string; snapshot?: string; scheduled?: boolean };
     result: { id: string };
   };
-  /** Records the progress of a job. The result is false if the job was given up. */
+  /** Records the progress of a job. The result is false if the job was aborted. */
   "volume.job-progress": {
     args: { name: string; id: string; job: Partial<Pick<VolumeJob, "Phase" | "Bytes" | "Total">> };
     result: boolean;
@@ -259,16 +260,16 @@ export interface ControlMethods {
   /** Forgets a repository and its secrets; its stacks stay. */
   "repo.remove": { args: { id: string }; result: null };
   /**
-   * Makes the leader look at the repository at once. `approved` is a commit whose changes a person
-   * has approved, for the stacks in `stacks` or, without `stacks`, for all waiting ones.
+   * Makes the leader check the repository now. `approved` is a commit that a person has approved.
+   * The approval covers `stacks`, or by default all stacks that are awaiting approval.
    */
   "repo.look": {
     args: { id: string; all?: boolean; approved?: string; stacks?: readonly string[] };
     result: { wish: string };
   };
   /**
-   * Records the leader's findings and deployments. `done` is the id of the request (`Wish`) that
-   * the leader has handled.
+   * Records the result of the leader's check of a repository, and what it deployed. `done` is the
+   * id of the request (`Wish`) that the leader has handled.
    */
   "repo.looked": {
     args: {

@@ -30,15 +30,17 @@ const INGRESS = "ingress";
 /** Every IPv4 host must accept packets of this size (RFC 791). */
 const MIN_MTU = 576;
 const MAX_MTU = 65_485;
-/** Limit of names that one container may have on one network. */
+/** The maximum number of names for one container on one network. */
 const MAX_ALIASES = 64;
-/** Limit of a container's own name servers; a resolver asks three. */
+/** The maximum number of custom name servers for a container. A resolver only uses three. */
 const MAX_NAMESERVERS = 16;
-/** Limit of containers outside services that one node may attach to networks of the cluster. */
+/** The most standalone containers that one node may attach to cluster networks. */
 const MAX_ATTACHMENTS = 4_096;
-/** Limit of removed networks whose VNI and subnet are not reused at once. */
+/**
+ * How many removed networks are remembered, so that their VNI and subnet are not reused at once.
+ */
 const MAX_REMEMBERED = 32;
-/** Limit of a network's users that an error message names. */
+/** How many of a network's users an error message lists. */
 const MAX_NAMED = 5;
 
 function isPredefined(network: Network): boolean {
@@ -132,8 +134,8 @@ function checkSpec(view: View, spec: NetworkSpec): void {
 }
 
 /**
- * Refuses an encrypted network if a node that is ready or expected back cannot encrypt: the node's
- * tasks could not reach tasks on other nodes.
+ * Refuses an encrypted network if a node does not support encryption and is ready or expected to
+ * return. That node's tasks could not reach tasks on other nodes.
  * @throws FleetError invalid
  */
 function checkEncryption(view: View, spec: NetworkSpec): void {
@@ -240,8 +242,9 @@ export function networkUsers(view: View, networkId: string): string[] {
 }
 
 /**
- * Whether a task is stopping. Such a task does not block the removal of a network. It then loses
- * its connections to other nodes; only the engine's network stays until the container is gone.
+ * Whether a task is stopping. Such a task does not block the removal of a network. If the network
+ * is removed, the task loses its connections to other nodes, and only the engine's local network
+ * remains until the container is gone.
  */
 function isGoing(view: View, { DesiredState, ServiceID }: Task): boolean {
   return compareStates(DesiredState, "complete") > 0 ||
@@ -294,7 +297,7 @@ export function attachContainer(
 }
 
 /**
- * Checks what a node reports about its container, because other nodes receive the names.
+ * Validates a node's report about a container, because the names in it are sent on to other nodes.
  * @throws FleetError invalid, unavailable when the node has too many attached containers
  */
 function checkAttachment(view: View, args: ControlArgs<"network.attach">): void {

@@ -88,7 +88,7 @@ Deno.test("networks: an automatic subnet hides no node's name server and no netw
     spec: { Name: "c", IPAMOptions: { Config: [{ Subnet: "10.0.2.0/24" }] } },
   });
   match(warning, /has the address of 10\.0\.2\.2, a name server of node h1/);
-  // As in some companies, a router leads to the whole default pool.
+  // The whole default pool is routed, as in some company networks.
   const routed = { Hostname: "h1", Overlay: { Routes: ["10.0.0.0/8", "172.16.0.0/16"] } };
   tx.update("node", { ...tx.get("node", "n1")!, Description: routed });
   strictEqual(create("d").IPAMOptions?.Config?.[0]?.Subnet, "172.17.0.0/24");

@@ -13,13 +13,14 @@ import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 type SpecContext = Pick<ControlContext, "tx" | "nowMs" | "trace" | "newId">;
 
 /**
- * Stores a checked spec, and keeps the previous spec for a rollback. `order` applies until this
+ * Stores a validated spec, and keeps the previous spec for a rollback. `order` applies until this
  * update ends or another one begins.
  *
- * A change that does not affect the tasks (a replica count, a label) leaves an unfinished rollout
- * as it is: running, with the failures counted so far, or paused. A paused rollout continues when
- * the tasks change, or when the current spec is stored once more. The spec of a paused update did
- * not work, so a rollback still returns to the spec before that update.
+ * A change that does not affect the tasks (a replica count, a label) does not disturb an unfinished
+ * rollout: a running rollout keeps its failure count, and a paused one stays paused. A paused
+ * rollout resumes on a change that affects the tasks, or when the same spec is stored again. The
+ * spec of a paused update is known to be bad, so the rollback target remains the spec from before
+ * that update.
  * @returns warnings about the service's domains
  */
 export function storeNewSpec(
@@ -37,7 +38,8 @@ export function storeNewSpec(
     ...stored,
     ...(trace === undefined ? {} : { Trace: trace }),
   };
-  // The proxy reaches tasks on the mesh's network, so a first domain needs new tasks.
+  // The proxy reaches tasks over the mesh's network. When a service gets its first domain, its
+  // tasks must be replaced to join that network.
   const joinsMesh = isRollingOut(service) && isMeshed(next) && !isMeshed(service);
   const isSame = leavesRollout(service, spec);
   if (isSame && !joinsMesh) {
@@ -75,8 +77,8 @@ export function storeNewSpec(
 }
 
 /**
- * Whether an update runs a job again. If the job has a schedule before or after the update, only a
- * forced update does.
+ * Whether an update reruns a job. A job that has a schedule, before or after the update, is rerun
+ * only by a forced update.
  */
 function startsRun(before: ServiceSpec, spec: ServiceSpec): boolean {
   const forced = ({ TaskTemplate }: ServiceSpec) => TaskTemplate?.ForceUpdate ?? 0;

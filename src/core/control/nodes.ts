@@ -11,14 +11,15 @@ import type { ControlArgs } from "./methods.ts";
 import { forgetNode } from "./volumes.ts";
 
 /**
- * Changes a node's name, labels, availability and wanted role. The role manager carries out a
- * change of role.
+ * Changes a node's name, labels, availability and desired role. The actual role change is made
+ * later, by the role manager.
  */
 export function updateNode(context: ControlContext, args: ControlArgs<"node.update">): null {
   const { tx } = context;
   checkNodeName(args.spec.Name);
   const node = findVersion(tx, "node", args.id, args.version);
-  // If the new name is the machine's new host name, constraints use this host name from now on.
+  // Renaming a node to its newly reported host name accepts that host name: constraints match it
+  // from now on.
   const accepted = args.spec.Name !== undefined && args.spec.Name === node.ReportedHostname;
   if (args.spec.Name && (accepted || args.spec.Name !== node.Spec.Name)) {
     checkNameIsFree(tx, node, args.spec.Name);

@@ -4,17 +4,17 @@ import { findCluster } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
 import { checkVolumeManagers } from "./volumes.ts";
 
-/** Limit of running tasks that may move in one minute. More moves would amount to an outage. */
+/** The most running tasks that may be moved in one minute. More would amount to an outage. */
 const MAX_MOVES_PER_MINUTE = 1_000;
 
 /**
- * Least value of `ImageCleanup`, the percentage of used disk space at which nodes remove images.
- * With a lower value, nodes would hardly keep an image.
+ * The minimum for `ImageCleanup`, the disk usage percentage at which nodes remove images. With a
+ * lower value, nodes would keep hardly any images.
  */
 const MIN_PERCENT = 20;
 
 /**
- * Changes fleet's own settings; omitted ones stay.
+ * Changes fleet's own settings; omitted settings are unchanged.
  * @throws FleetError invalid
  */
 export function updatePolicy(

@@ -22,7 +22,7 @@ export function proxySpec(hostNetwork: string): ServiceSpec {
         Command: ["haproxy", "-W", "-db", "-S", `${PROXY_FOLDER}/${PROXY_SOCKETS.master},mode,600`],
         Args: ["-f", PROXY_CONFIG],
         // Only root may listen on ports 80 and 443 of the host. HAProxy's worker processes, which
-        // talk to clients, give up root's rights.
+        // talk to clients, drop root privileges.
         User: "0:0",
         // On this signal, HAProxy finishes open requests and accepts no new ones.
         StopSignal: "SIGUSR1",

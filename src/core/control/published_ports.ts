@@ -9,8 +9,8 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 
 /**
- * The service's endpoint. Each ingress port without a number gets one: the number that it had
- * before if this is still free, or else the first free number.
+ * The service's endpoint. An ingress port with no published number keeps its previous number if
+ * that is still free, and otherwise gets the first free one.
  * @throws FleetError invalid for ports of the cluster itself, unavailable when no port is free
  */
 export function endpointWithPorts(view: View, spec: ServiceSpec, before?: Service): Endpoint {
@@ -72,8 +72,8 @@ function refuseOwnPorts(view: View, spec: ServiceSpec): void {
 }
 
 /**
- * Refuses the UDP ports of the networks between the nodes. Host mode is no exception: the node's
- * engine would bind the port before the kernel's VXLAN does.
+ * Refuses the UDP ports that carry overlay traffic between nodes. Host mode is no exception: the
+ * node's engine would bind the port before the kernel's VXLAN does.
  * @throws FleetError invalid
  */
 function refuseDataPath(view: View, spec: ServiceSpec): void {

@@ -80,7 +80,7 @@ Deno.test("published ports: a port given to another service is refused with its 
     () => checkPublishedPorts(others, spec({ ...wanted, PublishMode: "host" }), "s2"),
     /'30000' is already in use by service 'blog'/,
   );
-  // A service may publish its own port again, and other services the same number with another
+  // A service may republish its own port. Another service may use the same number with a different
   // protocol.
   checkPublishedPorts(others, spec(wanted), "s1");
   checkPublishedPorts(others, spec({ ...wanted, Protocol: "udp" }), "s2");

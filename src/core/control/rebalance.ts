@@ -6,13 +6,13 @@ import type { ControlContext } from "./context.ts";
 import { find, findCluster } from "./lookup.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
 
-/** Limit of open requests to rebalance. */
+/** The maximum number of pending rebalance requests. */
 const MAX_REQUESTS = 100;
 
 /**
  * Requests an even spread of the tasks of one service, or of all services. With `nodeId`, tasks
- * only move to this node. The leader moves them start-first, within the limit per minute. If the
- * same request of a user is still open, returns its id.
+ * only move to this node. The leader moves them start-first, within the limit per minute. If an
+ * identical user request is still pending, returns its id.
  * @throws FleetError not-found, invalid (a job or global service, a node that takes no tasks),
  * conflict
  */

@@ -21,8 +21,8 @@ const MAX_REPOS = 100;
 const MIN_EVERY_MS = 10_000;
 const MAX_EVERY_MS = 24 * 60 * 60_000;
 /**
- * Limit for a repository's name. The names of its secrets add an ending and the number of an old
- * version, and may have 64 characters.
+ * The maximum length of a repository's name. Its secrets are named after it, with a suffix and
+ * possibly a version number, and a secret's name has at most 64 characters.
  */
 const MAX_NAME = 45;
 const MAX_SENTENCE = 1_000;
@@ -104,7 +104,8 @@ export function lookAtRepo(
   { id, all = false, approved, stacks }: ControlArgs<"repo.look">,
 ): { wish: string } {
   const repo = find(tx, "repo", id);
-  // Keep `All` of a request that still waits, because a webhook's request does not set it.
+  // Preserve `All` from a pending request, so that a webhook, which never sets it, does not clear
+  // it.
   const Wish = { ...repo.Wish, ID: newId(), ...(all ? { All: true } : {}) };
   const Stacks = approved === undefined ? repo.Stacks : agreed(repo, approved, stacks);
   tx.update("repo", { ...repo, Stacks, Wish });

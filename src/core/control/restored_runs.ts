@@ -3,8 +3,8 @@ import { workingSchedule } from "../../model/schedule.ts";
 import type { Transaction } from "../store/transaction.ts";
 
 /**
- * Marks scheduled runs as failed if they were under way when the backup was made and are too late
- * to start now. Without this, the restored cluster would run them again.
+ * After a restore, marks a scheduled run as failed if the backup shows it in progress and it is now
+ * too late to start it. Otherwise the restored cluster would run it again.
  */
 export function endOldRuns(tx: Transaction): void {
   const now = timeText(tx.nowMs);

@@ -159,12 +159,12 @@ function settle(view: View, spec: ServiceSpec): ServiceSpec {
 }
 
 /**
- * Keeps the number of replicas where the cluster sets it: for services that scale with the load,
- * and during a run of a service with swarm-cronjob's labels, whose compose file says 0.
+ * Preserves the current replica count when the cluster controls it. This applies to autoscaled
+ * services, and to a swarm-cronjob service during a run (its compose file says 0 replicas).
  */
 function keepReplicas(spec: ServiceSpec, { Spec, Schedule }: Service): ServiceSpec {
-  // The label shows that a user stopped the service. Without it, the 0 comes from the compose file
-  // of a deployment and is ignored.
+  // With this label, 0 replicas means that a user stopped the service. Without it, the 0 comes from
+  // a deployed compose file and is ignored.
   const isMeant = spec.Labels?.[STOPPED] !== undefined;
   const runs = !isMeant && isCronjob(spec) &&
     Schedule?.Runs.some(({ State }) => State === "running");
@@ -204,7 +204,8 @@ function withCredentials(
 function check(view: View, spec: ServiceSpec, id: string): void {
   validateServiceSpec(spec);
   parseConstraints(spec.TaskTemplate?.Placement?.Constraints ?? []);
-  // Only new and changed services are checked: others continue when the policy becomes stricter.
+  // Only new and changed services are checked: existing ones keep running when the policy becomes
+  // stricter.
   checkHostAccess(spec.TaskTemplate?.ContainerSpec ?? {}, clusterOf(view)?.Policy);
   scalingOf(spec);
   checkFiles(view, spec);
@@ -249,8 +250,8 @@ function checkNetworks(view: View, spec: ServiceSpec): void {
 }
 
 /**
- * Refuses a schedule that is invalid or never due. In swarm-cronjob's labels, such a schedule only
- * causes a warning, because services with these labels exist already.
+ * Refuses a schedule that is invalid or never fires. If the schedule comes from swarm-cronjob
+ * labels, this is only a warning, so that existing services with these labels still deploy.
  */
 function checkSchedule(spec: ServiceSpec, nowMs: number): string[] {
   try {

@@ -14,8 +14,8 @@ const LOOPBACK = /^http:\/\/(localhost|127\.\d+\.\d+\.\d+|\[::1\])(:\d+)?(\/|$)/
 export function setSignOn({ tx }: ControlContext, { signOn }: ControlArgs<"sign-on.set">): null {
   const { SignOn: before, ...cluster } = findCluster(tx);
   if (before && before.Issuer !== signOn?.Issuer) {
-    // Accounts without a recorded provider belong to people at the old provider. Record it, because
-    // the provider changes now.
+    // The provider is changing. Accounts with no recorded provider belong to the old one, so record
+    // that now.
     for (const user of [...tx.all("user")]) {
       if (user.Spec.SignOn === undefined || user.Issuer !== undefined) continue;
       tx.update("user", { ...user, Issuer: before.Issuer });

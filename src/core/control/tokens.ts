@@ -7,7 +7,7 @@ import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
 
-/** Limit of issued tokens; expired and used-up ones do not count. */
+/** The maximum number of issued tokens, not counting expired or used-up ones. */
 const MAX_TOKENS = 1_000;
 const MAX_USES = 1_000_000;
 

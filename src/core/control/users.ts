@@ -12,7 +12,7 @@ import { checkVolumeManagers } from "./volumes.ts";
 
 const MAX_USERS = 500;
 const MAX_TOKENS = 50;
-/** Limit of sessions of one person. A login beyond this limit ends the oldest session. */
+/** The maximum number of sessions per person. A further login ends the oldest session. */
 const MAX_SESSIONS = 32;
 const MAX_PATTERNS = 50;
 const MAX_TOKEN_MS = 10 * 365 * 24 * 3_600_000;
@@ -26,7 +26,9 @@ const PATTERN = /^[\w*?-]{1,63}$/;
 
 export const isUserName = (text: string): boolean => NAME.test(text);
 
-/** @throws FleetError conflict, invalid, unavailable while a manager does not know accounts */
+/**
+ * @throws FleetError conflict, invalid, unavailable while a manager is too old to support accounts
+ */
 export function createUser(
   { tx, newId }: ControlContext,
   { spec, password, byRule }: ControlArgs<"user.create">,
@@ -100,15 +102,17 @@ export function checkRights({ Role, Stacks }: Pick<UserSpec, "Role" | "Stacks">)
 }
 
 /**
- * The current sign-on provider, which is stored with the account. `SignOn` identifies a person only
- * at one provider.
+ * The current sign-on provider. It is stored with the account, because the identity in `SignOn` is
+ * only meaningful at that provider.
  */
 function issuerOf(view: View, { SignOn }: UserSpec): Pick<User, "Issuer"> {
   const issuer = clusterOf(view)?.SignOn?.Issuer;
   return SignOn === undefined || issuer === undefined ? {} : { Issuer: issuer };
 }
 
-/** The arguments of `user.update` for a change of `user`, for leaders of every version. */
+/**
+ * The arguments of `user.update` for a change to `user`, in a form that older leaders also accept.
+ */
 export function updateArgs({ ID, Spec }: User, change: UserChange): ControlArgs<"user.update"> {
   return { id: ID, spec: changedUserSpec(Spec, change), change };
 }
@@ -138,8 +142,7 @@ export function removeUser({ tx }: ControlContext, { id }: ControlArgs<"user.rem
 }
 
 /**
- * Sets a password's hash. Ends all sessions except `keep`, in which the person changes the
- * password.
+ * Sets a password's hash. Ends all sessions except `keep`, the session that is making the change.
  * @throws FleetError not-found; conflict if the account's hash is no longer `replaces`
  */
 export function setPassword(
@@ -288,9 +291,9 @@ export function findPerson(view: View, proof: Proof, nowMs: number): FoundPerson
 }
 
 /**
- * The name that the author of a certificate meant. `openssl req` without `-utf8` writes each byte
- * of the name as a letter, and some keyboards write an accent as a letter of its own. The account
- * must be found even then, because a certificate without an account has all rights.
+ * Normalizes the name in a certificate. `openssl req` without `-utf8` encodes each byte as a
+ * separate character, and some keyboards produce combining accents. The account must still be found
+ * in these cases, because a certificate that matches no account has full rights.
  */
 function meantName(name: string): string {
   const codes = Array.from(name, (letter) => letter.codePointAt(0)!);

@@ -38,8 +38,8 @@ Deno.test("users: names are unique whatever their case, and roles need fitting s
     create({ Name, Role: "viewer" });
     deepEqual(findPerson(context.tx, { name: Name }, 0)?.person.role, "viewer");
   }
-  // `openssl req` without -utf8 writes each byte of the name as a letter, and some keyboards write
-  // an accent as a letter of its own.
+  // `openssl req` without -utf8 encodes each byte as a separate character, and some keyboards
+  // produce combining accents.
   for (const name of ["Sin\u00c3\u00a9ad O'Connor", "Sine\u0301ad O'Connor"]) {
     deepEqual(findPerson(context.tx, { name }, 0)?.person.name, "Sinéad O'Connor", name);
   }

@@ -28,7 +28,7 @@ import { checkVolumeManagers, findVolume } from "./volumes.ts";
 
 const MIN_PASSWORD = 12;
 const MAX_KEPT = 10_000;
-/** Limit for a node's stored message, in characters. */
+/** The maximum length of a stored message from a node, in characters. */
 const MAX_SENTENCE = 1_000;
 
 /** Sets the cluster's backup repository. @throws FleetError invalid, unavailable */
@@ -136,10 +136,14 @@ export function startJob(
   return { id };
 }
 
-/** @throws FleetError conflict if the node's data may not be what was backed up before */
+/**
+ * @throws FleetError conflict if the node's data might differ from the data that earlier backups
+ * covered
+ */
 function checkSameData(view: View, { ID: name, BackupOf, Places }: Volume, nodeId: string): void {
   if (BackupOf === undefined || BackupOf === nodeId) return;
-  // This node's data was backed up, too, when several nodes had different data under this name.
+  // Accept a node whose data was also backed up earlier, while several nodes each had their own
+  // data under this volume name.
   if (Places.some(({ NodeID, Backup }) => NodeID === nodeId && Backup !== undefined)) return;
   const word = shellWord(name);
   throw new FleetError(
@@ -195,8 +199,8 @@ function jobFor(
 }
 
 /**
- * The node that reads a backup for a check: if possible the node that made the last good backup,
- * because other nodes may not have the repository's folder.
+ * The node that verifies a backup. Prefers the node that made the last good backup, because other
+ * nodes may not have the repository's folder.
  */
 function checkNode(view: View, volume: Volume): string {
   const nodes = nodesForBackups(view);
@@ -214,10 +218,10 @@ function volumeToFill({ tx }: ControlContext, name: string): Volume {
 }
 
 /**
- * Adapts the volumes after the cluster was restored from a backup of its state. The machines may no
- * longer have the data that was backed up, so an empty `BackupOf` makes {@link checkSameData}
- * refuse scheduled backups. Moves that the backup shows as unfinished are dropped: they may have
- * ended since, and a repeated move would replace the data with what was left at its source.
+ * Updates the volume records after the cluster's state was restored from a backup. The machines may
+ * no longer hold the data that was backed up, so `BackupOf` is set to empty, which makes
+ * {@link checkSameData} refuse scheduled backups. Unfinished moves are dropped: they may have
+ * completed since, and repeating a move would overwrite the data with the leftovers at its source.
  */
 export function doubtVolumes(tx: Transaction): void {
   for (const { Job: _, Move: __, ...volume } of [...tx.all("volume")]) {
@@ -289,8 +293,8 @@ function withResult(volume: Volume, kind: VolumeJob["Kind"], result: JobResult):
 /** Remembers the last backup of each node's data, while tasks use the data of several nodes. */
 function withPlaceBackup(view: View, volume: Volume, result: JobResult): Volume {
   const nodes = nodesInUse(view, volume);
-  // If only one node's data is still in use, a failure keeps the results of all nodes, because they
-  // show whose data was backed up. The next success removes these results.
+  // Once only one node's data is in use, the per-node results are removed, but only after a
+  // successful backup. Until then they are needed to show whose data has been backed up.
   if (nodes.length < 2 && result.Problem !== undefined) return volume;
   const Places = volume.Places.map((place) => {
     const { Backup: known, ...rest } = place;
@@ -317,7 +321,7 @@ function restoredPlaces({ Places }: Volume, nodeId: string, nowMs: number): Volu
   }];
 }
 
-/** Gives up a backup, a restore or a check. @throws FleetError not-found */
+/** Cancels a backup, a restore or a check. @throws FleetError not-found */
 export function cancelJob(
   context: ControlContext,
   { name }: ControlArgs<"volume.cancel-job">,

@@ -27,9 +27,9 @@ interface EngineNetwork {
 }
 
 /**
- * Serves `docker network prune`. The engine removes its own unused networks, but not its parts of
- * cluster networks, which the routing mesh needs even without containers. A manager also removes
- * the cluster's unused networks, except the routing mesh's own.
+ * Serves `docker network prune`. The engine removes its unused local networks. It keeps the
+ * networks that back cluster networks, because the routing mesh needs them even without containers.
+ * A manager also removes unused cluster networks, except the ingress network.
  */
 export function networkPruneRoute(app: Hono, backend: Backend, engine: EngineFetch): void {
   app.post("/networks/prune", async (c) => {
@@ -52,7 +52,10 @@ export function networkPruneRoute(app: Hono, backend: Backend, engine: EngineFet
   });
 }
 
-/** The path of the engine's prune request, with a filter that keeps parts of cluster networks. */
+/**
+ * The path of the engine's prune request, with a filter that excludes the engine networks that back
+ * cluster networks.
+ */
 function sparing(context: Context, filters: Filters): string {
   const [path = ""] = targetOf(context).split("?", 1);
   const all = new Map(filters).set(UNUSED, [NETWORK_LABEL]);
@@ -60,9 +63,9 @@ function sparing(context: Context, filters: Filters): string {
 }
 
 /**
- * Removes the engine's own unused networks one by one, for requests that exclude a label. The
- * engine's prune cannot exclude fleet's label as well: it keeps only networks that have all
- * excluded labels.
+ * Removes the engine's unused local networks one by one. Used when the request already excludes a
+ * label. Adding fleet's label as a second exclusion would not work: the engine's prune spares a
+ * network only if it has all the excluded labels.
  */
 async function pruneEngine(
   context: Context,
@@ -115,10 +118,7 @@ async function removeUnused(
   return removed;
 }
 
-/**
- * Returns a function that says whether the filters choose a network, by its labels and its time of
- * creation.
- */
+/** Returns a predicate that tests a network's labels and creation time against the filters. */
 function chooser(
   filters: Filters,
 ): (labels: Network["Spec"]["Labels"], created: string) => boolean {

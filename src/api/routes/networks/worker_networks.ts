@@ -6,7 +6,7 @@ import type { EngineFetch } from "../../engine_fetch.ts";
 import { networkResource } from "../../projection/network.ts";
 import { passesFilters } from "./filters.ts";
 
-/** The engine's part of a cluster network, as the engine's `GET /networks` returns it. */
+/** The engine network that backs a cluster network, as the engine's `GET /networks` returns it. */
 interface LocalPart {
   readonly Id: string;
   readonly Name: string;
@@ -26,9 +26,8 @@ const BRIDGE_NAME = "com.docker.network.bridge.name";
 const INGRESS = "ingress";
 
 /**
- * The cluster networks that this worker's engine has a part of. As in Docker, a worker does not
- * know other cluster networks. The engine's parts have the label `label`, whose value is the id of
- * the cluster network.
+ * The cluster networks that exist in this worker's engine. As in Docker, a worker does not know the
+ * others. Each is backed by an engine network whose label `label` holds the cluster network's id.
  */
 export class WorkerNetworks {
   readonly #engine: EngineFetch;
@@ -49,10 +48,7 @@ export class WorkerNetworks {
       .map(networkResource);
   }
 
-  /**
-   * Finds a network by id, name, or the beginning of the id; undefined if this worker has no part
-   * of it.
-   */
+  /** Finds a network by id, name or id prefix; undefined if it does not exist on this worker. */
   async find(context: Context, reference: string): Promise<Record<string, unknown> | undefined> {
     if (reference === "") return undefined;
     const parts = await this.#parts(context);

@@ -35,7 +35,8 @@ const CompareBody = obj({ Data: str });
 
 /**
  * Removes line ends from the base64 text in `Data`. Invalid base64 is refused with Docker's error
- * message, because Swarmpit sends plain text first, and encodes it when it gets this message.
+ * message, which Swarmpit relies on: it sends plain text first, and retries with base64 when it
+ * sees that message.
  * @throws FleetError invalid
  */
 function withPlainData<T extends { readonly Data?: string | undefined }>(spec: T): T {
@@ -52,8 +53,8 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
   app.get(base, (c) =>
     read(c, backend, (view) => {
       const filters = filtersOf(c, ["id", "name", "names", "label"]);
-      // The cluster keeps the compose files of stacks as configs. List these configs only for
-      // clients that filter by label, so that `docker stack rm` finds them.
+      // The compose files of stacks are stored as configs. Hide these configs unless the client
+      // filters by label, as `docker stack rm` does to find what to remove.
       const isShown = ({ Spec }: Objects[Kind]) =>
         filters.has("label") || stackVersionOf(Spec.Labels) === undefined;
       return [...view.all(kind)].filter((object) =>

@@ -112,7 +112,8 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       ...(order ? { order } : {}),
     }, c.req.raw.signal);
     warnings.push(...updated.warnings);
-    // As in Docker, `null` stands for no warnings here; the answer to a creation omits the field.
+    // As in Docker, `null` means no warnings in an update response, whereas a create response omits
+    // the field.
     return c.json({ Warnings: warnings.length > 0 ? warnings : null });
   });
 
@@ -144,8 +145,8 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       }
       const services = ids("service", filters.get("service") ?? []);
       const nodes = ids("node", filters.get("node") ?? []);
-      // By default, leave out the tasks that only hold the addresses of containers outside
-      // services, because Docker does not list such tasks.
+      // By default, omit attachment tasks, as Docker does. They only reserve the addresses of
+      // standalone containers.
       const runtimes = filters.get("runtime") ?? ["container"];
       return candidates(view, services, filters.has("service")).filter((task) =>
         runtimes.includes(task.Spec.Runtime || "container") && passes(task, filters, {
@@ -167,8 +168,8 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
 }
 
 /**
- * The tasks that can pass the filters. For a filter by service, only the tasks of `services` are
- * read.
+ * The tasks to test against the filters: all tasks, or only those of `services` if the request
+ * filters by service.
  */
 function candidates(view: View, services: ReadonlySet<string>, filtered: boolean): Task[] {
   if (!filtered) return [...view.all("task")];

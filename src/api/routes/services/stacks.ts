@@ -14,7 +14,7 @@ import { bodyOf } from "../query.ts";
 import { read } from "../read.ts";
 
 const FileBody = obj({ File: str, Prune: opt(bool), After: opt(int) });
-/** Error kinds for statuses of the API; all other statuses count as invalid. */
+/** Maps the API's HTTP statuses to error kinds. Any other status maps to `invalid`. */
 const KINDS: Readonly<Record<number, ErrorKind>> = {
   403: "forbidden",
   404: "not-found",
@@ -24,7 +24,7 @@ const KINDS: Readonly<Record<number, ErrorKind>> = {
 };
 
 /**
- * Routes under /fleet/stacks/, which plan, deploy and remove stacks, and keep their compose files.
+ * Routes under /fleet/stacks/, which plan, deploy and remove stacks, and store their compose files.
  */
 export function stackRoutes(
   app: Hono,
@@ -80,7 +80,7 @@ export function stackRoutes(
     return c.body(null, 204);
   });
   app.get(`${base}/versions`, (c) => read(c, backend, (view) => versionsOf(view, stackIn(c))));
-  // Keeps a compose file without deploying it, for clients that deploy the stack themselves.
+  // Stores a compose file without deploying it, for clients that deploy the stack themselves.
   app.post(`${base}/versions`, async (c) => {
     const { File: text } = await bodyOf(c, FileBody, "compose file");
     const kept = { stack: stackIn(c), text, author };

@@ -71,8 +71,8 @@ export function accountRoutes(
 }
 
 /**
- * Returns the person. A program that uses a token is refused, because it could create a login that
- * outlives the token.
+ * Returns `person` unless the request was authenticated with a token. A token must not be able to
+ * create a login that outlives it.
  * @throws FleetError forbidden
  */
 export function ownLogin(person: Person, what: string): Person {

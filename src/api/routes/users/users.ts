@@ -20,8 +20,8 @@ const CreateBody = obj({
   Stacks: opt(list(str)),
   SignOn: opt(str),
   /**
-   * The new password. If it is missing, the answer contains a generated one; empty for a person who
-   * only uses single sign-on.
+   * The new password. If omitted, a password is generated and returned in the response. Pass an
+   * empty string for a person who only uses single sign-on.
    */
   Password: opt(str),
 });
@@ -30,7 +30,7 @@ const PasswordBody = obj({ Password: opt(str) });
 const TokenBody = obj({ Name: str, TTL: int });
 
 const TOKEN_BYTES = 32;
-/** Characters of a generated password, without hyphens. They contain 124 random bits. */
+/** The length of a generated password, not counting hyphens. This gives 124 random bits. */
 const PASSWORD_LENGTH = 24;
 const PASSWORD_BYTES = 16;
 
@@ -90,7 +90,7 @@ export function userRoutes(app: Hono, backend: Backend, passwords: Passwords): v
   });
 }
 
-/** Creates a token and answers with its text, which no other answer contains. */
+/** Creates a token and responds with its text. This is the only time the text is revealed. */
 export async function createToken(c: Context, backend: Backend, id: string): Promise<Response> {
   const { Name, TTL } = await bodyOf(c, TokenBody, "token");
   const random = crypto.getRandomValues(new Uint8Array(TOKEN_BYTES));

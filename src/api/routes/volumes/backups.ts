@@ -168,7 +168,7 @@ export function volumeBackupRoutes(app: Hono, backend: Backend): void {
 }
 
 /**
- * The repository without its secrets, and the state of the backups of each volume that has a plan
+ * The repository without its secrets, plus the backup status of each volume that has a backup plan
  * or a backup.
  */
 function repositoryJson(view: View, nowMs: number) {
@@ -193,9 +193,9 @@ function repositoryJson(view: View, nowMs: number) {
 
 /**
  * Chooses the snapshot to restore or check: the one whose id begins with `wanted`. If `wanted` is
- * empty, the newest snapshot is chosen, preferably one of this cluster. If several nodes have
- * different data of the volume, `from` names the job's node, and snapshots of this node's data are
- * preferred.
+ * empty, chooses the newest snapshot, preferring those made by this cluster. `from` is the node
+ * that runs the job, and is set if tasks use the volume on several nodes, each with its own data.
+ * Snapshots taken on that node then come first.
  * @throws FleetError invalid if several ids begin with `wanted`
  */
 function chosen(
@@ -204,7 +204,7 @@ function chosen(
   from?: string,
 ): Snapshot | undefined {
   if (wanted !== "") {
-    // Nodes list only the first 8 characters of each id, so no more of a full id can be compared.
+    // Nodes list only the first 8 characters of each id, so compare only those.
     const [found, ...others] = all.filter(({ ID }) => ID.startsWith(wanted.slice(0, 8)));
     if (others.length === 0) return found;
     throw new FleetError(

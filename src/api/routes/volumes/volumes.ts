@@ -178,7 +178,7 @@ export function volumeRoutes(app: Hono, backend: Backend): void {
     return c.body(null, 204);
   });
 
-  /** Deletes the data that nodes set aside when other data took its place. */
+  /** Deletes the data that nodes moved aside when a volume's contents were replaced. */
   app.post("/fleet/volumes/prune", async (c) => {
     const { value: nodes } = await backend.read(nodesWithVolumes);
     const problems: string[] = [];
