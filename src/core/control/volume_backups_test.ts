@@ -59,7 +59,7 @@ Deno.test("a scheduled backup happens once, also when the leader changes", () =>
   assert.deepEqual(due(3 * HOUR_MS), ["db_data"]);
   const at = later(3 * HOUR_MS);
   const { id } = startJob(at, { name: "db_data", kind: "backup", scheduled: true });
-  // The begun backup is stored, so a new leader does not begin it again.
+  // The running backup is recorded, so a new leader does not start it again.
   assert.deepEqual(due(3 * HOUR_MS + 1), []);
   endJob(at, { name: "db_data", id, result: { Snapshot: "12345678" } });
   assert.deepEqual(due(DAY_MS + 2 * HOUR_MS), []);
@@ -235,7 +235,7 @@ Deno.test("after a restore, the service's tasks use the restored data", () => {
   const [old, restored] = volume().Places;
   assert.deepEqual([old!.NodeID, restored!.NodeID], ["node1", "node2"]);
   assert.deepEqual(restored!.Users?.map(({ Slot }) => Slot), ["db.1"]);
-  // Neither a task nor a known place says which node to use, so the user must name one.
+  // No task uses the volume and no node is known to hold it, so the user must name a node.
   assert.throws(() => begin("new_data"), /name the node that volume new_data goes to, with --node/);
   begin("new_data", "node1");
 });

@@ -18,13 +18,13 @@ const STACK_LABEL = "com.docker.stack.namespace";
 /** Limit of recorded volumes on one node. */
 const MAX_PER_NODE = 1_000;
 const MAX_VOLUMES = 10_000;
-/** Limit of recorded slots for a volume's data on one node. */
+/** The maximum number of slots recorded as users of a volume on one node. */
 const MAX_USERS = 50;
 const MAX_COPIES = 5;
 const MAX_SENTENCE = 500;
-/** Minimum time for which users are warned that a service started from a copy. */
+/** How long, at least, users see the warning that a service started from a copy. */
 const TOLD_MS = 24 * 60 * 60_000;
-/** Shortest time between two copies. With less, copying might never pause. */
+/** The minimum interval between copies. With a shorter one, copying might run nonstop. */
 const MIN_EVERY_MS = 60_000;
 
 /** The running tasks on a node that use volumes, by volume. */
@@ -70,8 +70,8 @@ export function reportVolumes(
 }
 
 /**
- * Adds the slots that use the data of a place now. Sets `NewerOn` if such a slot has its own data
- * on another node.
+ * Records that the slots of `tasks` now use the volume's data at `place`. Sets `NewerOn` if one of
+ * these slots has its own data on another node.
  */
 function seen(
   { tx }: ControlContext,
@@ -114,11 +114,11 @@ function dropPlace({ tx }: ControlContext, volume: Volume, nodeId: string): void
     !(volume.Copies?.length) && !volume.BackupPlan && !volume.Job;
   if (isOver) tx.remove("volume", volume.ID);
   else {
-    // The backups contain the removed data. A volume that is created again under this name has
-    // other data.
+    // The existing backups are of the removed data. A new volume with the same name will hold
+    // unrelated data.
     const BackupOf = volume.BackupOf === nodeId ? { BackupOf: "" } : {};
-    // Empty `From` of the copies whose original data is gone. If no node has data left, this
-    // includes copies of data from nodes that were removed before.
+    // Clear `From` in copies whose source data is gone. If no node has the volume any more, also
+    // clear it in copies whose source node was removed earlier.
     const isGone = (id: string) => id === nodeId || (Places.length === 0 && !tx.get("node", id));
     const Copies = (volume.Copies ?? []).map((copy) =>
       isGone(copy.From) ? { ...copy, From: "" } : copy
@@ -133,7 +133,7 @@ export function forgetVolume(
 ): null {
   const volume = context.tx.get("volume", name);
   if (!volume) return null;
-  // A volume whose last data a user has removed needs no more backups and copies.
+  // Once a user has removed the volume from its last node, drop its backup and copy plans.
   const { BackupPlan: _, CopyPlan: __, ...rest } = volume;
   dropPlace(context, volume.Places.length > 1 ? volume : rest, nodeId);
   return null;
@@ -148,16 +148,16 @@ export function forgetNode(context: ControlContext, nodeId: string): void {
       context.tx.update("volume", { ...volume, Copies: rest });
     }
     const now = context.tx.get("volume", volume.ID)!;
-    // Keep the record of lost data that has a copy: tasks then wait for the copy instead of
-    // starting empty.
+    // If the lost data has a copy, keep its record, so that tasks wait for the copy instead of
+    // starting with an empty volume.
     const isHere = now.Places.some(({ NodeID }) => NodeID === nodeId);
     if (isHere && !hasCopyOf(now, nodeId)) dropPlace(context, now, nodeId);
   }
 }
 
 /**
- * Refuses a change while a manager has an older version, which would stop at an unknown log entry.
- * `what` names the new feature in the message.
+ * Refuses a change while a manager has an older version, because that manager would halt on the
+ * unknown log entry. `what` names the new feature in the message.
  * @throws FleetError unavailable
  */
 export function checkVolumeManagers(view: View, what = "volumes"): void {
@@ -307,8 +307,8 @@ function bestTarget(view: View, name: string, from: string): Node {
 }
 
 /**
- * The volume's data that a request is about. `flag` is the option that names its node, for the
- * error message.
+ * Chooses which node's data a request refers to. `flag` is the option that selects the node, and is
+ * named in the error message.
  * @throws FleetError not-found, invalid
  */
 export function choosePlace(
@@ -353,8 +353,9 @@ export function progressMove(
 }
 
 /**
- * Ends a move. The data is at the target now or, with a `Problem`, stays where it was. Returns
- * false if the move had ended already: the caller must then not remove any data.
+ * Ends a move. The data is now at the target, unless the result has a `Problem`, in which case it
+ * is still at the source. Returns false if the move had already ended; the caller must then not
+ * remove any data.
  */
 export function endMove(
   { tx, nowMs }: ControlContext,
@@ -366,7 +367,7 @@ export function endMove(
     const { From, To } = Move!;
     const LastMove = { ID: id, From, To, At: timeText(nowMs), ...result };
     if (Problem !== undefined) {
-      // In the phase `switch`, the move has already used up the copy that the target had.
+      // By the `switch` phase, the move has already consumed the target's existing copy.
       const Copies = (rest.Copies ?? []).filter(({ NodeID }) =>
         Move!.Phase === "copy" || NodeID !== To
       );
@@ -395,7 +396,7 @@ export function endMove(
   return volumes.length > 0;
 }
 
-/** Gives up a move. The data stays where it is. @throws FleetError not-found */
+/** Cancels a move. The data stays where it is. @throws FleetError not-found */
 export function cancelMove(
   context: ControlContext,
   { name }: ControlArgs<"volume.cancel">,
@@ -407,8 +408,8 @@ export function cancelMove(
 }
 
 /**
- * Lets tasks start without the data that they wait for. This data stays on its node, but tasks
- * prefer data that was used later.
+ * Lets waiting tasks start without their old data. The old data is not deleted from its node, but
+ * tasks will prefer the more recently used data.
  */
 export function resetVolume(
   { tx }: ControlContext,
@@ -420,7 +421,8 @@ export function resetVolume(
     const { NewerOn: _, FromCopy: __, ...rest } = place;
     return [rest];
   });
-  // A copy of lost data (`From` is empty) makes tasks wait, so name the copy's own node instead.
+  // Tasks wait for a copy whose source is lost (`From` is empty). To stop the wait, set `From` to
+  // the copy's own node.
   const Copies = (volume.Copies ?? []).map((copy) =>
     copy.From === "" ? { ...copy, From: copy.NodeID } : copy
   );
@@ -455,7 +457,7 @@ export function planCopies(
   return null;
 }
 
-/** Records a finished copy, or why there is none. Forgets the copy on the node `lost`. */
+/** Records a completed copy, or why the copy failed. Forgets the copy on the node `lost`. */
 export function recordCopy(
   { tx, nowMs }: ControlContext,
   { name, copy, problem, lost }: ControlArgs<"volume.copied">,
@@ -483,7 +485,8 @@ export function recordCopy(
 }
 
 /**
- * Makes tasks use a copy from now on. The data on the lost node stays there, but counts as older.
+ * Switches tasks over to a copy. The data on the lost node is not deleted, but is treated as older
+ * than the copy.
  * @throws FleetError not-found, conflict if the lost node is back
  */
 export function takeOver(
@@ -519,7 +522,7 @@ export function takeOver(
   return null;
 }
 
-/** Scheduled backups continue with data that was moved, or whose copy took over. */
+/** Scheduled backups follow the data to its new node after a move or a failover to a copy. */
 const backupsFollow = ({ BackupOf }: Volume, from: string, to: string) =>
   BackupOf === from ? { BackupOf: to } : {};
 

@@ -62,7 +62,7 @@ class Cluster {
     this.#write((tx) => updateNode({ tx, managers: [] } as unknown as ControlContext, args));
   }
 
-  /** Continues with one manager, as after `fleet restore` and `fleet recover`. */
+  /** Reduces the cluster to one manager, as `fleet restore` and `fleet recover` do. */
   recover(id: string): void {
     this.#write((tx) => dropOtherManagers(tx, id));
   }

@@ -182,9 +182,9 @@ function encryptionOf(keys: readonly StoredNetworkKey[]): NetworkEncryption {
 }
 
 /**
- * The address for frames to a node: its data path address, or else the address under which the
- * managers see the node. Only IPv4 unicast addresses are passed on, because other nodes put them
- * into kernel rules, and one invalid address would make the kernel refuse all of the rules.
+ * The address to which other nodes send a node's overlay traffic: its data path address, or else
+ * the address that the managers see. Only IPv4 unicast addresses are passed on. Other nodes put
+ * them into kernel rules, and one invalid address would make the kernel reject the whole ruleset.
  */
 function dataPathAddress(view: View, nodeId: string): string | undefined {
   const node = view.get("node", nodeId);
@@ -231,7 +231,8 @@ function endpointAssignment(view: View, task: Task): Assignment {
  */
 function namesOf(view: View, task: Task, phase: Phase): string[] {
   if (task.ServiceID !== undefined) {
-    // Only a serving task has its hostname as a name: its successor can have the same hostname.
+    // The hostname resolves to a task only while the task is serving, because its successor can
+    // have the same hostname.
     const more = phase === "serving" ? [hostnameOf(view, task), containerKey(task)] : [];
     return [taskName(task), ...more.filter((name) => name !== undefined)];
   }

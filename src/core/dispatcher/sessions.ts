@@ -38,17 +38,20 @@ export const ASK_AFTER_LEADER_CHANGE_MS = 10_000;
 const LEAST_SILENCE = 2;
 /**
  * How long an agent that announced a restart may take. A slow machine needs half a minute. If a new
- * version does not start, the old one returns after another half minute.
+ * version fails to start, falling back to the old one takes another half minute.
  */
 export const RESTART_GRACE_MS = 90_000;
 /** Tasks of a node that stays down are marked orphaned after this long. */
 export const ORPHAN_AFTER_MS = 24 * 3600 * 1000;
-/** A node that opens more sessions than this within the window must wait. Restarts open fewer. */
+/**
+ * A node that opens more sessions than this within the window is rate-limited. Ordinary restarts
+ * stay below the limit.
+ */
 const MAX_SESSIONS = 10;
 const SESSION_WINDOW_MS = 8_000;
 /**
- * A leader that checks this much later than planned was itself held up, so late heartbeats are not
- * the agents' fault.
+ * If the expiry check runs this much later than planned, the leader itself was stalled, and late
+ * heartbeats are not the agents' fault.
  */
 const HELD_UP_MS = 1_000;
 
@@ -82,9 +85,9 @@ interface Waiting {
   readonly settled?: true;
   /** Set once this manager probes whether the node's machine still runs. */
   machine?: {
-    /** Monotonic time after which answers no longer count. */
+    /** Monotonic time after which answered probes no longer extend the grace period. */
     readonly untilMs: number;
-    /** Monotonic time from which the node becomes `unknown` if its machine answers. */
+    /** Monotonic time at which to mark the node `unknown`, provided its machine answers. */
     readonly knownMs: number;
     answers: boolean;
     /** Unanswered probes since the last answer. */
@@ -93,9 +96,8 @@ interface Waiting {
 }
 
 /**
- * The connected nodes and the deadlines of their sessions. Only the leader has this state. It is in
- * memory, and each new leader builds it anew. All that other managers need is in the stored node
- * objects.
+ * The connected nodes and the deadlines of their sessions. This state exists only in the leader's
+ * memory, and each new leader rebuilds it. Other managers only need the stored node objects.
  */
 export class Sessions {
   readonly #sessions = new Map<string, Session>();
@@ -278,7 +280,7 @@ export class Sessions {
 
   /**
    * Marks nodes down whose deadline has passed, and orphans the tasks of nodes that have been down
-   * too long. `wakeInMs` says when to call again; the caller must keep to it, because a late call
+   * too long. `wakeInMs` says when to call again; the caller must be punctual, because a late call
    * extends the deadlines.
    */
   expire(view: View, now: Now): { changes: Change[]; wakeInMs: number | undefined } {
@@ -308,7 +310,7 @@ export class Sessions {
         }
       }
       if (!isOver(deadlineMs)) continue;
-      // The change is repeated at every check until the store has it.
+      // Emit the change on every check until it has been stored.
       if (!node || node.Status.State === "down") this.#waiting.delete(nodeId);
       else changes.push(withState(node, "down", message, now));
     }
@@ -326,7 +328,9 @@ export class Sessions {
     return { changes, wakeInMs: wakeInMs === Infinity ? undefined : wakeInMs };
   }
 
-  /** Extends all deadlines after the leader was held up: it read no heartbeats during that time. */
+  /**
+   * Extends all deadlines after the leader was stalled, because it read no heartbeats meanwhile.
+   */
   #forgive(view: View, now: Now): void {
     const lateMs = now.monotonicMs - this.#plannedMs;
     if (lateMs < HELD_UP_MS) return;

@@ -21,11 +21,12 @@ export interface RefusedClaim {
 
 /**
  * Applies a node's reports on its tasks. Reports on another node's tasks, and states that only
- * managers may set, are ignored. A state never goes back: of several updates for one task, the last
- * one that advances the task counts.
+ * managers may set, are ignored. A task's state never moves backwards. If a task has several
+ * updates, the last one that advances its state wins.
  *
- * Commands and files for a container go to the node of its task. A container therefore belongs to
- * the first task that reported it, and `refused` is called when another task claims it.
+ * Commands and files for a container are routed to the node of the task that owns it. So that no
+ * other task can divert them, a container belongs to the first task that reported it, and `refused`
+ * is called when another task claims it.
  */
 export function applyStatusUpdates(
   view: View,

@@ -46,8 +46,8 @@ function webAssignments(view: View, proxy: string): Assignment[] {
   const certificates = [...view.all("certificate")].flatMap((one): Assignment[] => {
     const { ID: id, Chain, Key } = one;
     if (Chain === undefined || Key === undefined) return [];
-    // Leave out a certificate of the cluster's own CA if there is a wildcard certificate. HAProxy
-    // would prefer the exact name, but browsers do not trust the cluster's CA.
+    // If a wildcard certificate covers the host, omit the certificate from the cluster's own CA.
+    // HAProxy would prefer it as the exact match, but browsers do not trust that CA.
     if (one.Signer === "cluster" && wildcardFor(view, one.Spec.Name)) return [];
     return [{ kind: "certificate", id, pem: `${Chain.trim()}\n${Key.trim()}\n` }];
   });

@@ -57,7 +57,7 @@ export function usedImages(view: View): Map<string, string[]> {
   return users;
 }
 
-/** Names of the services that need one of an image's tags, because they do not name its digest. */
+/** Names of the services that refer to an image by one of its tags, without a digest. */
 export function usersOfTags(view: View, { Name, Tags }: Image): string[] {
   const needs = (spec: ServiceSpec | undefined) => {
     const named = storedAs(spec?.TaskTemplate?.ContainerSpec?.Image ?? "");
@@ -99,7 +99,7 @@ export function mayHave(view: View, nodeId: string, digest: string): boolean {
   return false;
 }
 
-/** Number of nodes that store each image, if the cluster has that many. */
+/** How many nodes store each image, in a cluster with enough nodes. */
 const COPIES = 2;
 /** After a node has been down for this long, its copies count as lost. */
 const LOST_AFTER_MS = 10 * 60_000;
@@ -115,15 +115,18 @@ export interface CopyState {
   readonly copying: (imageId: string) => number;
   /** Whether a copy of the image to the node is under way or failed lately. */
   readonly isBlocked: (imageId: string, nodeId: string) => boolean;
-  /** Id of the leader. It gets copies first, because files between other nodes pass through it. */
+  /**
+   * Id of the leader. It is the preferred target for copies, because transfers between other nodes
+   * pass through it anyway.
+   */
   readonly leaderId: string;
 }
 
 /**
- * Chooses the next copy to make of one of `images`; undefined when each has enough copies. Images
- * that no running node has are skipped. The leader comes first, then other managers, then nodes
- * with images of the same repository, which often have the same layers. The order of equal nodes
- * depends on the repository's name, so that all parts of an index are stored on the same node.
+ * Chooses which of `images` to copy next, and to which node; undefined if all have enough copies.
+ * Images that are on no running node are skipped. Prefers the leader as the target, then other
+ * managers, then nodes with images from the same repository, which often share layers. Ties are
+ * broken using the repository's name, so that all parts of an index end up on the same node.
  */
 export function nextCopy(
   view: View,
@@ -145,7 +148,10 @@ export function nextCopy(
   return undefined;
 }
 
-/** Largest cluster in which every node gets an image early, because each will probably run it. */
+/**
+ * In clusters up to this size, every node receives an image during the push, because every node
+ * will probably run it.
+ */
 const SMALL_CLUSTER = 3;
 
 /**

@@ -15,7 +15,7 @@ export interface CleanupFacts {
   readonly needed: readonly string[];
   /** Names under which the node pulled images for tasks, with the time of the last pull. */
   readonly pulled: ReadonlyMap<string, number>;
-  /** The time of the last pull by name, for all pulls of the engine, those of users included. */
+  /** When each image name was last pulled on this engine, including pulls by users. */
   readonly allPulls: ReadonlyMap<string, number>;
   readonly nowMs: number;
 }
@@ -30,9 +30,9 @@ function fullName(image: string): string {
 }
 
 /**
- * Finds the images that can be deleted from an engine, oldest pull first: the node pulled them for
- * tasks, nobody has pulled them for a day, no container or service uses them, and they have no
- * other tags. All other images may belong to the machine's users.
+ * Finds the images that can be deleted from an engine, least recently pulled first. An image
+ * qualifies if the node pulled it for a task, nobody has pulled it for a day, no container or
+ * service uses it, and it has no other tags. Any other image may belong to the machine's users.
  */
 export function dispensable(
   images: readonly EngineImage[],

@@ -81,8 +81,8 @@ export function lookUpImage(view: View, reference: string): NamedImage {
 }
 
 /**
- * Tagged images on a node that no service needs and whose repository has a newer image, oldest
- * first. Images created after `beforeMs` are left out.
+ * The tagged images on a node that are unused by services and superseded by a newer image in the
+ * same repository, oldest first. Images created after `beforeMs` are left out.
  */
 export function supersededImages(view: View, nodeId: string, beforeMs: number): ListedImage[] {
   const newest = new Set<string>();

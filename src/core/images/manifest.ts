@@ -5,8 +5,8 @@ import type { Blob } from "../../model/image.ts";
 /** Registries refuse larger manifests, too; the usual size is a few kilobytes. */
 export const MAX_MANIFEST_BYTES = 4 * 1024 * 1024;
 /**
- * Limit of layers in an image, and of manifests in an index. An index usually has one manifest for
- * each platform, and one for the attestation of each platform.
+ * The maximum number of layers in an image, and of manifests in an index. An index usually has one
+ * manifest for each platform, and one for the attestation of each platform.
  */
 const MAX_REFERENCES = 1_000;
 

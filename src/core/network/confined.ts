@@ -9,12 +9,12 @@ export function ownerOf(id: string, { nodeId, container }: EndpointAssignment): 
   return container === undefined ? id : `${nodeId} ${container}`;
 }
 
-/** Containers with a way out: those on at least one network that is not internal. */
+/** Containers with outside access: those on at least one network that is not internal. */
 export function ownersWithWayOut({ networks, endpoints }: Picture): ReadonlySet<string> {
   const found = new Set<string>();
   for (const [id, endpoint] of endpoints) {
-    // This node knows all networks of its own containers. An unknown network therefore only
-    // concerns containers on other nodes, and counts as one with a way out.
+    // Assume that an unknown network has outside access. This only affects containers on other
+    // nodes, because this node knows all the networks of its own containers.
     const confined = endpoint.addresses.every((on) => networks.get(on.networkId)?.internal);
     if (!confined) found.add(ownerOf(id, endpoint));
   }

@@ -16,7 +16,7 @@ export interface NodeFacts {
   readonly nodeId: string;
   /** Address of the data path on this machine. */
   readonly dataPathAddr: string;
-  /** Largest packet of that address's interface, in bytes. */
+  /** The MTU of that address's interface, in bytes. */
   readonly dataPathMtu: number;
   /** TCP port of the managers, which containers must not reach. */
   readonly apiPort: number;

@@ -25,9 +25,9 @@ export interface DesiredNetwork {
   /** Addresses of the tasks that run on this node, sorted. */
   readonly tasks: readonly string[];
   /**
-   * Only for internal networks: addresses of this node's containers that are also on a network with
-   * a way out, sorted. Packets from these containers to the outside can take the internal network,
-   * because the engine routes a container through the network whose name comes first.
+   * For internal networks only: the sorted addresses of this node's containers that are also on a
+   * non-internal network. Their outbound packets may still leave through the internal network,
+   * because the engine routes a container through whichever network's name sorts first.
    */
   readonly leaving: readonly string[];
   /** Virtual addresses that this node answers for, sorted. */

@@ -5,9 +5,9 @@ import { describeOperation, planOperations } from "./operations.ts";
 import type { Operation, Plan } from "./operations.ts";
 
 /**
- * Describes the operations of a plan that undo what other programs changed since the last check.
- * `known` is the state after that check. Operations that would also follow from `known` are left
- * out, because they only carry out changes by the managers.
+ * Describes the operations in a plan that repair drift: changes made by other programs since the
+ * last check. `known` is the state after that check. Operations that are needed even when starting
+ * from `known` are omitted, because they only apply the managers' changes.
  */
 export function repairsOf(
   { operations }: Plan,

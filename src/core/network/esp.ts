@@ -4,9 +4,9 @@ import type { NetworkKey } from "../../model/session.ts";
 import type { DesiredNetwork } from "./desired_network.ts";
 
 /**
- * Kernel state for encrypted networks. Packets between nodes to the UDP port for encrypted networks
- * go through ESP in transport mode. Each pair of nodes has one security association for each key of
- * the cluster and each direction, and each association has its own derived key.
+ * Kernel state for encrypted networks. These networks use their own UDP port, and packets to that
+ * port are protected with ESP in transport mode. Each pair of nodes has one security association
+ * per cluster key and direction, each with its own derived key.
  */
 export interface EspState {
   readonly associations: readonly Association[];

@@ -7,8 +7,8 @@ import { routedBridges } from "./observed.ts";
 import type { EngineNetwork, Link, ObservedState } from "./observed.ts";
 
 /**
- * One change to the node. Repeating it does no harm. `network` is the id of the network that needs
- * the change; it is absent when a leftover is removed.
+ * One idempotent change to the node. `network` is the id of the network that needs the change; it
+ * is absent when a leftover is removed.
  */
 export type Operation =
   | {
@@ -85,7 +85,7 @@ export interface OperationGroup {
 export interface Plan {
   /** All operations, in the order in which they must run. */
   readonly operations: readonly Operation[];
-  /** The same operations in groups; a pass can leave whole groups to a later pass. */
+  /** The same operations in groups; a pass can defer whole groups to a later pass. */
   readonly groups: readonly OperationGroup[];
   readonly problems: Problems;
 }
@@ -143,8 +143,8 @@ function removals(
   const byId = new Map(desired.networks.map((network) => [network.id, network]));
   for (const engine of observed.engineNetworks) {
     const { engineId, name, id, bridge } = engine;
-    // Keep one engine network for each of the cluster's networks. A second one exists if the
-    // engine's answer to an earlier creation was lost.
+    // Keep one engine network for each of the cluster's networks. A duplicate can exist if the
+    // response to an earlier create request was lost.
     if (byId.get(id)?.bridge === bridge && !kept.has(id)) kept.add(id);
     else {
       const isInTheWay = desired.networks.some((network) => clash(engine, network));

@@ -1,8 +1,8 @@
 import type { Operation, OperationGroup } from "./operations.ts";
 
 /**
- * After this many operations on engine networks, a pass leaves the others to later passes, because
- * a stock engine takes a third of a second for each.
+ * The most operations on engine networks in one pass; the rest are deferred. A stock engine takes a
+ * third of a second for each.
  */
 const ENGINE_WORK = 4;
 
@@ -47,8 +47,8 @@ export function portionOf(
 }
 
 /**
- * Whether the group is the first of the plan and removes leftovers, which can block other networks.
- * Such a group always runs.
+ * Whether the group is the plan's initial cleanup of leftovers. This group always runs, because
+ * leftovers can block other networks.
  */
 function isRemoval(group: OperationGroup, groups: readonly OperationGroup[]): boolean {
   return group === groups[0] && group.network === undefined;

@@ -35,9 +35,9 @@ export interface PublishedServer {
   readonly published: number;
   readonly target: number;
   /**
-   * How tasks learn the client's address; if undefined, they only see the node's. `node-local` and
-   * `preserve` keep the client's address, but `node-local` only uses tasks of this node. With
-   * `proxy`, the agent relays connections and sends the address in a header
+   * How tasks learn the client's address. If undefined, they only see the node's address.
+   * `node-local` and `preserve` keep the client's address, but `node-local` only forwards to tasks
+   * on this node. With `proxy`, the agent relays connections and sends the address in a header
    * (`relay/relayed_ports.ts`).
    */
   readonly source?: "node-local" | "preserve" | "proxy";

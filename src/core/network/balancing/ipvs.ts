@@ -18,7 +18,7 @@ export interface IpvsReal {
   /** 0 keeps the port that the client asked for. */
   readonly port: number;
   readonly weight: number;
-  /** Whether IPVS translates addresses (`-m`), which is the only way that fleet forwards. */
+  /** Whether IPVS uses NAT (`-m`), the only forwarding method that fleet uses. */
   readonly masquerades: boolean;
 }
 
@@ -109,7 +109,7 @@ export function planIpvs(
     if (!known) operations.push({ op: "add-service", mark });
     else if (known.scheduler !== scheduler) operations.push({ op: "edit-service", mark });
     const before = new Map((known?.reals ?? []).map((real) => [keyOf(real), real]));
-    // New tasks come first, so that a service is never without a task while it changes.
+    // Add new tasks before removing old ones, so that the service always has a task.
     for (const real of reals) {
       const old = before.get(keyOf(real));
       before.delete(keyOf(real));
@@ -144,8 +144,8 @@ export function ipvsLine(operation: IpvsOperation): string {
 }
 
 /**
- * Parses the output of `ipvsadm -Sn`. Returns only services by firewall mark, because those by
- * address are not fleet's.
+ * Parses the output of `ipvsadm -Sn`. Returns only firewall-mark services, because fleet never
+ * creates address-based ones.
  */
 export function parseIpvs(text: string): IpvsService[] {
   const services = new Map<number, { scheduler: string; reals: IpvsReal[] }>();

@@ -10,7 +10,7 @@ import { addressOfReverseName } from "./reverse_names.ts";
 
 /** All names that a node can resolve: those on the overlay networks that it has. */
 export interface NameTable {
-  /** Searched in this order, first for names of services, then for those of single containers. */
+  /** Searched in order: first all networks for service names, then for container names. */
   readonly networks: readonly NetworkNames[];
 }
 
@@ -53,8 +53,8 @@ export interface EndpointNames {
   /** The container's own `--dns` servers; forwarded questions go to them instead of the host's. */
   readonly nameservers?: readonly string[];
   /**
-   * Whether the container is on internal networks only. Its questions are then not forwarded,
-   * because the names in them could carry data to the outside.
+   * Whether the container is on internal networks only. Its queries are then not forwarded, because
+   * query names could be used to exfiltrate data.
    */
   readonly confined?: boolean;
 }
@@ -76,7 +76,7 @@ export type NameAnswer =
   /** Not a name of the cluster: ask these servers, or the host's when there are none. */
   | { readonly kind: "forward"; readonly nameservers?: readonly string[] };
 
-/** Seconds. A virtual address lasts as long as its service. */
+/** In seconds. A virtual address does not change during the life of its service. */
 export const VIP_TTL = 5;
 /**
  * Seconds. A task's address can change at any time, but some resolvers do not handle a TTL of 0.
@@ -149,7 +149,8 @@ export class NameIndex {
     if (reverse !== undefined) return this.#reverse(asker, networks, reverse, question.type);
     const found = find(networks, name);
     if (found) return ofType(found, question.type);
-    // Do not forward an unqualified name of another network: outside servers would learn the name.
+    // Do not forward an unqualified name that exists on another network, because that would leak
+    // the name to outside servers.
     if (!isQualified(name) && find(this.#networks, name)) return { kind: "absent" };
     return this.#forward(asker);
   }
@@ -195,8 +196,8 @@ function indexNetwork(network: NetworkNames): NetworkIndex {
     if (!names.includes(qualified)) names.push(qualified);
   };
   /**
-   * Adds the names of one kind. Names that an earlier kind defined stay as they are, so that no
-   * container takes the name of a service.
+   * Adds one category of names without overwriting earlier categories, so that a container cannot
+   * shadow a service's name.
    */
   const define = (names: ReadonlyMap<string, Found>) => {
     for (const [name, found] of names) if (!byName.has(name)) byName.set(name, found);
@@ -257,8 +258,9 @@ function add(names: Map<string, Found>, name: string, found: Found): void {
 }
 
 /**
- * Looks for the whole name on every network first, then for every split into `<name>.<network>`.
- * Containers' own names come last, so that none takes the name of a service on another network.
+ * Looks up the whole name on every network, then tries each way of splitting it into
+ * `<name>.<network>`. Container names come last, so that they cannot shadow a service on another
+ * network.
  */
 function find(networks: readonly NetworkIndex[], name: string): Found | undefined {
   let own: Found | undefined;

@@ -16,8 +16,8 @@ export const NO_BRIDGE_RULES = `table bridge ${TABLE}\ndelete table bridge ${TAB
  * answers to that node. Otherwise the answers would leave through the task's own node, which does
  * not know the connection. Only the destination MAC address of the frame changes.
  *
- * The script can run again at any time: remembered entries stay. Returns undefined when no port
- * needs the rules; {@link NO_BRIDGE_RULES} removes them.
+ * The script is idempotent and keeps the remembered entries. Returns undefined when no port needs
+ * the rules; {@link NO_BRIDGE_RULES} removes them.
  *
  * The rules match frames, not connections, because not every kernel tracks connections on bridges.
  */

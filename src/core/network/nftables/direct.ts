@@ -9,24 +9,20 @@ export interface Cable {
 }
 
 /**
- * Limit of this node's containers in the rules of one network; with more, the network only uses the
- * bridge. The kernel accepts 256 devices in one chain.
+ * The most local containers in one network's rules. A network with more uses only the bridge. The
+ * kernel accepts 256 devices in one chain.
  */
 export const MAX_CABLES = 128;
-/**
- * Limit of addresses on other nodes in the rules of one network; a larger network only uses the
- * bridge.
- */
+/** The most remote addresses in one network's rules. A network with more uses only the bridge. */
 export const MAX_REMOTES = 1_024;
 /**
- * The short cut past the bridge expires when the agent has not renewed it for this long; an upgrade
- * of the agent takes less. If it expired earlier, connections would move to the bridge, whose
- * connection tracking has not seen their latest packets. A host that drops invalid packets would
- * end these connections.
+ * The bridge bypass expires if the agent does not renew it for this long. The lease must outlast an
+ * agent upgrade. On expiry, connections fall back to the bridge, where conntrack has missed their
+ * recent packets. A host that drops invalid packets would then break these connections.
  */
 const LEASE = "{ ip timeout 10m }";
 
-/** Removes the short cut; also works when there is none. */
+/** Removes the bridge bypass; also works when there is none. */
 export const NO_DIRECT_RULES = `table netdev ${TABLE}\ndelete table netdev ${TABLE}\n`;
 
 /** Renews the lease of the current rules and lists them; fails when there are none. */
@@ -37,22 +33,22 @@ export const RENEW_DIRECT_RULES = [
 ].join("\n") + "\n";
 
 /**
- * A short cut for packets between containers of one network on two nodes: a script for `nft -f`
- * that moves frames directly between a container's veth device and the VXLAN device, past the
- * bridge. On the bridge each packet would pass all rules of the host (the engine turns this on),
- * although these rules decide nothing about traffic within a network. All other frames still use
- * the bridge: those for virtual addresses and for the outside, packets from clients whose address a
- * published port keeps, and everything that is not IPv4.
+ * A script for `nft -f` that lets traffic within a network bypass the bridge on its way to or from
+ * another node. Frames move directly between a container's veth device and the VXLAN device. On the
+ * bridge, every packet would traverse all the host's firewall rules (the engine enables this), even
+ * though those rules have no effect on traffic within a network. All other frames still use the
+ * bridge: those for virtual addresses or the outside, those from clients whose address a published
+ * port preserves, and everything that is not IPv4.
  *
- * Both directions of a connection must take the same way, so the rules check the sender, too. A
+ * Both directions of a connection must take the same path, so the rules also check the sender. A
  * host that tracks connections on bridges would treat packets as invalid if it saw only one
  * direction.
  *
- * The short cut only works while it is renewed ({@link RENEW_DIRECT_RULES}). An agent that is gone,
- * or too old to know the short cut, therefore leaves no rules that send packets to a removed
+ * The bypass only works while it is being renewed ({@link RENEW_DIRECT_RULES}). If the agent is
+ * gone, or is too old to know about the bypass, no stale rules keep sending packets to a removed
  * device.
  *
- * @param cables by bridge; only of containers whose veth pair seldom changes
+ * @param cables by bridge; only for containers whose veth pair rarely changes
  */
 export function nftDirectScript(
   networks: readonly DesiredNetwork[],

@@ -38,13 +38,13 @@ Deno.test("the short cut: it connects a task with other nodes, and nothing else"
   match(script, /set far-4097 \{\n.*\n +elements = \{ 02:42:0a:00:01:03, 02:42:0a:00:02:00 \}/);
   match(script, /ether daddr @far-4097 counter fwd to "flx-4097"/);
   match(script, /chain in-4097 \{\n.*device "flx-4097"/);
-  // The rules only match frames whose replies also take the short cut.
+  // The rules only match frames whose replies also bypass the bridge.
   match(
     script,
     /ether saddr @far-4097 counter fwd to ether daddr map \{ 02:42:0a:00:01:0a : "veth1" \}/,
   );
   strictEqual(script.match(/meta protocol @lease /g)?.length, 2, "nothing without the lease");
-  // Clients that keep their address are outside the subnet, and the bridge must see their packets.
+  // A preserved client address is outside the subnet, and its packets must go through the bridge.
   strictEqual(script.match(/ip saddr 10\.0\.0\.0\/16 ip daddr 10\.0\.0\.0\/16 /g)?.length, 2);
   ok(!script.includes("02:42:0a:00:01:02"), "not what is for the bridge itself");
 });

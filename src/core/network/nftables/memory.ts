@@ -9,13 +9,13 @@ import { TABLE } from "./ruleset.ts";
 const REMEMBERED_S = 1;
 
 /**
- * A script for `nft -f` that makes the kernel forget finished connections to tasks sooner. It can
- * run again at any time.
+ * An idempotent script for `nft -f` that shortens the conntrack timeout for finished connections to
+ * tasks.
  *
- * An engine that removes a container deletes the conntrack entries of its address, one after the
- * other, by client and published port. A client that has used its port again in the meantime is
- * connected to another task. The engine would delete the entry of that connection, and its answers
- * would no longer reach the client.
+ * When the engine removes a container, it deletes the conntrack entries for the container's address
+ * one by one, identifying each by client and published port. Meanwhile, a client may have reused
+ * its source port for a new connection to another task. The engine would then delete the new
+ * connection's entry, and replies would no longer reach the client.
  */
 export function nftMemoryScript({ networks }: DesiredState): string {
   if (networks.length === 0) {

@@ -17,7 +17,7 @@ export function nftPatch(before: string, after: string): string {
     `table ip ${TABLE} {`,
     ...changed.map(([, text]) => text),
     "}",
-    // No rule leads to these chains any more: the rules that did were flushed above.
+    // These chains can be deleted now: the rules that jumped to them were flushed above.
     ...gone.map((name) => `delete chain ip ${TABLE} ${name}`),
   ].join("\n") + "\n";
 }

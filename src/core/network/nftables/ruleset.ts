@@ -9,9 +9,9 @@ const PROTOCOLS: readonly Protocol[] = ["tcp", "udp", "sctp"];
 const WITH_CRC: readonly Protocol[] = ["sctp"];
 const WITHOUT_CRC: readonly Protocol[] = ["tcp", "udp"];
 /**
- * Matches packets from containers, which come in by a bridge. If this machine is a container
- * itself, it also matches packets from outside, which come in by a veth device. Clients behind a
- * bridge that is the machine's own network count as containers, too, which does no harm.
+ * Matches packets from containers, which arrive on a bridge. There are two harmless false
+ * positives: outside packets on a veth device, if this machine is itself a container; and outside
+ * clients, if the machine's own network interface is a bridge.
  */
 const FROM_CONTAINERS = 'meta iifkind { "bridge", "veth" }';
 const LOCALHOST = "127.0.0.0/8";
@@ -136,8 +136,9 @@ function markChains({ networks, balancers, published }: DesiredState): string[] 
       ? [`    meta mark set iifname . ip daddr map { ${inside.join(", ")} }`]
       : []),
     ...marked(WITHOUT_CRC).map((rule) => `    ${here} meta mark set ${rule}`),
-    // SCTP packets from containers leave the chain before they are marked. One rule for all other
-    // packets is impossible: a network card has no kind, so a condition on kinds never matches it.
+    // Return early for SCTP packets from containers, so that they are not marked. A single negated
+    // rule would not work: a physical interface has no `iifkind`, so no test of `iifkind` ever
+    // matches it.
     ...marked(WITH_CRC).flatMap((rule) => [
       `    ${FROM_CONTAINERS} meta l4proto { ${WITH_CRC.join(", ")} } return`,
       `    ${here} meta mark set ${rule}`,
@@ -152,11 +153,11 @@ function markChains({ networks, balancers, published }: DesiredState): string[] 
 }
 
 /**
- * Rules for the connections that nftables must translate, although IPVS balances all others. First,
- * clients on 127.0.0.1: IPVS forwards nothing from there. Second, SCTP from this machine and its
- * containers, whose packets still need their CRC. IPVS computes the CRC, but leaves the packet
- * marked as needing one. The kernel then writes a CRC where the checksum of the VXLAN frame
- * belongs, and no node accepts the frame (seen with Linux 6.1).
+ * Rules for the two kinds of connections that nftables must translate even in IPVS mode:
+ * - Clients on 127.0.0.1, because IPVS forwards nothing from there.
+ * - SCTP from this machine and its containers, whose packets have no CRC yet. IPVS computes the CRC
+ *   but leaves the packet flagged as needing one. The kernel then writes a CRC over the VXLAN
+ *   frame's checksum, and no node accepts the frame (seen with Linux 6.1).
  */
 function besideIpvs({ networks, published }: DesiredState): string[] {
   const led = (protocols: readonly Protocol[]) =>
@@ -293,8 +294,8 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
     ...networks.filter(({ ingress }) => ingress).map((network) =>
       `    iifname "${network.bridge}" ip daddr 127.0.0.0/8 drop`
     ),
-    // Containers must not reach the managers, neither on this node nor on others. The port comes
-    // first, so that most packets between containers need no look-up of addresses.
+    // Containers must not reach the managers, neither on this node nor on others. The rules test
+    // the port first, which spares most packets between containers the address lookup.
     `    iifname { ${bridges} } tcp dport ${facts.apiPort} fib daddr type local drop`,
     `    iifname { ${bridges} } tcp dport ${facts.apiPort} ip daddr { ${nodes} } drop`,
     "  }",
@@ -325,14 +326,15 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
       `    oifname "${network.bridge}" iifname != "${network.bridge}" ${
         unless("daddr", network)
       }drop`,
-      // Containers that may leave through this network can get answers, but no new connections.
+      // Containers whose outbound traffic uses this network can receive replies, but no new
+      // connections.
       ...(network.leaving.length > 0
         ? [`    oifname "${network.bridge}" iifname != "${network.bridge}" ct state new drop`]
         : []),
     ]),
     "  }",
-    // Nothing of an encrypted network leaves unencrypted, even when the kernel's IPsec policies are
-    // gone.
+    // Traffic on an encrypted network must never leave in plaintext, even if the kernel's IPsec
+    // policies are gone.
     ...(sealed.size > 0
       ? [
         "  chain sealed {",
@@ -350,7 +352,10 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
   ];
 }
 
-/** Matches all addresses except those of containers that may leave through the internal network. */
+/**
+ * Matches all addresses except those of containers that may reach the outside via this internal
+ * network.
+ */
 function unless(which: "saddr" | "daddr", { leaving }: DesiredState["networks"][number]): string {
   return leaving.length > 0 ? `ip ${which} != { ${leaving.join(", ")} } ` : "";
 }

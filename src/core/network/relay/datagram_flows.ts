@@ -23,8 +23,8 @@ interface Entry {
 }
 
 /**
- * A flow without a datagram for this time ends at the next `serve`. The engine's own proxy has the
- * same limit.
+ * A flow that has been idle this long is ended by the next call to `serve`. The engine's own proxy
+ * uses the same timeout.
  */
 export const FLOW_IDLE_MS = 90_000;
 
@@ -39,7 +39,7 @@ export class DatagramFlows {
   readonly #entries = new Map<string, Entry>();
 
   /**
-   * @param max flows at the same time; beyond this, a new flow replaces the least recently used one
+   * @param max the most concurrent flows; beyond it, a new flow evicts the least recently used one
    */
   constructor(max: number) {
     this.#max = max;
