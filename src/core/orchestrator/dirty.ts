@@ -10,9 +10,9 @@ import { isOfVersion } from "./restart.ts";
 
 /**
  * Whether a task must be replaced to match its service's spec (SwarmKit's IsTaskDirty). Service
- * labels, counts, restart policy and update settings never matter. New constraints matter only when
- * the task has no node yet or its node does not meet them, new pull credentials only until the task
- * has pulled its image. A default value counts the same whether a client writes it out or not.
+ * labels, counts, restart policy and update settings never matter. New constraints matter only if
+ * the task is unscheduled or its node violates them. New pull credentials matter only until the
+ * task has pulled its image. An omitted field equals its default value.
  */
 export function isDirty(service: Service, task: Task, node: Node | undefined): boolean {
   if ((task.SpecVersion?.Index ?? 0) === (service.SpecVersion?.Index ?? 0)) return false;
@@ -32,9 +32,10 @@ export function isDirty(service: Service, task: Task, node: Node | undefined): b
 }
 
 /**
- * Whether a rollout must create a new task for the slot of `task`. This includes a task that has
- * the wanted spec but keeps failing (after a resumed update, or a rollback to a spec that never
- * worked). Its replacement shows whether the spec works before the rollout stops a serving task.
+ * Whether a rollout must create a new task for the slot of `task`. This is also true of a task that
+ * has the desired spec but keeps failing, as can happen after a resumed update or a rollback to a
+ * spec that never worked. Replacing that task tests the spec before the rollout stops a serving
+ * task.
  */
 export function isOutdated(service: Service, task: Task, node: Node | undefined): boolean {
   if (isDirty(service, task, node)) return true;
@@ -58,7 +59,7 @@ function sameList(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((item, i) => item === b[i]);
 }
 
-/** Cached texts of specs, because a rollout compares every task in every pass. */
+/** A cache of serialized specs, because a rollout compares every task in every pass. */
 const TEXTS = { pulled: new WeakMap<TaskSpec, string>(), waiting: new WeakMap<TaskSpec, string>() };
 
 function textOf(spec: TaskSpec, pulled: boolean): string {

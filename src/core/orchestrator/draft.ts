@@ -10,9 +10,9 @@ import { outcomeOf } from "./outcome.ts";
 import type { Outcome, Situation } from "./outcome.ts";
 
 /**
- * Limit of tasks that one pass changes, so that the leader can send its heartbeats between the
- * passes, even with a service of 50,000 tasks. The step that reaches the limit may exceed it. The
- * next pass follows at once.
+ * The most tasks that one pass changes. Short passes let the leader send heartbeats in between,
+ * even for a service with 50,000 tasks. The last step of a pass may overshoot the limit. The next
+ * pass starts immediately.
  */
 const MAX_TOUCHED = 2_000;
 
@@ -77,8 +77,8 @@ export class Draft {
   }
 
   /**
-   * Raises a task's desired state, which never goes back. A task that is not stored yet is dropped
-   * instead of stopped.
+   * Advances a task's desired state, which never moves backwards. Stopping a task that has not been
+   * stored yet simply drops it.
    */
   raise(task: Task, desired: TaskState): Task {
     const current = must(

@@ -14,12 +14,13 @@ import { isOfVersion } from "./restart.ts";
 import { isWanted } from "./slots.ts";
 
 /**
- * Rejects tasks that may no longer run on a node: those that must not use one of their volumes now
- * and, if the node is active, tasks whose service's constraints fail, and tasks that reserve more
- * than the node offers (earlier tasks are served first). Pausing and draining have their own rules.
+ * Rejects the tasks that may no longer run on a node:
+ * - tasks with a volume that must not be used right now;
+ * - on an active node, tasks whose service's constraints no longer hold;
+ * - on an active node, tasks whose reservations no longer fit (older tasks have priority).
  *
- * Call it when {@link concernsEnforcer} is true, and when a volume is about to be moved, backed up
- * or restored.
+ * Paused and drained nodes have their own rules. Call this function when {@link concernsEnforcer}
+ * is true, and when a volume is about to be moved, backed up or restored.
  */
 export function enforce(situation: Situation, nodeId: string): Outcome {
   const { view, nowMs } = situation;
@@ -57,8 +58,7 @@ function leavingWithData(view: View, nodeId: string): ReadonlySet<Task> {
 
 /**
  * Checks the service's current constraints, not those of the task's own spec: constraints can
- * change without replacing tasks. A task that the rollout of a newer spec will replace always
- * passes.
+ * change without replacing tasks. A task always passes if a rollout is going to replace it anyway.
  */
 function constraintsHold(view: View, task: Task, node: Node): boolean {
   const service = view.get("service", task.ServiceID ?? "");

@@ -17,8 +17,8 @@ import { planUpdate } from "./update.ts";
  * keeps its task, but gets no new one. When a node is down nothing changes: its task cannot run
  * elsewhere, and continues when the node is back.
  *
- * The cluster's proxy stays on a drained node as long as it runs, because clients that know the
- * node's address keep connecting to it, as with published ports.
+ * A running task of the cluster's proxy is not stopped by a drain, because clients keep connecting
+ * to the node's address, as they do for published ports.
  */
 export function reconcileGlobal(draft: Draft): void {
   const { service } = draft;

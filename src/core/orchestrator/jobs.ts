@@ -56,7 +56,8 @@ function reconcileRun(draft: Draft, index: number, slots: readonly Slot[]): void
 }
 
 /**
- * Runs one task to completion, once per iteration, on every active node that meets the constraints.
+ * In each run of the job, runs one task to completion on every active node that meets the
+ * constraints.
  */
 export function reconcileGlobalJob(draft: Draft): void {
   const open = openIterations(draft.service);

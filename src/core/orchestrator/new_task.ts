@@ -78,8 +78,8 @@ export function newTask(
 }
 
 /**
- * Whether a traced request asked for this task. A successor of a task with the same spec does not
- * count, because it only replaces a task that ended or had to move.
+ * Whether the task belongs to the trace of the request that changed its service. A successor with
+ * the same spec as its predecessor does not, because it only replaces a task that ended or moved.
  */
 function isTraced(
   { view, nowMs }: Situation,

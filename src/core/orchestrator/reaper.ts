@@ -13,10 +13,13 @@ import { isGone, isWanted, slotsOf } from "./slots.ts";
 import { countsAsFailure } from "./update.ts";
 
 /**
- * Removes tasks of a service from the store: tasks that are marked for removal and have stopped,
- * and each slot's oldest ended tasks beyond the cluster's history limit. The limit includes the
- * live task, and does not depend on the restart policy; a negative limit keeps all history. Ended
- * tasks of a schedule's forgotten runs are removed, too.
+ * Deletes a service's tasks from the store:
+ * - tasks that are marked for removal and have stopped;
+ * - each slot's oldest ended tasks, beyond the cluster's history limit;
+ * - ended tasks of scheduled runs that are no longer on record.
+ *
+ * The history limit includes the live task, and does not depend on the restart policy. A negative
+ * limit keeps all history.
  */
 export function reap(situation: Situation, serviceId: string): Outcome {
   const changes: Change[] = [];
@@ -75,8 +78,9 @@ function runKey(task: Task): string {
 }
 
 /**
- * Whether a task can be removed: it is marked for removal, and it has ended, was never assigned, or
- * its node is down or removed. Orphaned tasks of a deleted service need no mark.
+ * Whether a task can be deleted. It must be marked for removal, unless it is an orphaned task of a
+ * deleted service. A marked task can be deleted if it has ended, if it was never assigned, or if
+ * its node is down or removed.
  */
 function mayForget({ view }: Situation, service: Service | undefined, task: Task): boolean {
   if (task.DesiredState !== "remove") return task.Status.State === "orphaned" && !service;

@@ -18,8 +18,8 @@ export interface Relocation {
 /**
  * Marks tasks for moving, at most `movesPerMinute` within a minute. The orchestrator then starts
  * each successor before it stops the task. Call it again at `wakeAtMs`, with a fresh plan or with
- * `remaining`. Skips tasks that are gone or already moving, and tasks that wait for an old task to
- * end, because a successor would start beside that old task.
+ * `remaining`. Skips tasks that are gone or already moving. Also skips a task that is waiting for
+ * its predecessor to stop, because the moved task would start while the predecessor still runs.
  */
 export function relocate(
   view: View,
@@ -57,8 +57,8 @@ function marksWithin(view: View, sinceMs: number): number[] {
 }
 
 /**
- * Whether the task is marked to move for an even spread. If so, the next pass comes at the latest
- * when the mark expires.
+ * Whether the task is marked to be moved by a rebalance. If so, schedules a pass for when the mark
+ * expires.
  */
 export function isRelocating(draft: Draft, task: Task): boolean {
   const untilMs = relocatesUntilMs(task, draft.nowMs);

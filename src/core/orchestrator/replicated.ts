@@ -17,8 +17,9 @@ export function reconcileReplicated(draft: Draft): void {
   const { service } = draft;
   const { view } = draft.situation;
   const nodeOf = (task: Task) => view.get("node", task.NodeID ?? "");
-  // With the restart condition "none", tasks may not run elsewhere. On a drained node they count as
-  // lost, so they are stopped and not replaced. `planUpdate` moves the tasks of other services.
+  // With the restart condition "none", a task must not be rerun elsewhere. A drain therefore treats
+  // it as lost: it is stopped and not replaced. With other conditions, `planUpdate` moves tasks off
+  // drained nodes.
   const leaves = mayMove(service) ? isGone : isVacated;
   const isLost = (task: Task) => task.NodeID !== undefined && leaves(nodeOf(task));
   const slots = slotsOf(draft.tasks(), slotKey)
@@ -37,8 +38,8 @@ export function reconcileReplicated(draft: Draft): void {
     inUse.filter((slot) => !surplus.has(slot)),
     {
       isOutdated: isOld,
-      // An outdated task does not move for an even spread: its successor would have the new spec
-      // before the update reaches the slot.
+      // Do not rebalance an outdated task: its successor would get the new spec before the rollout
+      // has reached this slot.
       isMisplaced: (task) =>
         (isRelocating(draft, task) && !isOld(task)) ||
         (task.NodeID !== undefined && isVacated(nodeOf(task))),
@@ -74,9 +75,9 @@ function fillUp(
 const NO_PAST = { tasks: [] };
 
 /**
- * Selects the slots to remove when there are too many, so that the nodes stay evenly loaded (as in
- * SwarmKit). Each slot is numbered as the n-th on its node, with running ones and low slot numbers
- * first. Slots without a node are removed first, then those with the highest n.
+ * Selects the slots to remove when scaling down, so that the nodes stay evenly loaded (as in
+ * SwarmKit). Each node's slots are ranked 1, 2, …: running slots first, then by slot number. Slots
+ * without a node are removed first, then those with the highest rank number.
  */
 function chooseSurplus(
   draft: Draft,

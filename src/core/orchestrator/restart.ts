@@ -8,12 +8,12 @@ import type { Task } from "../../model/task.ts";
 const BACKOFF_FACTOR = 2;
 const BACKOFF_LIMIT_MS = 5 * 60_000;
 /**
- * This many restarts in a row use the policy's own delay, because most failures are no crash loop.
+ * The number of consecutive restarts before the backoff starts. Most failures are not crash loops.
  */
 const BACKOFF_FREE_RESTARTS = 5;
 /** The backoff grows from this delay if the policy's own delay is shorter. */
 const BACKOFF_BASE_MS = 1_000;
-/** Limit of restart attempts within a window, even if the policy allows more. */
+/** The most restart attempts within a window, even if the policy allows more. */
 const MAX_ATTEMPT_TIMES = 200;
 /**
  * A task that ran this long was not in a crash loop; the engine uses the same limit for its

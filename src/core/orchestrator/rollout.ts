@@ -21,8 +21,8 @@ export interface Stage {
   /** A stale task must leave its node, whatever its spec. */
   readonly misplaced: boolean;
   /**
-   * The rollout's newest task in the slot with the current spec, not counting restarts and retries;
-   * it may have ended.
+   * The slot's newest first attempt at the current spec (see `isFirstAttempt`). Restarts and
+   * retries are not first attempts. The task may have ended.
    */
   readonly attempt: Task | undefined;
 }
@@ -57,8 +57,8 @@ export function stageOf(draft: Draft, slot: SlotState, rules: StageRules): Stage
 }
 
 /**
- * Whether the rollout created the task as its first try in the slot, or moved it since. Restarts
- * and retries do not count.
+ * Whether the task is the rollout's first attempt in its slot, or that attempt's successor after a
+ * move. Restarts and retries are not first attempts.
  */
 function isFirstAttempt(draft: Draft, task: Task): boolean {
   return task.Replaces !== undefined && !task.RestartCount && isOfVersion(draft.service, task);
@@ -71,9 +71,8 @@ function keepFirst(a: Task, b: Task): number {
 }
 
 /**
- * Whether the task was created to replace another one, and not to restart it. Only restarts have a
- * start time. RestartCount does not show this, because a moved task takes it over from its
- * predecessor.
+ * Whether the task is a replacement rather than a restart. Only restarts have `NotBefore`.
+ * `RestartCount` cannot tell them apart, because a moved task inherits it from its predecessor.
  */
 function isReplacement(task: Task): boolean {
   return task.Replaces !== undefined && task.NotBefore === undefined;
@@ -90,7 +89,7 @@ export function isUnderWay({ fresh }: Stage): boolean {
 }
 
 /**
- * Whether the task is a later try to replace a task with an old spec, after the slot's first
+ * Whether the task is a retry: another attempt to replace an outdated task, after the slot's first
  * replacement failed.
  */
 function isSecondTry(draft: Draft, task: Task): boolean {
@@ -100,9 +99,10 @@ function isSecondTry(draft: Draft, task: Task): boolean {
 }
 
 /**
- * Whether a later try counts towards the update's parallelism: from when it starts beside the old
- * task, or the old task is stopped for it, until it runs. It does not count while it is being
- * prepared: otherwise an image that cannot be pulled would block the rollout.
+ * Whether a retry currently counts towards the update's parallelism. It starts to count when it is
+ * started beside the old task, or when the old task is stopped for it. It stops counting once it
+ * runs. Preparation is not counted, because an image that cannot be pulled would then block the
+ * rollout.
  */
 function hasSecondTurn(draft: Draft, { fresh, stale }: Stage): boolean {
   return fresh.some((task) =>
@@ -145,16 +145,16 @@ export function isAhead(draft: Draft, stage: Stage): boolean {
 export interface Pace {
   /** Slots that may be replaced at the same time; `Infinity` for all. */
   readonly parallelism: number;
-  /** Milliseconds from when one slot's replacement runs to the next slot's turn. */
+  /** The pause between one slot's replacement running and the next slot's turn, in milliseconds. */
   readonly delayMs: number;
   readonly startFirst: boolean;
 }
 
 /**
- * Moves every slot one step on: begins replacements as far as the pace allows, and stops the old
- * task once the new one is prepared (stop-first) or runs (start-first). So an image that cannot be
- * pulled, or a constraint that no node meets, stops no running task. Only a task that must leave
- * its node can stop earlier ({@link mayStopEarly}).
+ * Advances every slot by one step. Starts as many replacements as the pace allows, and stops an old
+ * task once the new one is prepared (stop-first) or running (start-first). A failed pull or an
+ * unsatisfiable constraint therefore never stops a running task. Only a task that must leave its
+ * node can be stopped earlier ({@link mayStopEarly}).
  */
 export function advance(
   draft: Draft,
@@ -182,7 +182,7 @@ export function advance(
     if (proceed(draft, stage, pace, placeOfSlot(stage)) && needsTurn) taken++;
   }
   const ahead = stages.filter((stage) => isAhead(draft, stage));
-  // Slots that do not serve come first, because they lose nothing; retries come last.
+  // Update slots that are not serving first, because they have nothing to lose. Retries come last.
   const serving = (stage: Stage) => stage.stale.some(({ Status }) => Status.State === "running");
   const rank = (stage: Stage) => isRetry(draft, stage) ? 2 : Number(serving(stage));
   ahead.sort((a, b) => rank(a) - rank(b));
@@ -204,8 +204,8 @@ function isRetry(draft: Draft, { slot, attempt }: Stage): boolean {
 }
 
 /**
- * Creates the slot's next task. After a failure, waits until the failed task's start time has
- * passed. Returns whether the next task may start now.
+ * Creates the slot's next task. After a failure, first waits for the failed task's `NotBefore`
+ * time. Returns whether the next task may start now.
  */
 function begin(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean {
   const { slot, stale } = stage;
@@ -232,8 +232,8 @@ function begin(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean {
 }
 
 /**
- * Whether the new task starts before the old one stops. A move for an even spread always does so;
- * updates and drains follow the update settings.
+ * Whether the new task starts before the old one stops. Rebalancing is always start-first; updates
+ * and drains follow the update settings.
  */
 function startsFirst(draft: Draft, { stale, outdated }: Stage, pace: Pace): boolean {
   return pace.startFirst || (!outdated && stale.some((task) => isRelocating(draft, task)));
@@ -279,8 +279,9 @@ function proceed(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean 
 }
 
 /**
- * Replaces a new task that found no room beside the old one with a waiting task, which can use the
- * old one's resources. This happens when the order changes to stop-first during an update.
+ * Handles a new task that does not fit beside the old task: replaces it with a waiting task, which
+ * may reuse the old task's resources. This happens when the order changes to stop-first during an
+ * update.
  */
 function waitInstead(draft: Draft, { slot, stale }: Stage, kept: Task, place: Place): void {
   if (!stale.some(({ Status }) => Status.State === "running")) return;
@@ -293,9 +294,9 @@ function findsNoRoom({ Status }: Task): boolean {
 }
 
 /**
- * Starts a waiting task beside those that serve. The scheduler may have given the waiting task the
- * resources that a serving one holds on the same node. In that case a new task replaces the waiting
- * one, and is placed where there is room for both.
+ * Starts a waiting task while the old tasks still serve. The scheduler may have placed the waiting
+ * task on the assumption that it inherits an old task's resources on the same node. In that case it
+ * is replaced by a new task, which is scheduled where both fit.
  */
 function startBeside(draft: Draft, { slot, stale }: Stage, kept: Task, place: Place): void {
   const shares = slot.tasks.some((task) =>

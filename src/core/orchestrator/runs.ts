@@ -19,7 +19,10 @@ export function openIterations(service: Service): readonly number[] {
   );
 }
 
-/** Records that no run started at a due time. Equal entries in a row become one with a count. */
+/**
+ * Records that no run started at a due time. Consecutive identical entries are merged into one with
+ * a count.
+ */
 export function noted(
   runs: readonly ScheduledRun[],
   state: "skipped" | "missed",
@@ -48,8 +51,9 @@ export function replaceOpenRuns(
 }
 
 /**
- * The runs to remember: the open ones, the `keep` newest started ones, and the newest skipped and
- * missed ones. Skipped and missed runs from before the `keep` started ones are dropped.
+ * The runs to keep on record: all open runs, the `keep` most recently started runs, and the most
+ * recent skipped or missed runs. A skipped or missed run is dropped if it is older than all of
+ * those `keep` runs.
  */
 export function trimmedRuns(
   runs: readonly ScheduledRun[],

@@ -4,15 +4,12 @@ import type { ScalingStatus, Service } from "../../model/service.ts";
 import { amountText } from "../../model/scaling.ts";
 import type { Scaling, Target } from "../../model/scaling.ts";
 
-/**
- * The number of replicas stays while the use differs from the target by no more than this share, as
- * in Kubernetes.
- */
+/** No scaling happens while usage is within this fraction of the target, as in Kubernetes. */
 const TOLERANCE = 0.1;
-/** If only the reason in the stored `Scaling` changes, it is stored again at most this often. */
+/** The minimum interval between writes of `Scaling` that change only its reason. */
 const REFRESH_MS = 60_000;
 
-/** The use of one task: units of 10⁻⁹ CPUs, bytes, and requests per second. */
+/** One task's resource usage: in units of 10⁻⁹ CPUs, bytes, and requests per second. */
 export interface TaskUse {
   readonly cpus: number;
   readonly memory: number;
@@ -23,9 +20,9 @@ const FIELDS = { CPU: "cpus", memory: "memory", requests: "requests" } as const;
 
 /** A service's load, as the leader measured it. */
 export interface Load {
-  /** The use of each running task that was measured. */
+  /** The usage of each running task that was measured. */
   readonly uses: readonly TaskUse[];
-  /** Why a task gave no figures; undefined if all did. */
+  /** Why a task could not be measured; undefined if all tasks were. */
   readonly problem?: string | undefined;
   /** Why the number of requests to the service is unknown; undefined if it is known. */
   readonly unrequested?: string | undefined;
@@ -116,15 +113,15 @@ export function decideScale(
 }
 
 /**
- * The number of replicas at which the use equals the target. The resource that needs the most
- * replicas decides.
+ * The number of replicas that would bring usage to the target. With several targets, the largest
+ * number wins.
  */
 function wantedReplicas(
   targets: readonly Target[],
   { uses, unrequested }: Load,
   now: number,
 ): { replicas: number; why: string } {
-  // A task without figures counts as idle when scaling up, and as busy when scaling down.
+  // An unmeasured task counts as idle when scaling up, and as busy when scaling down.
   const unknown = Math.max(0, now - uses.length);
   const wishes = targets.map(({ resource, target, perTask }) => {
     const sum = uses.reduce((total, use) => total + use[FIELDS[resource]], 0);
@@ -163,7 +160,7 @@ function scaled(service: Service, replicas: number, why: string, nowMs: number):
   };
 }
 
-/** The service with a new state and reason, or undefined if the stored ones can stay. */
+/** The service with a new state and reason, or undefined if no write is needed. */
 function remarked(
   service: Service,
   remark: Pick<ScalingStatus, "State" | "Reason">,

@@ -50,7 +50,7 @@ Deno.test("more load gives more replicas at once, up to the limits", () => {
   const [at, state, why] = decide(service(10), Array(10).fill(1));
   assert.deepEqual([at, state], [10, "limited"]);
   assert.match(why ?? "", /needs 17 replicas, but at most 10 are set/);
-  // Two tasks have no figures yet and count as idle.
+  // Two tasks are not measured yet and count as idle.
   assert.deepEqual(decide(service(4), [0.9, 0.9]).slice(0, 2), [4, "steady"]);
 });
 
@@ -74,7 +74,7 @@ Deno.test("fewer replicas need a low load for the whole cool-down", () => {
     "scaled",
   ]);
   assert.deepEqual(decide(service(8), idle, { wishes: [at(3, 2), at(1, 8)] })[0], 8);
-  // Six tasks have no figures and count as busy.
+  // Six tasks are not measured and count as busy.
   assert.equal(decide(service(8), [0.1, 0.1], { wishes: [at(3, 2)] })[0], 7);
 });
 

@@ -16,7 +16,7 @@ const MAX_MISSED = 1_000;
  * A run that starts this soon after its due time is not late: the leader needs a moment to decide.
  */
 const PUNCTUAL_MS = 5_000;
-/** Limit of open runs of one job, because they are stored in the service object. */
+/** The most open runs per job. A limit is needed because runs are stored in the service object. */
 const MAX_OPEN = 50;
 
 /**
@@ -58,8 +58,8 @@ function forget(draft: Draft): void {
 }
 
 /**
- * The schedule that fleet runs. While a service runs swarm-cronjob, fleet does not run the
- * schedules in swarm-cronjob's labels.
+ * The schedule that fleet itself must run. If swarm-cronjob is deployed in the cluster, schedules
+ * in its labels are left to it.
  */
 function ownSchedule(view: View, service: Service): Schedule | undefined {
   const schedule = workingSchedule(service.Spec);
@@ -76,7 +76,7 @@ function hasSwarmCronjob(view: View): boolean {
 
 /**
  * The stored status, or a new one if the schedule is new. A new status begins at the service's last
- * change, so that no run is lost when the leader looks later.
+ * change, so that no run is lost if the leader only gets to the service later.
  */
 function statusOf(draft: Draft, schedule: Schedule): ScheduleStatus {
   const { Schedule: stored, UpdatedAt, Spec } = draft.service;
@@ -90,8 +90,9 @@ function statusOf(draft: Draft, schedule: Schedule): ScheduleStatus {
 }
 
 /**
- * Adds a job's current run if the schedule did not start it: a user did, or the run is older than
- * the schedule. A job that was created with a schedule has no run before its first due time.
+ * Adds a job's current run to the record if the schedule did not start it, that is, if a user
+ * started it or it predates the schedule. A job that was created with a schedule has no run before
+ * its first due time.
  */
 function withUnplannedRun(
   draft: Draft,

@@ -43,8 +43,8 @@ export function restartedOnSchedule(
 }
 
 /**
- * Whether a scheduled restart that has no result yet created the current spec version. If this
- * restart fails, a rollback to another spec would not help.
+ * Whether the current spec version comes from a scheduled restart that is still in progress. If
+ * that restart fails, a rollback to another spec would not help.
  */
 export function isScheduledRestart({ Schedule, SpecVersion }: Service): boolean {
   return Schedule?.Runs.some(({ State, Index }) =>
@@ -79,15 +79,15 @@ export function judgeRestart(draft: Draft): void {
   }
 }
 
-/** The spec version of the scheduled restart that has no result yet. */
+/** The spec version of the scheduled restart in progress, if any. */
 function openRestart({ Schedule, Spec }: Service): number | undefined {
   if (isJobMode(modeOf(Spec))) return undefined;
   return Schedule?.Runs.findLast(({ State }) => State === "running")?.Index;
 }
 
 /**
- * The slot's last task from before the scheduled restart that has no result yet. The reaper keeps
- * this task, because the result depends on it.
+ * The slot's last task from before the scheduled restart in progress. The reaper keeps this task,
+ * because the restart's result depends on it.
  */
 export function lastBeforeRestart(service: Service, tasks: readonly Task[]): Task | undefined {
   const since = openRestart(service);
@@ -97,12 +97,13 @@ export function lastBeforeRestart(service: Service, tasks: readonly Task[]): Tas
 }
 
 /**
- * Whether the run stopped tasks that still ran. With the overlap "skip", this shows that the
- * service's tasks do not end by themselves: otherwise the run would have been skipped. The run is
- * then complete once its new tasks run. If it waited for their end, no later run would start.
+ * Whether this run had to stop running tasks, which shows that the service is long-running. (With
+ * the overlap policy "skip", a run is skipped while tasks that exit on their own are still
+ * running.) Such a run is complete as soon as its new tasks are running. Waiting for them to exit
+ * would block all later runs.
  *
- * The restart condition "none" is for tasks that end, so the run always waits for their end. Only
- * the first run after the service's creation can stop such a task.
+ * Always false for the restart condition "none": those tasks are expected to exit, so the run waits
+ * for them. Only the first run after the service's creation can stop such a task.
  */
 function hasStopped(service: Service, slots: readonly Slot[]): boolean {
   if (restartPolicyOf(service.Spec).Condition === "none") return false;

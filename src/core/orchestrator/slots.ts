@@ -73,8 +73,7 @@ function compareKeys(a: string, b: string): number {
 }
 
 /**
- * Whether the node is down or removed, so that the managers expect it to neither run nor stop
- * tasks.
+ * Whether the node is down or removed. The managers do not expect such a node to run or stop tasks.
  */
 export function isGone(node: Node | undefined): boolean {
   return !node || node.Status.State === "down";

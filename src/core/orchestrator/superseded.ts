@@ -4,8 +4,8 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { Change, View } from "../../model/view.ts";
 
 /**
- * Removes an old version of a secret or config once it is unused: neither the current or previous
- * spec of a service nor a task that can still run refers to it.
+ * Removes an old version of a secret or config once nothing refers to it. References can come from
+ * a service's current or previous spec, or from a task that can still run.
  */
 export function forgetSuperseded(view: View, kind: FileKind, id: string): Change[] {
   const object = view.get(kind, id);

@@ -29,9 +29,9 @@ export interface SlotState {
   /** Wanted tasks that have not ended, including those that this pass creates, newest first. */
   readonly live: Task[];
   /**
-   * Why a slot without live tasks gets no new task now. "for good": the restart policy allows no
-   * more tasks. "until restart": the last task failed before its start time, and its successor
-   * comes at that time.
+   * Why an empty slot gets no new task now. "for good": the restart policy allows no more tasks.
+   * "until restart": the last task failed before its `NotBefore` time, and its successor will not
+   * be created until then.
    */
   readonly idle: "for good" | "until restart" | undefined;
 }
@@ -63,7 +63,8 @@ export function superviseSlot(
     readonly isLost?: (task: Task) => boolean;
   },
 ): SlotState {
-  // The next pass handles this slot; until then it counts as taken, with nothing to do.
+  // Defer this slot to the next pass. Report it as occupied, so that nothing else is planned for
+  // it.
   if (draft.isFull) return { key: slot.key, tasks: slot.tasks, live: [], idle: "until restart" };
   const { view } = draft.situation;
   const isLost = options.isLost ??
@@ -92,8 +93,9 @@ export function superviseSlot(
 }
 
 /**
- * Whether the slot gets no new task before the start time of its last one, which failed before that
- * time. Otherwise a task that cannot be prepared would be recreated without a pause.
+ * Whether the successor must wait because the last task failed before its `NotBefore` time. The
+ * wait lasts until that time. Without it, a task that cannot be prepared would be recreated in a
+ * tight loop.
  */
 function restsUntilDue(draft: Draft, last: Task): boolean {
   const dueMs = timeMs(last.NotBefore);
@@ -113,7 +115,7 @@ function isSuperseded(draft: Draft, task: Task): boolean {
 }
 
 /**
- * Fields that a successor takes over from the last task; undefined when there must be no successor.
+ * Fields that a successor inherits from the last task; undefined when there must be no successor.
  */
 function succession(draft: Draft, last: Task): Partial<Task> | undefined {
   const { service, nowMs } = draft;
@@ -125,8 +127,8 @@ function succession(draft: Draft, last: Task): Partial<Task> | undefined {
 }
 
 /**
- * Creates a task for the slot. It waits until its start time, and until no task of the slot is left
- * on a node.
+ * Creates a waiting task for the slot. The task starts once its start time has come and none of the
+ * slot's other tasks is left on a node.
  */
 export function createWaiting(
   draft: Draft,
@@ -147,7 +149,7 @@ export function createWaiting(
 
 /**
  * Starts the slot's waiting task once its delay is over and the slot's old tasks have stopped, or
- * have exceeded their time to stop. While another task of the slot serves, the rollout decides when
+ * have missed their stop deadline. While another task of the slot serves, the rollout decides when
  * the waiting task starts.
  */
 function letGo(draft: Draft, slot: Slot, live: Task[]): void {

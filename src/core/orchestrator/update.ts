@@ -22,8 +22,8 @@ import { isScheduledRestart } from "./scheduled_restart.ts";
 type Config = Required<UpdateConfig>;
 
 /**
- * If the monitoring time is not longer than the update delay, it becomes the delay plus this time:
- * otherwise a failure between two slots would be missed.
+ * The monitoring period must outlast the update delay, or a failure between two slots would be
+ * missed. A period that is too short is extended to the delay plus this margin.
  */
 const MONITOR_BEYOND_DELAY_MS = 1_000;
 
@@ -127,7 +127,7 @@ function isFailure(service: Service, task: Task, withinMs: number): boolean {
 
 /**
  * Whether the task is the rollout's first try in its slot. The reaper keeps these tasks during a
- * rollout, because their failures count.
+ * rollout, because their failures count towards the update's failure limit.
  */
 export function countsAsFailure(service: Service, task: Task): boolean {
   return isRollingOut(service) && task.Replaces !== undefined && !task.RestartCount &&

@@ -4,11 +4,11 @@ const REFILL_PER_SECOND = 5;
 /** An admitted node costs little: a whole rack behind one address may join at once. */
 const COST_ADMITTED = 1;
 /**
- * A refused attempt costs much: a source can try 64 wrong tokens at once (as many as it may have
- * connections), then one every ten seconds.
+ * A refused attempt is expensive: a source can try a burst of 64 wrong tokens (its connection
+ * limit), then one every ten seconds.
  */
 const COST_REFUSED = 50;
-/** Limit of remembered sources. A source with full credit need not be remembered. */
+/** The maximum number of tracked sources. A source with full credit need not be remembered. */
 const MAX_SOURCES = 4_096;
 
 interface Account {
@@ -64,8 +64,8 @@ export class JoinAttempts {
   }
 
   /**
-   * Above the limit of sources, forgets those that have their full credit again, and if necessary
-   * the least recently used ones.
+   * When there are too many sources, evicts those that are back at full credit and then, if
+   * necessary, the least recently used.
    */
   #forget(nowMs: number): void {
     if (this.#accounts.size <= MAX_SOURCES) return;

@@ -1,9 +1,9 @@
 import { FleetError } from "../../base/errors.ts";
 import { base36 } from "../../base/ids.ts";
 
-/** Characters of the SHA-256 digest of the root's PEM bytes, in base 36. */
+/** The length in base 36 of the SHA-256 digest of the root's PEM bytes. */
 export const DIGEST_LENGTH = 50;
-/** Characters of 16 random bytes in base 36. */
+/** The length in base 36 of 16 random bytes. */
 export const SECRET_LENGTH = 25;
 const PREFIX = "SWMTKN";
 const VERSION = "1";

@@ -4,8 +4,8 @@ import { timeText } from "../../model/meta.ts";
 /** Age of the newest key at which the next rotation is due, as in Swarm. */
 export const ROTATE_EVERY_MS = 12 * 3600_000;
 /**
- * Shortest time between the last rotation and a manual one, so that every node has received the
- * keys.
+ * A manual rotation must wait this long after the last rotation, so that every node has received
+ * the keys.
  */
 export const MIN_ROTATION_MS = 10_000;
 /** Number of keys that are stored: the previous key, the one in use and the next one. */
@@ -20,8 +20,8 @@ export interface KeySource {
 
 /**
  * The keys of encrypted networks after one rotation: the oldest key is dropped, and a new one is
- * added. Nodes now send with the second newest key, which all nodes have had since the last
- * rotation, so that they can decrypt the traffic. The first rotation makes three keys.
+ * added. Nodes encrypt with the second newest key. It was distributed in the previous rotation, so
+ * every node can already decrypt with it. The first rotation makes three keys.
  */
 export function rotateNetworkKeys(
   before: readonly StoredNetworkKey[],

@@ -7,13 +7,12 @@ export const CA_NAME = "swarm-ca";
 /** 90 days, as in Docker Swarm. */
 export const DEFAULT_VALIDITY_MS = 90 * 24 * 3_600_000;
 /**
- * Shortest validity that is signed. Renewals begin after half of a certificate's life, which
- * includes `BACKDATE_MS`, so a shorter certificate could be due for renewal at once.
+ * The shortest validity that the CA issues. Renewal can start halfway through a certificate's
+ * lifetime, which includes `BACKDATE_MS`, so a shorter certificate could be due for renewal
+ * immediately.
  */
 export const MIN_VALIDITY_MS = 3_600_000;
-/**
- * Certificates are valid from this long before they are made, for clocks that lag (as in SwarmKit).
- */
+/** Certificates are backdated by this much, to tolerate slow clocks (as in SwarmKit). */
 export const BACKDATE_MS = 3_600_000;
 
 const UNITS = { manager: "swarm-manager", worker: "swarm-worker" } as const;

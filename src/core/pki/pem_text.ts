@@ -2,8 +2,8 @@
 const LINE = 64;
 
 /**
- * The blocks of a PEM text in one notation, without the text around them and with uniform line ends
- * and widths. So two texts of the same certificate are equal and have the same digest.
+ * Normalizes PEM text: drops everything outside the blocks, and makes line endings and widths
+ * uniform. Two copies of the same certificate then compare equal and have the same digest.
  */
 export function normalizePem(text: string): string {
   let out = "";

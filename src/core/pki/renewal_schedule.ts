@@ -6,7 +6,7 @@ const LATEST_SHARE = 0.8;
  */
 const FIRST_RETRY_MS = 1_000;
 const LAST_RETRY_MS = 3_600_000;
-/** This many doublings exceed the longest delay; more could only overflow. */
+/** Caps the exponent to avoid overflow. This many doublings already exceed the longest delay. */
 const MAX_DOUBLINGS = 12;
 
 const DAY_MS = 24 * 3_600_000;
@@ -14,9 +14,9 @@ const DAY_MS = 24 * 3_600_000;
 const WARNING_DAYS = [30, 7, 1] as const;
 
 /**
- * Time after a certificate's expiry in which the node can still exchange it for a new one, if the
- * cluster knows the node's key. So a machine that was off for weeks comes back by itself. A stolen
- * key becomes no more dangerous: it could already renew the certificate before the expiry.
+ * How long after its certificate has expired a node can still renew it, provided the cluster knows
+ * the node's key. This lets a machine that was off for weeks rejoin by itself. It adds no risk if a
+ * key is stolen, because the thief could have renewed the certificate before it expired anyway.
  */
 export const RENEWAL_GRACE_MS = 90 * DAY_MS;
 
@@ -51,7 +51,7 @@ export function daysLeft(notAfterMs: number, nowMs: number): number {
  * The threshold of {@link WARNING_DAYS} that was crossed last, or undefined. The caller keeps the
  * value and warns when it changes.
  *
- * There is no warning before the latest planned renewal, because until then nothing is wrong.
+ * There is no warning until the renewal window has passed, because until then nothing is wrong.
  */
 export function expiryWarning(life: Life, nowMs: number): number | undefined {
   if (nowMs <= renewalTime(life, 1)) return undefined;

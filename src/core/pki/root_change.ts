@@ -11,7 +11,7 @@ type CAConfig = NonNullable<ClusterSpec["CAConfig"]>;
 export type RootChange =
   | { readonly kind: "keep" }
   /**
-   * Keep the root in force and end a rotation away from it. The spec may contain the root's key.
+   * Keep the current root and cancel the rotation in progress. The spec may contain the root's key.
    */
   | { readonly kind: "return"; readonly keyPem?: string }
   | { readonly kind: "generate" }
@@ -19,8 +19,8 @@ export type RootChange =
 
 /**
  * Finds the change of the root that a spec asks for. A higher ForceRotate asks for a new root, and
- * a SigningCACert asks for that certificate as the root. Otherwise the root stays, because clients
- * also send the spec back to change other settings.
+ * a SigningCACert asks for that certificate as the root. Any other spec leaves the root unchanged,
+ * because clients resend the whole spec to change unrelated settings.
  * @throws FleetError invalid
  */
 export function askedRootChange(root: RootCA, config: CAConfig): RootChange {

@@ -93,7 +93,7 @@ Deno.test("impossible changes are refused, naming what is missing", () => {
   refused({ SigningCACert: "nonsense" }, /cannot be read/);
   refused({ SigningCACert: pem("b") }, /no external CA is set for this root/);
   const external = { Protocol: "cfssl", URL: "https://ca" };
-  // This external CA signs for the root in force, not for the new one.
+  // This external CA signs for the current root, not for the new one.
   refused({ SigningCACert: pem("b"), ExternalCAs: [external] }, /no external CA is set/);
   const { CAKey: _, ...withoutKey } = A;
   refused({}, /no external CA is set for this root/, withoutKey);

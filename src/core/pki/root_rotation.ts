@@ -6,7 +6,7 @@ import type { Change, View } from "../../model/view.ts";
 import { formatJoinToken } from "./join_token.ts";
 import { signingRoot } from "./roots.ts";
 
-/** Limit of nodes that renew their certificates at the same time, as in SwarmKit. */
+/** The most nodes that renew their certificates at the same time, as in SwarmKit. */
 export const RENEWALS_AT_ONCE = 30;
 /**
  * The leader asks a node to renew again if it does not report its new certificate within this time.
@@ -15,7 +15,10 @@ const REPORT_TIMEOUT_MS = 10_000;
 
 /** A node's progress towards the wanted root. */
 export type NodeRootState =
-  /** The node reports a certificate from the wanted root, and got none from another root since. */
+  /**
+   * The node reports a certificate from the wanted root, and has not been issued another root's
+   * since.
+   */
   | "done"
   /** The node was asked to renew, or has not reported its new certificate yet. */
   | "under-way"
@@ -40,8 +43,8 @@ export function nodeRootState(node: Node, wanted: Issuer, nowMs: number): NodeRo
 }
 
 /**
- * Whether the node is down and must join again: it left, or was another manager when the cluster
- * was recovered from one manager's data.
+ * Whether the node is down and would have to rejoin. Either it left, or it was one of the managers
+ * dropped when the cluster was recovered from a single manager's data.
  */
 function hasLeft({ HostnameReleased, MayReturn, Status }: Node): boolean {
   return HostnameReleased === true && !MayReturn && Status.State === "down";
@@ -59,10 +62,10 @@ export interface RotationTools {
 }
 
 /**
- * The next step towards one root for all nodes: asks some nodes to renew or, when every node has a
- * certificate from the new root, ends the rotation. The store has all data for this, so any leader
- * can continue. After a cancelled rotation, nodes with a certificate from the new root get one from
- * the old root again.
+ * Takes the next step of a root rotation: asks some nodes to renew or, once every node has a
+ * certificate from the new root, ends the rotation. All state is in the store, so any leader can
+ * continue. After a cancelled rotation, nodes that have already switched to the new root are
+ * switched back.
  */
 export function rotateRoot(
   view: View,

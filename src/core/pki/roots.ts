@@ -65,7 +65,7 @@ export function trustBundle({ CACert, Rotation }: RootCA): string {
 
 /**
  * The external CAs that sign for `rootPem`. An external CA without a certificate of its own signs
- * for the root in force.
+ * for the current root.
  */
 export function externalCasFor<T extends { readonly CACert?: string }>(
   externals: readonly T[] | undefined,

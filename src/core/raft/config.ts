@@ -12,7 +12,7 @@ export const DEFAULT_ELECTION_TICKS = 10;
 const DEFAULT_HEARTBEAT_TICKS = 1;
 /** Limit for the size of the entries in one append; a larger entry is sent alone. */
 const DEFAULT_MAX_MESSAGE_BYTES = 256 * 1024;
-/** Limit of unacknowledged appends to one follower. */
+/** The maximum number of unacknowledged appends to one follower. */
 const DEFAULT_MAX_INFLIGHT_MESSAGES = 256;
 const DEFAULT_MAX_INFLIGHT_BYTES = 16 * 1024 * 1024;
 /** Limit for the size of the uncommitted proposals; beyond it, the leader refuses new proposals. */
@@ -36,11 +36,14 @@ export interface RaftConfig {
   readonly maxUncommittedBytes?: number;
   readonly maxCommittedBytes?: number;
   /**
-   * The index of the entry that added this member; default 0. Required if the node was a member
-   * before under the same id. Such a node does not vote until its log reaches this index, because
-   * it may have voted in the same term before its removal. It does not lead until it has applied
-   * this index, because earlier entries may name it as the only voter. Other members may remember
-   * lower committed indexes from its earlier membership; these are ignored.
+   * The index of the entry that added this member; default 0. Required if the node was previously a
+   * member under the same id. It has three effects:
+   * - The node does not vote until its log reaches this index, because it may have voted in the
+   *   same term before its removal.
+   * - The node does not lead until it has applied this index, because earlier entries may name it
+   *   as the only voter.
+   * - If other members remember a lower committed index for this node, it dates from the earlier
+   *   membership and is ignored.
    */
   readonly joinedIndex?: number;
   /** The value of `RaftStatus.remembered` from an earlier run, if the owner saved it. */

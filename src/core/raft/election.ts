@@ -5,7 +5,7 @@ import type { RaftId } from "./types.ts";
 
 /**
  * Elections: §5.2 and §5.4.1 of the Raft paper; in the dissertation, §9.6 (pre-vote), §4.2.3
- * (disruptive servers) and §3.10 (transfer). `rules.ts` has the titles of both.
+ * (disruptive servers) and §3.10 (transfer). Both sources are cited in full in `rules.ts`.
  */
 
 /** Ticks between two vote requests to a voter that has not answered: a message may be lost. */
@@ -120,9 +120,9 @@ export function tickElection(s: RaftState): void {
 }
 
 /**
- * Number of ticks until this member has something to do. The owner may deliver these ticks
- * together, so they are at most half an election timeout: after a pause of the process, the member
- * reads the waiting messages before it campaigns.
+ * Number of ticks until this member has something to do, capped at half an election timeout. The
+ * owner may deliver these ticks in one batch. The cap ensures that, after a process pause, the
+ * member reads its queued messages before it campaigns.
  */
 export function electionIdleTicks(s: RaftState): number {
   const ticks = Math.min(s.electionTimeout - s.electionElapsed, s.config.electionTicks >> 1);

@@ -37,7 +37,7 @@ export function proxyHeader(client: End, asked: End): Uint8Array {
   ]);
 }
 
-/** Returns plain IPv4 for an IPv4-mapped IPv6 address, which sockets for both families report. */
+/** Converts an IPv4-mapped IPv6 address, as reported by dual-stack sockets, to plain IPv4. */
 export function unmapped(hostname: string): string {
   return /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(hostname)?.[1] ?? hostname;
 }

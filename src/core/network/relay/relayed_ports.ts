@@ -1,9 +1,9 @@
 import type { PublishedServer } from "../balancing/balancer.ts";
 
 /**
- * A published port that the agent answers itself, with its own connections to the tasks. The agent
- * relays IPv6, which the kernel does not translate to the tasks' IPv4 addresses, and the PROXY
- * protocol over both families.
+ * A published port that the agent proxies in user space. The agent does this for IPv6 clients,
+ * because the kernel cannot translate IPv6 to the tasks' IPv4 addresses, and for ports that use the
+ * PROXY protocol, over IPv4 or IPv6.
  */
 export interface RelayedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
@@ -13,9 +13,9 @@ export interface RelayedPort {
   /** Whether the task gets the client's address in a PROXY header (version 2); TCP only. */
   readonly header: boolean;
   /**
-   * Whether the agent also relays IPv4 connections. They reach the agent only while the kernel does
-   * not send them to tasks. False if tasks must see the client as the source, because a relayed
-   * connection comes from the node. TCP only.
+   * Whether the agent also relays IPv4 connections; TCP only. These reach the agent only when the
+   * kernel is not forwarding them to tasks. False if tasks must see the client's source address,
+   * because a relayed connection comes from the node.
    */
   readonly ipv4: boolean;
   /**
@@ -40,9 +40,9 @@ export const relayedKey = ({ protocol, published }: RelayedPort): string =>
 export const isKernels = ({ source }: PublishedServer): boolean => source !== "proxy";
 
 /**
- * Port of the node's name server, which the TCP relay must not open. The name server listens at the
- * node's IPv4 addresses on overlay networks, the relay at all addresses. So the relay would fail
- * while the name server has the port, or block the name server on new networks.
+ * The port of the node's name server, which the TCP relay must not bind. The name server binds the
+ * node's IPv4 addresses on overlay networks, while the relay binds all addresses. Either the
+ * relay's bind would fail, or it would stop the name server from binding on new networks.
  */
 export const NAME_PORT = 53;
 
