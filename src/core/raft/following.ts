@@ -93,9 +93,9 @@ function acknowledge(s: RaftState, m: Message, index: number): void {
 }
 
 /**
- * Detects whether this member lost entries that it once acknowledged. Other members remember a
- * committed index that this member had persisted, and its log must still reach that index. Returns
- * `true` when `m` must be ignored.
+ * Detects whether this member has lost entries that it once acknowledged. Messages from other
+ * members carry a committed index that this member is known to have persisted. A log that ends
+ * before that index has lost entries. Returns `true` when `m` must be ignored.
  */
 export function checkRegression(s: RaftState, m: Message): boolean {
   if (!s.regressed) {

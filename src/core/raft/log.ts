@@ -18,7 +18,7 @@ export class RaftLog {
   #offset: number;
   /** A snapshot from the leader that is not persisted yet. */
   #snapshot: Snapshot | undefined;
-  /** The write between `beginWrite` and `acceptWritten`: its last index and its snapshot. */
+  /** The write in progress (from `beginWrite` to `acceptWritten`): its last index and snapshot. */
   #writing: { last: number; snapshot: Snapshot | undefined } | undefined;
   /** Up to this index, the log on disk equals this log. */
   #stable: number;
@@ -175,9 +175,9 @@ export class RaftLog {
   }
 
   /**
-   * Returns the largest index up to `index` where this log can agree with a log that has `term` at
-   * `index`. Terms never fall within a log, so the entry's term must be at most `term` (end of
-   * §5.3).
+   * Returns the largest index, at most `index`, at which this log may match another log whose entry
+   * at `index` has `term`. Terms never decrease within a log, so only an entry with a term of at
+   * most `term` can match (end of §5.3).
    */
   findConflictByTerm(index: number, term: number): { index: number; term: number } {
     let at = Math.min(index, this.lastIndex());
@@ -213,7 +213,7 @@ export class RaftLog {
    */
   beginApply(maxBytes: number): readonly Entry[] {
     const snapshot = this.#snapshot;
-    // The snapshot of the same Ready is applied first, so the entries begin after it.
+    // A snapshot in the same Ready is applied first, so start with the entry after the snapshot.
     const from = snapshot ? snapshot.meta.index : this.#applying;
     const entries = this.slice(from + 1, this.#committed + 1, maxBytes);
     assert(entries !== undefined, `committed entry ${from + 1} is compacted`);

@@ -13,8 +13,8 @@ import type { ConfChange, ConfState, Entry } from "./types.ts";
  */
 
 /**
- * A learner that lacks more entries than this is not promoted, because commits might wait long for
- * it.
+ * A learner that lags by more entries than this is not promoted: as a voter, it could delay commits
+ * until it has caught up.
  */
 const MAX_PROMOTE_LAG = 1_000;
 
@@ -29,8 +29,9 @@ function checkChange(s: RaftState, change: ConfChange): void {
     case "add-learner":
       if (member) throw new FleetError("conflict", `${id} is a member already`);
       return;
-    // The learner's log must reach the entry that added the learner (`progress.joined`). A member
-    // that joined again under its old id does not vote before that (see `joinedIndex`).
+    // Promotion requires that the learner has replicated the entry that added it
+    // (`progress.joined`). Until then, a member that rejoined under its old id refuses to vote (see
+    // `joinedIndex`).
     case "promote": {
       if (!member) throw new FleetError("invalid", `${id} is no member; add it as a learner first`);
       if (s.isVoter(id)) throw new FleetError("conflict", `${id} is a voter already`);
@@ -100,7 +101,7 @@ function adoptAsLeader(s: RaftState): void {
   s.rebuildProgress();
   if (s.transferee !== "" && !s.isVoter(s.transferee)) s.transferee = "";
   s.flushNeeded = true;
-  // The quorum may have become smaller, so more entries may count as committed.
+  // The quorum may have shrunk, which can commit more entries.
   maybeCommit(s);
 }
 

@@ -6,8 +6,8 @@ import type { ConfState, Entry, HardState, RaftLogStorage, Snapshot } from "./ty
 const NO_HARD_STATE: HardState = { term: 0, vote: "", commit: 0 };
 
 /**
- * {@link RaftLogStorage} in memory, for tests and the simulation. Change it in step 2 of a `Ready`
- * (see `ready.ts`).
+ * {@link RaftLogStorage} in memory, for tests and the simulation. The caller updates it in step 2
+ * of handling a `Ready` (see `ready.ts`).
  */
 export class MemoryStorage implements RaftLogStorage {
   #hardState: HardState = NO_HARD_STATE;
@@ -53,8 +53,8 @@ export class MemoryStorage implements RaftLogStorage {
   }
 
   /**
-   * Sets the membership that `initialState` returns. It must belong to the last index that the
-   * state machine has applied.
+   * Sets the membership that `initialState` returns. `conf` must be the membership as of the state
+   * machine's last applied index.
    */
   setConf(conf: ConfState): void {
     this.#conf = conf;

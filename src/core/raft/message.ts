@@ -19,8 +19,8 @@ export interface VoteRequest extends Envelope {
   readonly lastIndex: number;
   readonly lastTerm: number;
   /**
-   * The leader asked the sender to take over (transfer), so the receiver may vote although it still
-   * hears from the leader.
+   * Set during a leadership transfer: the receiver may grant its vote even though it still hears
+   * from the current leader.
    */
   readonly force: boolean;
   /** See {@link Heartbeat.expect}. */
@@ -34,9 +34,9 @@ export interface VoteReply extends Envelope {
   readonly expect: number;
   /**
    * The sender's commit index and the term of the entry there. If the receiver's log has this
-   * entry, the receiver learns that it is committed. Without this, elections could fail for ever:
-   * the last voter does not know yet that the removal of another voter is committed, and the
-   * removed voter refuses to vote because its own log is longer.
+   * entry, the receiver learns that it is committed. This prevents an election deadlock. Suppose
+   * that B is removed from the voters A and B, and A does not know yet that the removal is
+   * committed. A then still asks for B's vote, which B refuses because B's log is longer.
    */
   readonly commit: number;
   readonly commitTerm: number;
@@ -57,11 +57,11 @@ export interface AppendReply extends Envelope {
   readonly type: "append-reply";
   readonly reject: boolean;
   /**
-   * Accepted: the sender's log equals the leader's up to this index. Rejected: the append's
-   * `prevIndex`.
+   * On success: the index up to which the sender's log matches the leader's. On rejection: the
+   * append's `prevIndex`.
    */
   readonly index: number;
-  /** Rejected: the largest index where the logs can agree, and the term of that entry. */
+  /** On rejection: the largest index at which the logs may match, and the term of that entry. */
   readonly hintIndex: number;
   readonly hintTerm: number;
   /** See {@link HeartbeatReply.commit}. */
@@ -84,8 +84,8 @@ export interface Heartbeat extends Envelope {
    */
   readonly expect: number;
   /**
-   * The committed index that each member is known to have persisted. Every member gets the list, so
-   * that it is still known when the leader is gone.
+   * The committed index that each member is known to have persisted. The list is sent to every
+   * member, so that it survives the loss of the leader.
    */
   readonly known: readonly (readonly [id: RaftId, index: number])[];
 }

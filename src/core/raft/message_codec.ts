@@ -1,8 +1,8 @@
 /**
  * Encodes raft messages. A batch has a version, the ids of sender and receiver, and then the
- * messages. An entry of an append that continues the log in the same term costs one byte besides
- * its length and data. Snapshots are not sent in batches: `snapshotHead` describes a snapshot, and
- * its data follows in chunks.
+ * messages. In an append, an entry normally has the next index and the same term as the previous
+ * entry. Both are then omitted, leaving one flag byte, the length and the data. Snapshots are not
+ * sent in batches: `snapshotHead` describes a snapshot, and its data follows in chunks.
  */
 import { unreachable } from "../../base/assert.ts";
 import { FleetError } from "../../base/errors.ts";
@@ -18,7 +18,7 @@ import type {
 import type { Entry, RaftId } from "./types.ts";
 import { ByteReader, ByteWriter } from "./bytes.ts";
 
-/** Raise it with every change that an older manager cannot read. */
+/** Increment this version with every format change that an older manager cannot read. */
 const RAFT_CODEC_VERSION = 1;
 
 export type BatchMessage = Exclude<Message, InstallSnapshot>;

@@ -78,7 +78,7 @@ export class RaftNode {
 
   /**
    * Number of ticks until this member has something to do, unless other input comes first. The
-   * owner may deliver these ticks together when the last one is due. At least 1; Infinity for a
+   * caller may sleep that long and then deliver all the ticks at once. At least 1; Infinity for a
    * leader without other members.
    */
   idleTicks(): number {
@@ -101,8 +101,8 @@ export class RaftNode {
   }
 
   /**
-   * Adopts the later term of `m` (§5.1), unless a pre-vote only proposes this term. Returns `false`
-   * when `m` must be ignored.
+   * Adopts the higher term of `m` (§5.1), except for the tentative term of a pre-vote. Returns
+   * `false` when `m` must be ignored.
    */
   #adoptTerm(m: Message): boolean {
     const s = this.#s;
@@ -113,7 +113,8 @@ export class RaftNode {
         if (election.isDisruptive(s, m)) return false;
         break;
       case "pre-vote-reply":
-        // A granted pre-vote carries the term of a possible election, a refusal the sender's term.
+        // A granted pre-vote carries only a tentative term. A refusal carries the sender's real
+        // term.
         if (!m.reject) return true;
         break;
       case "append":
@@ -350,7 +351,7 @@ export class RaftNode {
     for (const entry of committed) {
       if (entry.type === "normal" && entry.data.length > 0) bytes += entryBytes(entry);
     }
-    // Entries of an earlier leader were never counted, so the difference can be negative.
+    // Entries from an earlier leader were never added to `uncommittedBytes`, so clamp at zero.
     s.uncommittedBytes = Math.max(0, s.uncommittedBytes - bytes);
   }
 
@@ -391,7 +392,10 @@ export class RaftNode {
     return this.#s.conf;
   }
 
-  /** Changes the periods. An election timeout that is already running keeps its length. */
+  /**
+   * Sets the heartbeat interval and the election timeout. An election timeout that is already
+   * running keeps its length.
+   */
   setTiming(heartbeatTicks: number, electionTicks: number): void {
     this.#s.setTiming(heartbeatTicks, electionTicks);
   }

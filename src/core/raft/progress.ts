@@ -26,7 +26,8 @@ export class Progress {
   /** In `probe`: an append was sent, so wait for its reply or for the next heartbeat reply. */
   probeSent = false;
   /**
-   * Send an append even without new entries: its reply shows whether an earlier append was lost.
+   * Forces an append even without new entries. The reply reveals whether an earlier append was
+   * lost.
    */
   forced = false;
   /** The index of the entry that added the member, if this leader applied it; otherwise 0. */
@@ -38,9 +39,9 @@ export class Progress {
   /** The member was heard from since the last quorum check. */
   recentActive = false;
   /**
-   * Ticks since the member's last message, or since it was added. For members that did not answer a
-   * new leader's vote requests, the count starts at a whole election timeout, so they count as
-   * silent.
+   * Ticks since the member's last message, or since it was added. If the member did not answer the
+   * new leader's vote request, the value starts at a full election timeout, which marks the member
+   * as silent.
    */
   silentTicks = 0;
   /** The last heartbeat round that the member answered. */

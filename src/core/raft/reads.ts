@@ -42,8 +42,8 @@ function enqueue(s: RaftState, from: string, context: string): void {
 }
 
 /**
- * Once the leader has committed in its term, begins to confirm the reads that waited for this
- * commit.
+ * Starts confirming the reads that were queued until the leader's first commit in its term. Does
+ * nothing before that commit.
  */
 export function releaseReads(s: RaftState): void {
   if (!s.committedInTerm()) return;

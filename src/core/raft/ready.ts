@@ -28,7 +28,7 @@ export interface Regression {
 }
 
 /**
- * The work of the core's owner, in this order:
+ * A batch of work for the caller of the raft core, which must do these steps in order:
  *
  * 1. send `messagesEarly` (a leader's appends and heartbeats need not wait for its own disk);
  * 2. persist `snapshot`, then `entries` (which replace everything stored from the first one's index
@@ -47,8 +47,8 @@ export interface Ready {
   readonly hardState?: HardState;
   /**
    * Whether step 2 must be synced to disk. A new commit index alone needs no sync, unless it covers
-   * a membership change. A member that forgot this commit could wait for the vote of a removed
-   * member.
+   * a membership change. If such a commit index were lost in a crash, this member could end up
+   * waiting for the vote of a removed member.
    */
   readonly mustSync: boolean;
   readonly entries: readonly Entry[];

@@ -14,13 +14,13 @@ import type { Entry, RaftId } from "./types.ts";
 /** Limit of appends to one follower in one Ready; further appends follow in the next Ready. */
 const MAX_APPENDS_PER_FLUSH = 64;
 /**
- * A snapshot counts as lost if neither a report nor an acknowledgement comes within this many
- * election timeouts.
+ * A snapshot is considered lost after this many election timeouts without a `reportSnapshot` call
+ * or an acknowledgement from the follower.
  */
 const SNAPSHOT_PATIENCE = 60;
 /**
- * Heartbeats per election timeout while nothing happens. Two in a row may be lost without an
- * election.
+ * Heartbeats per election timeout while the cluster is idle. Losing two in a row does not trigger
+ * an election.
  */
 const QUIET_HEARTBEATS = 3;
 
@@ -123,8 +123,8 @@ function broadcastHeartbeat(s: RaftState): void {
 }
 
 /**
- * Whether every other member has answered recently and knows that all entries of this log are
- * committed.
+ * Whether every other member has answered recently and has reported a commit index that covers the
+ * leader's whole log.
  */
 function isSettled(s: RaftState): boolean {
   const lastIndex = s.log.lastIndex();
@@ -142,9 +142,9 @@ function quietPeriod(s: RaftState): number {
 }
 
 /**
- * Ticks between two heartbeats. Heartbeats are rarer while every member answers and has all
- * entries, and no read waits. Followers keep their election timeout, so they notice a lost leader
- * just as fast.
+ * Ticks between two heartbeats. The interval is longer while the cluster is idle: all members are
+ * responsive and up to date, and no read is pending. The followers' election timeout does not
+ * change, so they detect a lost leader just as fast.
  */
 function heartbeatPeriod(s: RaftState): number {
   const isQuiet = s.quiet && s.reads.size === 0 && isSettled(s);
@@ -152,8 +152,8 @@ function heartbeatPeriod(s: RaftState): number {
 }
 
 /**
- * Ticks until the next heartbeat. A quorum check that is due earlier may wait until then, because
- * heartbeats become frequent once a member is silent.
+ * Ticks until the next heartbeat. A quorum check that falls due earlier is deferred until then. The
+ * delay is short when it matters, because a silent member shortens the heartbeat interval.
  */
 export function leaderIdleTicks(s: RaftState): number {
   return s.progress.size === 1 ? Infinity : heartbeatPeriod(s) - s.heartbeatElapsed;
@@ -204,7 +204,7 @@ export function handleAppendReply(s: RaftState, m: AppendReply): void {
   heard(progress);
   progress.commit = Math.max(progress.commit, m.commit);
   maybeResign(s);
-  // `maybeResign` may have ended the lead.
+  // The leader may have stepped down in `maybeResign`.
   if (s.role !== "leader") return;
   if (m.reject) {
     let hint = m.hintIndex;
@@ -297,9 +297,9 @@ export function sendTimeoutNow(s: RaftState, to: RaftId): void {
 }
 
 /**
- * A removed leader gives up the lead once a majority of the remaining voters know that its removal
- * is committed. If the leader left earlier, these voters might wait for its vote for ever. The
- * voter of this majority with the longest log is asked to take over at once.
+ * A removed leader steps down once a majority of the remaining voters know that its removal is
+ * committed. If it stepped down earlier, they might wait for its vote for ever. Within that
+ * majority, the voter with the longest log is asked to take over at once.
  */
 function maybeResign(s: RaftState): void {
   if (s.resigning === 0) return;

@@ -47,8 +47,8 @@ export class RaftState {
   electionElapsed = 0;
   heartbeatElapsed = 0;
   /**
-   * The value of `electionElapsed` at which this member campaigns. Drawn anew on each change of
-   * role.
+   * The value of `electionElapsed` at which this member campaigns. Randomised again on each change
+   * of role.
    */
   electionTimeout = 0;
 
@@ -58,7 +58,7 @@ export class RaftState {
   /** No membership change may be proposed before this index is applied. */
   pendingConfIndex = 0;
   uncommittedBytes = 0;
-  /** The index of this leader's own removal, while it still leads; 0 otherwise. */
+  /** The index of the entry that removed this leader, until the leader steps down; 0 otherwise. */
   resigning = 0;
   /** There may be appends to send. Checked once per Ready, so that proposals share messages. */
   flushNeeded = false;
@@ -179,7 +179,7 @@ export class RaftState {
     return entry;
   }
 
-  /** Matches `progress` to `conf`, keeping what is known about the members that stay. */
+  /** Rebuilds `progress` from `conf`, keeping the entries of the remaining members. */
   rebuildProgress(): void {
     const before = this.progress;
     this.progress = new Map();
@@ -209,7 +209,7 @@ export class RaftState {
     return this.role === "leader" && this.log.committed >= this.termStart;
   }
 
-  /** Keeps the highest committed index that `id` is known to hold. */
+  /** Records the highest committed index that member `id` is known to have persisted. */
   remember(id: RaftId, index: number): void {
     if (id === this.id || index <= (this.remembered.get(id) ?? 0)) return;
     this.remembered.set(id, index);

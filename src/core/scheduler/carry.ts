@@ -6,7 +6,7 @@ import { isBooked, NodeInfo } from "./node_info.ts";
 export interface Room {
   /** Number of further tasks that the nodes can take, at most `wanted`. */
   readonly more: number;
-  /** Total CPUs of all nodes that may run the task, even of full nodes, in units of 10⁻⁹. */
+  /** Total CPUs of all nodes that are eligible for the task, including full nodes, in nano-CPUs. */
   readonly nanoCpus: number;
 }
 

@@ -25,8 +25,8 @@ export function placeWithData(
   if (!task.Spec.ContainerSpec?.Mounts?.length) return group.place(task);
   const placed = chosenPlace(view, group, task, pass);
   if (typeof placed === "string") return placed;
-  // A new replica has no data yet. It must wait, too, while the volume on the chosen node is being
-  // moved, backed up or restored.
+  // Even a new replica, which has no data yet, must wait while the volume on its chosen node is
+  // being moved, backed up or restored.
   const moving = switching(view, { ...task, NodeID: placed.info.node.ID });
   return moving ? waitsForMove(view, moving) : placed;
 }
@@ -68,8 +68,9 @@ function waitsForMove(view: View, { ID, Move, Job }: Volume): string {
 }
 
 /**
- * Whether another replica of the service is on the node. Only one replica may take over data that
- * the service has not used before, so no second replica may follow this data to the node.
+ * Whether another replica of the service is on the node. Existing data that is new to the service
+ * is adopted by one replica only. The scheduler does not send further replicas to the node for that
+ * data.
  */
 function hasSibling(
   view: View,
@@ -86,7 +87,8 @@ function hasSibling(
 
 /**
  * Finds a task of another service that uses the same new volume, and returns the task's node.
- * Services that are deployed together share the data of such a volume from their first start on.
+ * Placing both tasks there lets services that are deployed together share the volume's data from
+ * the start.
  */
 function sharedHome(view: View, task: Task, placed: readonly Placed[]): Home | undefined {
   const names = localVolumes(task).filter((name) => !view.get("volume", name));

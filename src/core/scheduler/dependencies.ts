@@ -10,10 +10,9 @@ import type { View } from "../../model/view.ts";
 
 /**
  * Returns in one sentence why a service's tasks must not start yet; undefined when they may start.
- * `service_started` and `service_healthy` only count until the service has run once, so that it can
- * restart without its dependencies. `service_completed_successfully` counts again after each
- * update: the update waits for the job that prepares the service, unless that job was removed or
- * scaled to 0.
+ * `service_started` and `service_healthy` are only enforced until the service has run once, so that
+ * it can restart without its dependencies. `service_completed_successfully` is enforced again on
+ * each update: the new tasks wait for the setup job, unless that job was removed or scaled to 0.
  */
 export function waitsFor(view: View, serviceId: string | undefined): string | undefined {
   const service = serviceId === undefined ? undefined : view.get("service", serviceId);
@@ -25,7 +24,7 @@ export function waitsFor(view: View, serviceId: string | undefined): string | un
   for (const { name, condition } of dependencies) {
     if (ranBefore && condition !== "service_completed_successfully") continue;
     const other = view.byName("service", name);
-    // The job prepared the service once. Users may remove it afterwards or scale it to 0.
+    // The service has run before, so don't wait for a setup job that was removed or scaled to 0.
     if (ranBefore && (!other || hasNoReplicas(other))) continue;
     const state = other ? lackOf(view, other, condition) : "there is no such service";
     if (state !== undefined) reasons.push(`${name} (${state})`);
@@ -47,8 +46,8 @@ function hasRun(view: View, service: Service): boolean {
 }
 
 /**
- * Whether the newest spec that has run is the current spec. New tasks then only restart or move
- * existing tasks, so they must not wait for a dependency that was started again or has failed.
+ * Whether the service is unchanged since it last ran. If so, new tasks are only restarts or moves,
+ * and must not wait for a dependency that is running again or has failed.
  */
 function hasRunAsIs(view: View, service: Service): boolean {
   const versionOf = (task: Task) => task.SpecVersion?.Index ?? 0;
@@ -82,17 +81,16 @@ function lackOf(view: View, service: Service, condition: Condition): string | un
   return furthest ?? "no task yet";
 }
 
-/**
- * Whether a task belongs to the current run of a job. Always true for services that are no jobs.
- */
+/** Whether a task belongs to the current run of a job. Always true if the service is not a job. */
 function isCurrent(service: Service, task: Task): boolean {
   if (!isJobMode(modeOf(service.Spec))) return true;
   return (task.JobIteration?.Index ?? 0) === (service.JobStatus?.JobIteration.Index ?? 0);
 }
 
 /**
- * Whether a task has the service's current spec. After an update of a service that prepares others,
- * only tasks with the new spec count. Always true for jobs, whose runs `isCurrent` compares.
+ * Whether a task has the service's current spec. After a setup service is updated, only tasks with
+ * its new spec can satisfy its dependents. Always true for jobs: `isCurrent` checks their run
+ * number instead.
  */
 function hasSpecOf({ Spec }: Service, task: Task): boolean {
   if (isJobMode(modeOf(Spec))) return true;

@@ -23,13 +23,13 @@ export interface Filter {
 /** Why a node cannot take a task. Refusals with equal `what` are reported together. */
 export interface Refusal {
   readonly what: string;
-  /** The free amount of a resource that is short. */
+  /** If the node has too little of a resource: the amount that is free. */
   readonly free?: number;
   /**
    * Docker's term for this refusal, if `say` uses other words: scripts search for Docker's term.
    */
   readonly kind?: string;
-  /** The text for `count` nodes, none of which has more than `free`. */
+  /** The message for `count` refusing nodes. `free` is the largest free amount among them. */
   say(count: number, free: number): string;
 }
 
@@ -268,8 +268,8 @@ function platformFilter(platforms: readonly Platform[]): Filter {
 }
 
 /**
- * Refuses nodes for whose platform the image has no variant. If the spec does not list the image's
- * platforms, managers only learn this when a node rejects a task. They then avoid the node for a
+ * Refuses nodes whose platform the image does not support. If the spec does not list the image's
+ * platforms, managers only find out when a node rejects a task. They then avoid the node for a
  * while.
  */
 function variantFilter(image: string, nowMs: number): Filter {
@@ -292,9 +292,9 @@ function platformName({ Description }: Node): string {
 }
 
 /**
- * Lets two services swap host ports without blocking each other. The returned function tells
- * whether the given task may take the host ports of `other`. This is true if `other` belongs to
- * another service, and its replacement is still pending because no node fits.
+ * Lets two services swap host ports without a deadlock. The returned function tells whether the
+ * given task may take the host ports of task `other`. It may if `other` belongs to another service
+ * and is waiting for a replacement that fits on no node.
  */
 function swapsWith(
   view: View,

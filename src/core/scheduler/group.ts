@@ -31,7 +31,7 @@ export class PlacementGroup {
   #tree: SpreadTree | undefined;
   /** Nodes that pass all static filters, by id; they may be full at the moment. */
   readonly #candidates = new Map<string, Candidate>();
-  /** Why no node can take a task without a predecessor; reset when a task is placed. */
+  /** Cached reason why no node fits, for tasks without a predecessor. Cleared on each placement. */
   #reason: string | undefined;
 
   constructor(
@@ -65,7 +65,7 @@ export class PlacementGroup {
     const chosen = only === undefined
       ? this.#preferred(task.PreferredNodeID) ?? this.#best(tree, banned)
       : this.#preferred(only);
-    // The predecessor is not counted at this point, so the task can get the same named resources.
+    // The predecessor's load is subtracted here, so the task can claim the same named resources.
     const generic = chosen?.info.claim(task) ?? [];
     if (old && beside) this.#discount(tree, beside, task, old, 1);
     if (!chosen) {

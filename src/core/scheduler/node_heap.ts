@@ -4,10 +4,7 @@ import type { NodeInfo } from "./node_info.ts";
 /** A node as a candidate for the tasks of one service. */
 export interface Candidate {
   readonly info: NodeInfo;
-  /**
-   * Position among all nodes by id. This is the last tie-breaker, so that every run decides the
-   * same.
-   */
+  /** The node's rank when sorted by id. This last tie-breaker makes placement deterministic. */
   readonly order: number;
   /** Recent failures of the service's spec version on this node. */
   readonly failures: number;

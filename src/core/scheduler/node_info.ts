@@ -19,7 +19,9 @@ const MAX_FAILURES_KEPT = 4 * MANY_FAILURES;
  * forgotten.
  */
 const MAX_MISSING = 256;
-/** Outdated failures are removed if more service versions than this have failures on a node. */
+/**
+ * Expired failures are pruned once a node has failure records for more service versions than this.
+ */
 const MAX_FAILING_SERVICES = 64;
 
 /**
@@ -42,8 +44,9 @@ export class NodeInfo {
   readonly #failures = new Map<string, number[]>();
 
   /**
-   * What this node lacks, with the time in milliseconds until which it counts as missing. Keys are
-   * host paths, and `image NAME` for images without a variant for this node's platform.
+   * Host paths and images that are missing on this node, each with the expiry time of its entry in
+   * milliseconds. An image's key is `image NAME`; the image has no variant for this node's
+   * platform.
    */
   readonly #missing = new Map<string, number>();
 
@@ -154,8 +157,8 @@ export class NodeInfo {
   }
 
   /**
-   * The generic resources that a task would get here: free names as far as the node has them, and a
-   * count for the rest.
+   * The generic resources that a task would get here: named resources while the node has free ones,
+   * and an anonymous count for the rest.
    */
   claim(task: Task): GenericResource[] {
     return (task.Spec.Resources?.Reservations?.GenericResources ?? NONE).flatMap(
@@ -259,9 +262,9 @@ function missingVariants(task: Task): string[] {
 }
 
 /**
- * Whether `path` can come from `source`, in which a template stands for any text. Takes time in
- * proportion to the path's length. A regular expression could be kept busy for ever by a path from
- * a malicious node.
+ * Whether `path` matches `source`, where each `{{…}}` template is a wildcard. Runs in time linear
+ * in the path's length. With a regular expression, a path from a malicious node could cause
+ * catastrophic backtracking.
  */
 function templateMatches(source: string, path: string): boolean {
   const [first = "", ...others] = source.split(/\{\{.*?\}\}/);

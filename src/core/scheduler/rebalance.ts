@@ -31,8 +31,8 @@ export interface RebalanceScope {
 /** Limit of moves in one plan; the next plan continues from there. */
 const MAX_MOVES = 1_000;
 /**
- * A move needs at least this difference between the two nodes' numbers of tasks. A smaller
- * difference does not justify stopping a healthy task.
+ * A task only moves if its node has at least this many more tasks than the target node. A smaller
+ * imbalance does not justify stopping a healthy task.
  */
 const MIN_DIFFERENCE = 2;
 
@@ -102,7 +102,7 @@ function bestMove(
     if (!task) continue;
     const { NodeID: _, Relocate: __, Replaces: ___, ...fresh } = task;
     const group = new PlacementGroup(view, infos, byId, fresh, scope.nowMs);
-    // Without the task itself, its node and zone have one task less.
+    // Choose the best node as if the task were not yet running on its current node and zone.
     from.unbook(task.ID);
     const place = group.place(fresh);
     from.book(task);
@@ -112,7 +112,7 @@ function bestMove(
     const [here, there] = [from.countOf(service.ID), to.countOf(service.ID)];
     if (here - there < MIN_DIFFERENCE) continue;
     from.unbook(task.ID);
-    // The task keeps its `NodeID`, by which `movable` recognises a task that already moves.
+    // The task keeps its old `NodeID`. That is how `movable` sees that its move is already planned.
     to.book(task);
     return {
       taskId: task.ID,

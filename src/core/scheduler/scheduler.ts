@@ -17,7 +17,7 @@ export interface Schedule {
   readonly wakeAtMs?: number;
 }
 
-/** Shortest time between two updates of a waiting task's reason, whose numbers change often. */
+/** Minimum interval between updates of a pending task's reason. The numbers in it change often. */
 const REASON_REFRESH_MS = 10_000;
 
 /**
@@ -144,9 +144,9 @@ export class Scheduler {
           placed.push({ ...result, task: object });
           changes.push({ op: "update", table: "task", object });
         } else if (isEarly && task.DesiredState === "ready" && task.Status.Err === undefined) {
-          // A node that has not reconnected yet may have room, so store no reason. The orchestrator
-          // would conclude from a reason that no node has room, and would stop the old task on a
-          // drained node before the new one is ready.
+          // A node that has not reconnected yet may have room, so don't record an error yet. The
+          // orchestrator would take the error to mean that no node has room, and would stop the old
+          // task on a drained node before its replacement is ready.
           continue;
         } else if (task.Status.Err !== result) {
           const due = refreshAtMs(task);

@@ -5,7 +5,8 @@ import { NodeHeap } from "./node_heap.ts";
 import type { Candidate } from "./node_heap.ts";
 
 /**
- * The nodes with one value of a spread label. Only the innermost level has candidates in its heap.
+ * The nodes that share one value of a spread label. Only leaf branches have candidates in their
+ * heap.
  */
 interface Branch {
   readonly value: string;

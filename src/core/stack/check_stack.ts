@@ -5,10 +5,13 @@ import { convertService } from "./convert_service.ts";
 import { nearest } from "./keys.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
 
-/** Throws FleetError invalid, with the place of the deepest part of `path` that a file contains. */
+/**
+ * Throws FleetError invalid with the source location of `path`, or of its nearest ancestor that
+ * appears in a file.
+ */
 type Fail = (path: readonly string[], message: string) => never;
 
-/** Reports the message to the user with the place of `path`, as in {@link Fail}, and continues. */
+/** Like {@link Fail}, but only reports the message to the user and does not throw. */
 type Note = (path: readonly string[], message: string) => void;
 
 /**
@@ -60,8 +63,8 @@ export function checkReferences(file: StackFile, fail: Fail, note: Note): void {
 }
 
 /**
- * Reports services with `restart: no`. As with Docker's client, the cluster's default applies to
- * them, and a container that has ended starts again.
+ * Warns about services with `restart: no`. As with Docker's client, they get the cluster's default
+ * restart policy, so their containers do restart after exiting.
  */
 export function noteRestarts(file: StackFile, note: Note): void {
   for (const [service, { restart, deploy }] of Object.entries(file.services)) {
@@ -74,8 +77,8 @@ export function noteRestarts(file: StackFile, note: Note): void {
 }
 
 /**
- * Placeholder for a stack name that is not known yet. It is short, so that no service name exceeds
- * its limit because of it.
+ * Placeholder for a stack name that is not known yet. It is short, so that it never pushes a
+ * service name over the length limit.
  */
 const UNNAMED = "s";
 

@@ -31,8 +31,7 @@ export function configText(
     aliasDuplicateObjects: false,
     schema: "yaml-1.1",
   });
-  // Docker's parser reads more unquoted texts as numbers than YAML 1.1 does, such as 0o755. Quote
-  // them.
+  // Quote strings such as 0o755, which Docker's parser reads as numbers although YAML 1.1 does not.
   visit(yaml, {
     Scalar(_key, node) {
       if (typeof node.value !== "string" || scalarValue(node.value) === node.value) return;
@@ -54,8 +53,8 @@ export function configText(
 }
 
 /**
- * The values with escaped dollar signs, so that replacing variables gives the same values again.
- * Keys never have variables.
+ * Escapes the dollar signs in all values, so that interpolation restores the original values. Keys
+ * are never interpolated and need no escaping.
  */
 function withoutVariables(value: unknown): unknown {
   if (typeof value === "string") return value.replaceAll("$", "$$$$");
@@ -120,7 +119,10 @@ function dependsDocument(depends: NonNullable<ServiceEntry["depends_on"]>): unkn
   return plain ? Object.keys(depends) : mapped(depends);
 }
 
-/** Leaves out the `test` of a disabled check. Merged files can have both, but one file must not. */
+/**
+ * Omits `test` from a disabled health check. Merging files can produce both `test` and `disable`,
+ * but a single file must not have both.
+ */
 function healthDocument(healthcheck: Healthcheck): unknown {
   const { test: _, ...rest } = healthcheck;
   return withDurations(healthcheck.disable ? rest : healthcheck);

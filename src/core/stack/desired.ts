@@ -20,9 +20,9 @@ export interface NetworkRequest {
 }
 
 /**
- * The objects that a stack needs in the cluster. They refer to each other by name, not by id. They
- * are sorted by name, but secrets come before configs, and a service comes after the services that
- * it depends on.
+ * The objects that a stack needs in the cluster. They refer to each other by name, not by id. The
+ * lists are sorted by name, with two exceptions: secrets precede configs, and a service follows its
+ * dependencies.
  */
 export interface DesiredStack {
   readonly name: string;
@@ -87,7 +87,7 @@ function networkRequest(stack: string, key: string, file: StackFile): NetworkReq
   };
 }
 
-/** Names of the services, each after those that it depends on; cycles were refused before. */
+/** Service names in dependency order. Validation has already rejected cycles. */
 function inOrder({ services }: StackFile): string[] {
   const out = new Set<string>();
   const add = (name: string) => {

@@ -21,7 +21,7 @@ const MAX_ENTRIES = 10;
 
 /**
  * Lists the differences between the running spec and a new one, with the API's field names.
- * Different spellings of the same meaning do not count. Both specs must refer to networks in the
+ * Equivalent ways to write a value are treated as equal. Both specs must refer to networks in the
  * same way, by name or by id.
  */
 export function specDifferences(before: ServiceSpec, after: ServiceSpec): FieldChange[] {
@@ -57,7 +57,7 @@ function modeText(spec: ServiceSpec): string {
     : mode;
 }
 
-/** Adds a change to `out` for each innermost member that differs. A list counts as one member. */
+/** Adds a change to `out` for each leaf field that differs. A list is treated as one leaf. */
 function compare(
   field: string,
   before: unknown,
@@ -73,8 +73,8 @@ function compare(
     return;
   }
   out.push({
-    // The prefix `ContainerSpec.` is only shown for labels, because a service has labels of its
-    // own.
+    // Strip the `ContainerSpec.` prefix, except where it tells container labels from service
+    // labels.
     field: field.replace(/^ContainerSpec\.(?!Labels)/, ""),
     ...(isList(before) && isList(after)
       ? entries(before ?? [], after ?? [])
@@ -106,7 +106,10 @@ function entries(
   return { before: joined(gone), after: joined(added) };
 }
 
-/** The entries of `list` that `other` lacks, as texts. Repeated entries count one by one. */
+/**
+ * The entries of `list` that `other` lacks, as texts. Each duplicate needs its own match in
+ * `other`.
+ */
 function without(list: readonly unknown[], other: readonly unknown[]): string[] {
   const left = other.map(full);
   return list.map(full).filter((item) => {

@@ -55,7 +55,7 @@ export function readDifferently(text: string): string[] {
  * Parses a `.env` file, or one of `--env-file`, in the compose specification's format. Quotes are
  * removed, ` #` begins a comment, and `export` may come first. Values can use variables of `lookup`
  * and of earlier lines, unless they have single quotes; values in double quotes can have escapes.
- * `onUnset` is called for each variable that a value uses, but that is unset and has no default.
+ * `onUnset` is called for each reference to an unset variable without a default.
  * @throws FleetError invalid
  */
 export function parseDotEnv(
@@ -124,8 +124,9 @@ export function parseDotEnv(
 const LINE_END = /\s*?(#.*)?(\n|$)/y;
 
 /**
- * The position of the quote that ends a value, or -1. A backslash escapes a quote. But in single
- * quotes, the last quote before the end of the line or a comment always ends the value: `'C:\'`.
+ * The position of the quote that ends a value, or -1. A backslash escapes a quote. The exception is
+ * a single quote followed only by a comment or the end of the line: it always closes the value, as
+ * in `'C:\'`.
  */
 function closingQuote(text: string, from: number, quote: string): number {
   const endsLine = (at: number) => {

@@ -26,16 +26,16 @@ export interface RunningStack {
    */
   readonly networks: Readonly<Record<string, NetworkEntry>>;
   /**
-   * The stack's own configs whose content a compose file can hold, by name. In the exported file,
-   * all other configs are `external`.
+   * The stack's own configs that can be inlined in a compose file, by name. All other configs are
+   * exported as `external`.
    */
   readonly configs: Readonly<Record<string, Pick<FileEntry, "content" | "labels">>>;
 }
 
 /**
- * The compose file of a running stack. Deploying the file changes only settings that a compose file
- * cannot express. Secrets are external, because their data cannot be read; objects that do not
- * belong to the stack are external as well.
+ * The compose file of a running stack. Deploying the file changes nothing, except for settings that
+ * a compose file cannot express. Secrets are external, because their data cannot be read; objects
+ * that do not belong to the stack are external as well.
  */
 export function exportStack(stack: string, running: RunningStack): StackFile {
   const services: Record<string, ServiceEntry> = {};
@@ -85,8 +85,8 @@ function shortName(stack: string, name = ""): string {
 }
 
 /**
- * An object's key is its short name, or its whole name if the short one is the name of another
- * object.
+ * An object's key in the file is its name without the stack prefix. If that collides with another
+ * object's name, the key is the full name.
  */
 function keysOf(stack: string, services: readonly ServiceSpec[]): Keys {
   const keys = (namesIn: (task: TaskSpec) => readonly (string | undefined)[] | undefined) => {
@@ -172,7 +172,7 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
   });
 }
 
-/** A copy that can be changed. */
+/** Returns a mutable copy. */
 function texts(of: Readonly<Record<string, string>> | undefined): Record<string, string> {
   return { ...of };
 }

@@ -4,9 +4,9 @@ import { absolutePath, folderOf } from "./paths.ts";
 import type { Places } from "./paths.ts";
 import type { StackFile } from "./stack_file.ts";
 
-/** Depth of files that include each other. */
+/** Maximum nesting depth of `include`. */
 export const MAX_INCLUDES = 16;
-/** Total number of included files, however they include each other. */
+/** Maximum number of included files in total, across all nesting levels. */
 export const MAX_INCLUDED_FILES = 200;
 
 /** One entry of `include`: a separate project, whose relative paths start at its own folder. */
@@ -16,8 +16,9 @@ export interface Include {
   readonly paths: readonly string[];
   readonly folder: string;
   /**
-   * Absolute paths of files with values for variables that the including project does not set.
-   * Without such files, the `.env` file of the included project's folder is used, if there is one.
+   * Absolute paths of env files, which supply the variables that the including project does not
+   * set. If none are given, the `.env` file of the included project's folder is used, if there is
+   * one.
    */
   readonly envFiles: readonly string[] | undefined;
 }
@@ -82,7 +83,7 @@ export function withIncluded(own: StackFile, included: StackFile, at: Cursor): S
   return out as unknown as StackFile;
 }
 
-/** A text that is equal for equal declarations, whatever the order of their keys. */
+/** A canonical string for comparing declarations, independent of the order of their keys. */
 function meaning(entry: unknown): string {
   return JSON.stringify(
     entry,

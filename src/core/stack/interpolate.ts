@@ -5,8 +5,8 @@ import type { Path, Source, Value, Values } from "./yaml_source.ts";
 export type Lookup = (name: string) => string | undefined;
 
 /**
- * Top-level keys whose values may have variables. `version`, `x-…` and all keys are taken
- * literally.
+ * Top-level sections whose values are interpolated. `version`, `x-…` sections and mapping keys are
+ * never interpolated.
  */
 const SECTIONS = new Set([
   "name",
@@ -17,7 +17,7 @@ const SECTIONS = new Set([
   "secrets",
   "configs",
 ]);
-/** Depth of defaults within defaults: `${A:-${B:-…}}`. */
+/** Maximum nesting depth of defaults, as in `${A:-${B:-…}}`. */
 const MAX_NESTING = 32;
 
 /**

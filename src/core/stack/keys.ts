@@ -14,7 +14,10 @@ export interface Keys {
   readonly refused?: Readonly<Record<string, string>>;
 }
 
-/** The known entries of a mapping that have a value. Other keys are refused or remarked on. */
+/**
+ * Returns the mapping's entries with a known key and a value. Other keys cause an error or a
+ * warning.
+ */
 export function checkedEntries(at: Cursor, keys: Keys): [string, Cursor][] {
   const out: [string, Cursor][] = [];
   for (const [key, value] of at.entries()) {
@@ -33,7 +36,7 @@ export function checkedEntries(at: Cursor, keys: Keys): [string, Cursor][] {
   return out;
 }
 
-/** Words with more mistyped characters get no suggestion. */
+/** Maximum edit distance for a "did you mean" suggestion. */
 const MAX_DISTANCE = 2;
 
 export function nearest(word: string, words: readonly string[]): string | undefined {

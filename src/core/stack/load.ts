@@ -56,12 +56,13 @@ export interface LoadedStack {
   readonly file: StackFile;
   readonly remarks: Remarks;
   /**
-   * Values from included projects' own variable files, for variables that hold secrets and configs.
+   * Variables that hold the data of secrets and configs, if they were set in the env file of an
+   * included project.
    */
   readonly variables: ReadonlyMap<string, string>;
 }
 
-/** Limit of services that extend each other in a row. */
+/** Maximum length of an `extends` chain. */
 const MAX_EXTENDS = 16;
 
 /**
@@ -89,7 +90,7 @@ async function loadWith(
   const file = { ...merged, services: active(merged.services, options.profiles ?? []) };
   checkReferences(file, loader.fail, loader.note);
   noteRestarts(file, loader.note);
-  // While `${…}` is kept there is no complete spec to check.
+  // Without interpolation the specs are incomplete, so they are not checked.
   const unset = [...loader.unset].sort().join(", ");
   if (options.interpolate !== false) {
     checkSpecs(options.stack ?? file.name, file, (path, message) =>
@@ -118,12 +119,12 @@ class Loader {
   readonly #extended = new Map<string, Source>();
   /** The `env_file` key that names each variable file. */
   readonly #named = new WeakMap<EnvFile, Cursor>();
-  /** The files that lead to the current ones by `include`, outermost first. */
+  /** The chain of files that included the current files, outermost first. */
   readonly #trail: readonly string[];
 
   /**
-   * With `outer`, the new loader reads files that a file of `outer` includes, and adds its remarks
-   * to those of `outer`.
+   * `outer` is the loader of the including file, if there is one. Both loaders share one list of
+   * remarks.
    */
   constructor(options: LoadOptions, outer?: Loader, trail: readonly string[] = []) {
     this.#options = options;
@@ -135,14 +136,15 @@ class Loader {
   }
 
   /**
-   * Reads the files and merges each over the one before. `cleared` lists the paths that are reset
-   * by files which are merged over the result.
+   * Reads the files and merges each over the one before. The result may itself be overridden by
+   * later files; `cleared` lists the paths that those files reset.
    */
   async readAll(texts: readonly ComposeText[], cleared: readonly Path[] = []): Promise<StackFile> {
     const sources = texts.map(({ name, text }) => this.#source(name, text));
     let merged: StackFile | undefined;
     for (const [i, source] of sources.entries()) {
-      // Remove reset parts before reading, so that files that only these parts name are not read.
+      // Drop the parts that later files reset now, so that files referenced only there are never
+      // opened.
       const later = [...sources.slice(i + 1).flatMap((one) => one.cleared), ...cleared];
       const file = await this.#read({ ...source, root: withoutPaths(source.root, later) }, later);
       merged = merged ? mergeFiles([withoutPaths(merged, source.cleared), file]) : file;
@@ -242,8 +244,8 @@ class Loader {
   }
 
   /**
-   * Keeps the value of a variable that holds a secret or config. The data is read later, when the
-   * included project's variables are gone.
+   * Saves the value of a variable that holds a secret or config. The data is read later, when the
+   * included project's variables are no longer in scope.
    */
   #keepVariable(at: Cursor, name: string, included: Lookup): void {
     const value = included(name);
@@ -257,7 +259,7 @@ class Loader {
     this.shared.variables.set(name, value);
   }
 
-  /** Reads a file. @throws FleetError invalid at the place that names the file */
+  /** Reads a file. @throws FleetError invalid, with the location of the reference to the file */
   async #text(at: Cursor, path: string): Promise<string> {
     try {
       return await this.#options.readText(path);
@@ -276,7 +278,8 @@ class Loader {
   };
 
   /**
-   * Adds the place of the deepest part of `path` that a file contains; the last such file counts.
+   * Prefixes the message with the source location of `path`, or of its nearest ancestor that
+   * appears in a file. If several files contain it, the last file wins.
    */
   #placed(path: readonly string[], message: string): string {
     for (let length = path.length; length > 0; length--) {

@@ -388,7 +388,7 @@ Deno.test("an included project's variables come from its .env, or from the files
     ["Variables from /work/db/.env: OTHER, TAG"],
   ]);
   // Files named by `env_file` replace the project's `.env`. With `project_directory`, the `.env`
-  // file in that folder counts.
+  // file in that folder is used.
   deepStrictEqual(await db("{path: db/compose.yml, env_file: vars.env}"), ["d:3", "", []]);
   deepStrictEqual(
     (await db("{path: plain/compose.yml, project_directory: db}")).slice(0, 2),
@@ -531,8 +531,8 @@ Deno.test("specs that the managers would refuse are reported with file, line and
     await refusal("services:\n  web:\n    image: a:${TAG}"),
     /^a\.yml:3:5: services\.web\.image: "a::latest" is not a valid repository\/tag \(not set: TAG\)$/,
   );
-  // The place is in the file that has the mistake; a value that another file replaces is no
-  // mistake.
+  // The error points to the file with the invalid value. An invalid value that a later file
+  // overrides causes no error.
   match(
     await refusal(["services:\n  web:\n    image: A", "services:\n  web:\n    user: x"]),
     /^a\.yml:3:5: services\.web\.image: /,

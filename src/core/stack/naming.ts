@@ -6,7 +6,7 @@ import type { ServiceEntry, StackFile } from "./stack_file.ts";
 
 /** Label with the stack's name on each of its objects. Docker's clients use it, too. */
 export const STACK_LABEL = "com.docker.stack.namespace";
-/** Label of a service with the image that its file sets, before a registry adds the digest. */
+/** Service label that records the image as written in the file, before its digest is resolved. */
 export const IMAGE_LABEL = "com.docker.stack.image";
 
 /** Whether a service still runs the image of its file, and not one that was set by hand since. */

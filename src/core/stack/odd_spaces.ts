@@ -6,8 +6,9 @@ const ODD_SPACE = /[\u00a0\u2007\u202f]/;
 const BEFORE_VALUE = /^[ \t-]*([^\s#-][^\s#]*: *)?$/;
 
 /**
- * Adds the place of a non-breaking space to the refusal of a compose file, because the user cannot
- * see this cause. `texts` has the files by name. Other errors are returned unchanged.
+ * If an invalid compose file contains a non-breaking space, adds its location to the error, because
+ * the character is invisible to the user. `texts` maps file names to contents. Other errors are
+ * returned unchanged.
  */
 export function withOddSpace(error: unknown, texts: ReadonlyMap<string, string>): unknown {
   if (!(error instanceof FleetError) || error.kind !== "invalid") return error;
@@ -16,7 +17,8 @@ export function withOddSpace(error: unknown, texts: ReadonlyMap<string, string>)
       const column = line.search(ODD_SPACE);
       if (column < 0) continue;
       const place = `${name}:${i + 1}:`;
-      // Values and comments may contain such spaces, so these count only in the refused line.
+      // Non-breaking spaces are legal in values and comments: report those only on the error's
+      // line.
       if (!BEFORE_VALUE.test(line.slice(0, column)) && !error.message.startsWith(place)) continue;
       const hint = `${place}${column + 1} has a non-breaking space: replace it with a plain one`;
       return new FleetError("invalid", `${error.message}; ${hint}`, { cause: error });

@@ -8,16 +8,16 @@ import { builtImage, nameOf, runsBuiltImage } from "./naming.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
 
 /**
- * A pasted text has no folder. Its resolved relative paths begin with this folder instead, so that
- * they can be recognised.
+ * A pasted compose file has no folder. Its relative paths are resolved under this placeholder, so
+ * that they can be recognised afterwards.
  */
 const NOWHERE = "/the-folder-of-the-file";
 /** Longest run of `..` with which a relative path is recognised. */
 const MAX_UP = 32;
 /**
- * One of the nested folders in which a pasted text seems to be. Each `..` removes one, so the
- * number that is left shows how many `..` the user wrote. No folder of a user may begin with this
- * name.
+ * Placeholder folder, nested `MAX_UP` times to form the pretend location of a pasted file. Each
+ * `..` removes one level, so the remaining levels show how many `..` the user wrote. The name must
+ * not be a prefix of a real folder's name.
  */
 const ABOVE = "/the-folder-above";
 const FOLDER = `${NOWHERE}${ABOVE.repeat(MAX_UP)}`;
@@ -93,8 +93,8 @@ async function load(
  * @throws FleetError invalid
  */
 export async function withoutSecretValues(stack: string, text: string): Promise<string> {
-  // Keep services with profiles, too. If one of them has a mistake, leave them all out, because
-  // they are not deployed.
+  // Load all profiles, so that their services are kept. If that fails, load without profiles: those
+  // services are not deployed, so their errors don't matter.
   const { file } = await load(stack, text, ["*"]).catch(() => load(stack, text));
   const entries = Object.entries(file.secrets);
   if (!entries.some(([, { content }]) => content !== undefined)) return text;
@@ -107,9 +107,9 @@ export async function withoutSecretValues(stack: string, text: string): Promise<
 }
 
 /**
- * The text to keep for a stack that was deployed from `texts`, so that the stack can be deployed
- * again without the files' folder and variables. This is the user's own text if it needs neither,
- * otherwise the merged file.
+ * The compose text to store for a stack deployed from `texts`. It must be deployable again without
+ * the original folder and variables. Returns the user's own text if that is self-contained, and the
+ * merged file otherwise.
  */
 export async function keptText(
   stack: string,
@@ -132,8 +132,8 @@ export async function keptText(
 }
 
 /**
- * A text that is equal for equal stacks. Data from files and the values of secrets do not count,
- * because they stay in the cluster.
+ * A canonical string for comparing stacks. File contents and secret values are left out, because
+ * the cluster stores them.
  */
 function meaning({ files, ...rest }: DesiredStack): string {
   const counted = files.map((

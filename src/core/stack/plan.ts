@@ -47,8 +47,8 @@ export interface ServicePlan {
   /** Whether the registry is asked for the image's digest. */
   readonly resolveImage: boolean;
   /**
-   * The new spec with the image that runs now, for when no registry answers. Undefined if the file
-   * names another image.
+   * Fallback for when no registry answers: the new spec, but with the currently running image.
+   * Undefined if the file names another image.
    */
   readonly asItRuns?: ServiceSpec;
 }
@@ -62,8 +62,8 @@ export interface StackPlan {
 }
 
 /**
- * Compares a stack's files with the cluster. `mark` contains labels that all services get. Only
- * services that have these labels already can be in `gone`.
+ * Compares a stack's files with the cluster. The labels in `mark` are added to every service. An
+ * existing service is only listed in `gone` if it already has these labels.
  */
 export function planStack(
   desired: DesiredStack,
@@ -136,8 +136,8 @@ function planService(
 
 /**
  * Completes the plan after the registry was asked. If the registry has answered, `spec` has the
- * image's digest. Otherwise, an image that the file did not change stays as it runs, so that an
- * unavailable registry causes no replacement.
+ * image's digest. Otherwise, the running image is kept unless the file changed it, so that a
+ * registry outage does not replace any tasks.
  */
 export function withResolvedImage(
   plan: ServicePlan,
@@ -175,9 +175,8 @@ const betweenRuns = (current: ServiceSpec, next: ServiceSpec): ServiceSpec =>
     : current;
 
 /**
- * Adds values that a service keeps although the file does not have them: its count of forced
- * updates, the number of replicas that its load has led to and, with `keepImage`, the image that
- * runs.
+ * Carries over values from the running service that are not in the file: the counter of forced
+ * updates, the autoscaled number of replicas and, with `keepImage`, the running image.
  */
 function continued(file: ServiceSpec, current: ServiceSpec, keepImage: boolean): ServiceSpec {
   const wanted = keepScaled(file, current);

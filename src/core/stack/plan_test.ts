@@ -125,7 +125,7 @@ Deno.test("a difference shows whether it replaces tasks, how many, and why", asy
     "    Labels.a: b",
     "    Mode: 3 replicas -> 5 replicas",
   ]);
-  // Unlike labels of the service, labels of its containers replace tasks.
+  // Changing a container label replaces tasks, unlike changing a service label.
   deepStrictEqual(await lines(BASE, BASE.replace("replicas: 3}", "replicas: 3}, labels: {a: b}")), [
     "service shop_db: no change",
     "service shop_web: replaces 3 tasks because of ContainerSpec.Labels.a",

@@ -48,7 +48,7 @@ function portsOf(spec: ServiceSpec | undefined): string[] {
     .map(({ Protocol, PublishedPort }: PortConfig) => `${PublishedPort}/${Protocol ?? "tcp"}`);
 }
 
-/** Labels that cannot be read count as none: the managers refuse the service. */
+/** The service's domains. Empty if its labels are invalid; the managers will reject the service. */
 function domainsOf(spec: ServiceSpec | undefined): string[] {
   try {
     return spec ? domainsIn(spec, { traefik: true }).domains.map(domainName) : [];

@@ -31,7 +31,7 @@ export function readNetwork(at: Cursor): NetworkEntry {
 }
 
 /**
- * The entry of an `external` object, which exists already: only its name counts, as in Docker's
+ * The entry of an `external` object, which exists already: only its name is used, as in Docker's
  * clients.
  */
 function existing(

@@ -16,8 +16,8 @@ export interface Source {
   readonly name: string;
   readonly root: Values;
   /**
-   * Paths with `!reset` or `!override`. Their values in earlier files and in extended services do
-   * not count.
+   * Paths with `!reset` or `!override`. Their values from earlier files and from extended services
+   * are discarded.
    */
   readonly cleared: readonly Path[];
   /**
@@ -30,11 +30,11 @@ export interface Source {
 
 const MAX_BYTES = 4 * 1024 * 1024;
 /**
- * Values in one file after its aliases are expanded: far more than in any real stack, and far fewer
- * than in an alias bomb.
+ * Maximum number of values in one file after alias expansion: far more than in any real stack, and
+ * far fewer than in an alias bomb.
  */
 const MAX_VALUES = 100_000;
-/** Depth of nested maps and lists. */
+/** Maximum nesting depth of maps and lists. */
 const MAX_DEPTH = 64;
 const TOO_DEEP = `nested too deeply (at most ${MAX_DEPTH} levels)`;
 const SEVERAL = "more than one document (---) in a file: use separate files, each with its own -c";
@@ -98,7 +98,7 @@ class Reader {
   readonly #document: Document.Parsed;
   readonly #lineCounter: LineCounter;
   readonly #places = new Map<string, string>();
-  /** The nodes that are being read. An alias to one of them would never end. */
+  /** The YAML nodes currently being read. An alias to one of them would recurse for ever. */
   readonly #open = new Set<Node>();
   #values = 0;
 

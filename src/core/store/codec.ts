@@ -77,8 +77,8 @@ export function decodeSnapshot(
     [T in TableName]: Objects[T][];
   };
   let head: { index: number } | undefined;
-  // Line by line, because the whole text and a list of its lines would take memory beside the bytes
-  // and the objects.
+  // Decode line by line to save memory: the whole text and its split lines would be two more copies
+  // of the data.
   for (const line of linesOf(checkedBody(bytes, "snapshot"))) {
     if (!head) {
       head = JSON.parse(line) as { index: number };

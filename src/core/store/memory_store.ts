@@ -51,7 +51,7 @@ export class MemoryStore implements View {
   readonly #tasksByNode = new Map<string, Map<string, Task>>();
   readonly #waitingTasks = new Map<string, Task>();
   readonly #attachedTasks = new Map<string, Task>();
-  /** Task id of each container. If several tasks name the same container, the first one counts. */
+  /** Task id of each container. If several tasks name the same container, the first task wins. */
   readonly #tasksByContainer = new Map<string, string>();
   readonly #shared = new SharedParts();
   readonly #listeners = new Set<(changes: readonly Applied[], index: number) => void>();
@@ -107,8 +107,8 @@ export class MemoryStore implements View {
   }
 
   /**
-   * Applies one committed entry. Its changes were checked when they were proposed, so a change that
-   * does not fit is a broken invariant.
+   * Applies one committed entry. Its changes were checked when they were proposed, so a conflict
+   * with the current state is a bug.
    */
   apply(index: number, changes: readonly Change[]): void {
     assert(index > this.#index, `entry ${index} applied after ${this.#index}`);
