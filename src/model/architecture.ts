@@ -27,7 +27,7 @@ export function runsArchitecture(machine: string | undefined, image: string | un
 }
 
 /**
- * Part of a task's error when its image is for other machines. The scheduler recognises such errors
- * by this text.
+ * Part of a task's error when its image does not support the node's platform. The scheduler
+ * recognises such errors by this text.
  */
 export const NO_VARIANT = "has no variant for";

@@ -5,7 +5,8 @@ import { metaFields } from "./meta.ts";
 /**
  * Who signed a certificate:
  * - `public`: an ACME authority, such as Let's Encrypt.
- * - `cluster`: the cluster itself, for private names, and for others until an authority has signed.
+ * - `cluster`: the cluster itself. Used for private names, and as a stopgap for public names until
+ *   an authority issues a certificate.
  * - `own`: any authority; a user supplied the certificate.
  */
 export const SIGNERS = ["public", "cluster", "own"] as const;
@@ -56,7 +57,7 @@ export const WebSettings = obj({
         Key: str,
         URL: str,
         Thumbprint: str,
-        /** The mail address that the authority has: empty for none, absent if unknown. */
+        /** The e-mail address registered with the authority: empty for none, absent if unknown. */
         Email: opt(str),
       }),
     ),

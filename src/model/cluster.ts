@@ -55,8 +55,8 @@ export type IssuedToken = Infer<typeof IssuedToken>;
 const REBALANCE_POLICIES = ["never", "on-join"] as const;
 
 /**
- * fleet's own settings. They are separate from Docker's SwarmSpec, because a stock client that
- * changes the SwarmSpec writes it back without fields that it does not know.
+ * fleet's own settings. They are separate from Docker's SwarmSpec, because a stock Docker client
+ * drops unknown fields when it updates the SwarmSpec.
  */
 export const Policy = obj({
   /** Whether running tasks move to a node that joined or came back; never by default. */
@@ -76,7 +76,7 @@ export const Policy = obj({
 });
 export type Policy = Infer<typeof Policy>;
 
-/** An open request of a user, or of the policy `on-join`, to spread tasks evenly over nodes. */
+/** A pending request to spread tasks evenly over nodes, from a user or the `on-join` policy. */
 export const RebalanceRequest = obj({
   ID: str,
   /** Limits the request to this service; all services by default. */
@@ -161,8 +161,8 @@ export const Cluster = obj({
   Policy: opt(Policy),
   Rebalances: opt(list(RebalanceRequest)),
   /**
-   * Internal: digests of managers' keys that were exposed, with the time by which the certificates
-   * for these keys have expired.
+   * Internal: digests of compromised manager keys, each with the time by which all its certificates
+   * will have expired.
    */
   BlockedKeys: opt(map(str)),
   /** Internal: logins that all nodes use for pulls. */

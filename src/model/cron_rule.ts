@@ -21,17 +21,17 @@ const EVERY = "@every ";
 const SECOND_MS = 1_000;
 /** Longer than any time zone has ever moved its clock, forward or back. */
 const MAX_SHIFT_MS = 48 * 3_600_000;
-/** Limit for the passes of one search; each pass skips ahead to shortly before a due time. */
+/** Maximum iterations of one search. Each iteration skips ahead to shortly before a due time. */
 const MAX_PASSES = 1_000;
 
 /**
  * Reads a cron expression: five fields, six with seconds first, a nickname such as `@daily`, or
  * `@every 5m`. The fields name times on the clock of `zone`.
  *
- * If the clock skips a due time, the run is due later by the length of the jump: at 3:30 instead of
- * 2:30. If the clock shows a due time twice, the run is due the first time. So a daily run happens
- * once on every day. A rule for every hour follows the elapsed time instead: if the clock repeats
- * an hour, the rule is due in both hours.
+ * Daylight saving: if the clock jumps over a due time, the run is postponed by the length of the
+ * jump, for example from 2:30 to 3:30. If a due time occurs twice, only the first occurrence
+ * triggers a run. A daily rule therefore runs exactly once a day. Hourly rules follow elapsed time
+ * instead, so they run in both occurrences of a repeated hour.
  *
  * @throws FleetError invalid
  */
@@ -101,8 +101,8 @@ interface ClockRule {
 }
 
 /**
- * Finds the next due time. It searches from one change of the zone's offset to the next, because
- * clock times and instants differ by a constant between two changes.
+ * Finds the next due time. Searches one period of constant UTC offset at a time, so that converting
+ * local time to UTC is a simple subtraction.
  */
 function nextOnClock({ nextOn, hourly, zone }: ClockRule, afterMs: number): number | undefined {
   let fromMs = Math.floor(afterMs) + 1;

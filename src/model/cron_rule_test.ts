@@ -70,8 +70,8 @@ Deno.test("every day of a year has exactly one daily run, in zones with differen
     for (let ms = rule.next(expected[0]! - 1)!; ms < endMs; ms = rule.next(ms)!) found.push(ms);
     assert.equal(found.length, expected.length, zone);
     for (const [i, ms] of found.entries()) {
-      // If the clock skips the due time, `expected` has the end of the jump, and the run is due
-      // less than an hour later.
+      // If daylight saving skips the due time, `expected` is the moment just after the jump. The
+      // actual run may be due up to an hour after that.
       assert.ok(ms >= expected[i]! && ms - expected[i]! < 3_600_000, `${zone} ${new Date(ms)}`);
     }
   }

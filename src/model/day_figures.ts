@@ -4,8 +4,8 @@ import { DAY_STEPS } from "./day_steps.ts";
 import type { DayKind } from "./day_steps.ts";
 
 /**
- * Figures of a node or a service: one for each 5-minute step of the last day, oldest first. -1
- * stands for a missing figure.
+ * Metrics of a node or a service: one value for each 5-minute step of the last day, oldest first.
+ * -1 means no data.
  */
 export const DayFigures = obj({
   /** Number of the newest 5-minute step, counted from 1970. */

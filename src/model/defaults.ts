@@ -48,7 +48,7 @@ export function updateConfigOf(spec: ServiceSpec, rollback: boolean): Required<U
   return config.Monitor === 0 ? { ...config, Monitor: DEFAULT_UPDATE.Monitor } : config;
 }
 
-/** The endpoint with the defaults that Docker's answers include. */
+/** The endpoint with the defaults that Docker's API responses include. */
 export function shownEndpoint(endpoint: EndpointSpec): EndpointSpec {
   return {
     ...endpoint,
@@ -66,8 +66,8 @@ export function shownPort<P extends PortConfig>(port: P): P {
 }
 
 /**
- * Adds the defaults that Docker's answers include. They leave out `Delay` and `Monitor` unless the
- * user has set them.
+ * Adds the defaults that Docker's API responses include. Docker omits `Delay` and `Monitor` unless
+ * the user has set them.
  */
 function shownUpdate(config: UpdateConfig): UpdateConfig {
   return {
@@ -88,9 +88,9 @@ export function shownRestart(policy: RestartPolicy): RestartPolicy {
 }
 
 /**
- * A spec as in Docker's answers: the restart policy, the update settings and the endpoint get
- * defaults for missing fields, but only if the spec has these parts. Some programs need the
- * defaults: Traefik skips a service without an endpoint mode.
+ * A spec as Docker's API returns it. If the spec has a restart policy, update settings or an
+ * endpoint, their missing fields are filled with defaults. Some programs need the defaults: Traefik
+ * skips a service without an endpoint mode.
  */
 export function shownSpec(spec: ServiceSpec): ServiceSpec {
   const { EndpointSpec: endpoint, UpdateConfig: update, RollbackConfig: rollback } = spec;
@@ -106,7 +106,7 @@ export function shownSpec(spec: ServiceSpec): ServiceSpec {
   };
 }
 
-/** The restart policy as in Docker's answers, which leave out the window unless it was given. */
+/** The restart policy as Docker's API returns it: without `Window`, unless the user set it. */
 function shownPolicy(spec: ServiceSpec): RestartPolicy {
   const { Window, ...policy } = restartPolicyOf(spec);
   return spec.TaskTemplate?.RestartPolicy?.Window === undefined ? policy : { ...policy, Window };

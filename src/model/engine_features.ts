@@ -13,8 +13,8 @@ const ENDPOINT_IFNAME = "com.docker.network.endpoint.ifname";
 
 /**
  * The features of a task that Docker Engine 20.10, the oldest supported version, would ignore;
- * newest first. `BindOptions.CreateMountpoint` is left out, because an engine without this feature
- * refuses the task if the path is missing.
+ * newest first. `BindOptions.CreateMountpoint` is not listed, because it does not fail silently: an
+ * older engine refuses the task if the path is missing.
  */
 export function engineFeatures({ ContainerSpec: container, Networks }: TaskSpec): EngineFeature[] {
   const mounts = container?.Mounts ?? [];

@@ -25,7 +25,7 @@ export interface ExchangeMessage {
   readonly headers?: ExchangeRequest["headers"];
   /** The exchange's id; only set if the exchange can be resumed. */
   readonly id?: string;
-  /** Resumes the exchange `id`, of which the sender has received this many bytes. */
+  /** Set when resuming exchange `id`: the number of bytes that the sender has already received. */
   readonly received?: number;
   /** Repeats `method` and `headers` for nodes of fleet 0.1, which read them here. */
   readonly exchange?: Pick<ExchangeRequest, "method" | "headers">;
@@ -36,9 +36,9 @@ const PLAIN_QUERY = /^(\?[\w=&.%:+,-]*)?$/;
 const ANY_QUERY = /^(\?[!-~]*)?$/;
 
 /**
- * The requests about a task's container that its node allows, with the form of their query.
- * Managers may do anything in these containers, because they decide what runs there, but they have
- * no root access to the node.
+ * Allowlist of requests for a task's container, each with a pattern for its query string. Managers
+ * may do anything inside these containers, because they decide what runs there. They do not get
+ * root access to the node.
  */
 const CONTAINER_REQUESTS: ReadonlyMap<string, RegExp> = new Map([
   ["GET json", PLAIN_QUERY],
@@ -55,7 +55,7 @@ const CONTAINER_REQUESTS: ReadonlyMap<string, RegExp> = new Map([
   ["GET changes", NO_QUERY],
   ["GET export", NO_QUERY],
 ]);
-/** The requests that a node allows about commands in its tasks' containers. */
+/** Allowlist of requests for exec commands in the containers of a node's tasks. */
 const EXEC_REQUESTS: ReadonlyMap<string, RegExp> = new Map([
   ["POST start", NO_QUERY],
   ["POST resize", ANY_QUERY],

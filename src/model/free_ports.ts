@@ -30,7 +30,7 @@ export function withFreePorts(view: View, spec: ServiceSpec, before?: Service): 
       taken.add(portKey({ ...port, PublishedPort: chosen }));
       return { ...port, PublishedPort: chosen };
     });
-  // New ports come second, so that they do not take the earlier number of another port.
+  // Reuse previous port numbers first, so that a new port cannot take one of them.
   const kept = withNumbers(
     endpoint.Ports ?? [],
     (port) =>

@@ -25,7 +25,7 @@ const MAX_RESOLVERS = 16;
 const MAX_PROBLEMS = 16;
 /** Limit for a task's stored ports. Further ports are dropped, as the list only informs users. */
 const MAX_PORTS = 1_000;
-/** A complete id or none. The beginning of an id could match another node's container. */
+/** A full container id, or empty. An id prefix could match another node's container. */
 const CONTAINER_ID = /^(?:[0-9a-f]{64})?$/;
 
 const Update = obj({ taskId: str, status: TaskStatus });

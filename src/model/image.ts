@@ -104,8 +104,9 @@ export function clusterImage(
 }
 
 /**
- * Where the cluster stores an image of its own, or its copy of another registry's image. Undefined
- * for another registry's image without a digest, because its tag can move.
+ * The name and reference under which the cluster's registry stores an image, whether it was pushed
+ * there or copied from another registry. Undefined for an external image without a digest, because
+ * its tag can move.
  */
 export function storedAs(
   image: string,

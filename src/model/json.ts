@@ -55,7 +55,7 @@ export function decode<S extends v.GenericSchema>(schema: S, raw: unknown, what:
   const issue = result.issues[0];
   const path = v.getDotPath(issue) ?? what;
   const expected = issue.expected ?? issue.message;
-  // A text where an object belongs may be a password at the wrong level, so do not show it.
+  // Don't echo a string found in place of an object or list: it may be a misplaced password.
   const isPart = path !== what && (expected === "Object" || expected === "Array");
   const received = isPart && issue.received.startsWith('"') ? "a text" : issue.received;
   throw new FleetError("invalid", `${path}: expected ${plain(expected)}, got ${received}`);
@@ -91,7 +91,7 @@ export interface SchemaFields {
 /**
  * `raw` with its field names spelled as in the schema. Go ignores their case, and Docker's own
  * documentation has `HealthCheck` where its client sends `Healthcheck`. If both spellings exist,
- * the exact one counts. Keys of maps stay unchanged.
+ * the exact match wins. Keys of maps stay unchanged.
  */
 export function withNamesOf(schema: v.GenericSchema, raw: unknown): unknown {
   return renamed(schema as unknown as SchemaFields, raw, 0);

@@ -101,7 +101,7 @@ function certificateFor(view: View, host: string): Certificate | undefined {
 }
 
 /**
- * The wildcard certificate that covers a host. One that the cluster signed does not count, because
+ * The wildcard certificate that covers a host. Cluster-signed certificates are ignored, because
  * browsers do not trust the cluster.
  */
 export function wildcardFor(view: View, host: string): Certificate | undefined {

@@ -17,7 +17,10 @@ export type Driver = Infer<typeof Driver>;
 /** Go's zero time, which Docker shows for an unset time. */
 export const ZERO_TIME = "0001-01-01T00:00:00Z";
 
-/** The last formatted time. All changes of a log entry have the same time, and formatting is slow. */
+/**
+ * Caches the last formatted time: formatting is slow, and all changes of a log entry share one
+ * timestamp.
+ */
 let last = { ms: NaN, text: "" };
 
 /** Milliseconds since 1970 as RFC 3339, the format of stored times. */

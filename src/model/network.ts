@@ -59,8 +59,8 @@ export function isOverlay({ Spec }: Network): boolean {
 export const NETWORK_LABEL = "io.fleet.network";
 
 /**
- * Prefix of labels on users' own containers that were created on overlay networks. The id of the
- * task that stands for the container's place on the network follows.
+ * Label prefix for standalone containers that were created on overlay networks. It is followed by
+ * the id of the task that represents the container's network attachment.
  */
 export const ATTACHMENT_LABEL = "io.fleet.attachment.";
 
@@ -70,17 +70,15 @@ export function attachmentIds(labels: Readonly<Record<string, string>> | null = 
     .map((label) => label.slice(ATTACHMENT_LABEL.length));
 }
 
-/**
- * Whether traffic between nodes is encrypted. As in Docker, the option also counts without a value.
- */
+/** Whether traffic between nodes is encrypted. As in Docker, the option needs no value. */
 export function isEncrypted({ Spec }: Pick<Network, "Spec">): boolean {
   const given = Spec.Driver?.Options?.[OPTION.encrypted];
   return given !== undefined && given !== "false" && given !== "0";
 }
 
 /**
- * The UDP port for encrypted networks, next to the data path's port. Because they have a port of
- * their own, the kernel's IPsec policies can apply to exactly these networks.
+ * The UDP port for encrypted networks, next to the data path's port. A separate port lets the
+ * kernel's IPsec policies match only the encrypted networks.
  */
 export const encryptedPort = (dataPathPort: number): number =>
   dataPathPort < 65_535 ? dataPathPort + 1 : dataPathPort - 1;

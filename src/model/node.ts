@@ -40,7 +40,9 @@ export const OverlaySupport = obj({
    * Networks that the machine reaches through another router, as CIDR, without the default route.
    */
   Routes: opt(list(str)),
-  /** The machine's name servers, wherever they are; no container network may contain them. */
+  /**
+   * Addresses of the machine's name servers, local or remote. Container subnets must avoid them.
+   */
   Resolvers: opt(list(str)),
 });
 export type OverlaySupport = Infer<typeof OverlaySupport>;
@@ -64,8 +66,8 @@ export type VolumeSupport = Infer<typeof VolumeSupport>;
 /** The node's description of itself. */
 export const NodeDescription = obj({
   /**
-   * For a stored node, the host name with which the node joined. It only changes to a name that a
-   * user gave the node; see `node_names.ts`.
+   * For a stored node, the host name with which the node joined. A new host name is only adopted if
+   * it equals the name that a user gave the node; see `node_names.ts`.
    */
   Hostname: opt(str),
   Platform: opt(Platform),
@@ -111,8 +113,8 @@ export const Node = obj({
   /** Internal: digests of the public keys of its last certificates, newest first. */
   CertificateKeys: opt(list(str)),
   /**
-   * Internal: certificates that became valid before this time are refused, except those of
-   * `CertificateKeys`.
+   * Internal: certificates that became valid before this time are refused, unless their key is
+   * listed in `CertificateKeys`.
    */
   CertificatesFrom: opt(str),
   /** Internal: when the node went down; 24 hours later its tasks are orphaned. */
@@ -137,8 +139,8 @@ export const Node = obj({
 export type Node = Infer<typeof Node>;
 
 /**
- * Whether the leader waits for a known node to open its next session, as for all nodes after a
- * change of leader. Until then, the node gets no new tasks. It only counts as down once the leader
+ * Whether the leader is waiting for a known node to reconnect, as it does for all nodes after a
+ * leader change. Meanwhile the node gets no new tasks, but is not considered down until the leader
  * stops waiting.
  */
 export function isAwaited({ Status, Description }: Node): boolean {

@@ -8,8 +8,8 @@ const MAX_STEM = 240;
 const same = (a: string | undefined, b: string) => a?.toLowerCase() === b.toLowerCase();
 
 /**
- * Finds a node with this name, other than `nodeId`. A node that left only keeps a name that a user
- * gave it. Its host name is free, so that the same machine can join again with the same name.
+ * Finds a node with this name, other than `nodeId`. A node that has left keeps its user-assigned
+ * name but releases its host name, so that the same machine can rejoin under that host name.
  */
 export function holderOf(view: View, nodeId: string, name: string): Node | undefined {
   for (const node of view.nodesNamed(name)) {
@@ -21,10 +21,10 @@ export function holderOf(view: View, nodeId: string, name: string): Node | undef
 }
 
 /**
- * The host names of a node whose machine reports `said`. Constraints such as `node.hostname==vault`
- * decide which node gets a task and its secrets, so the name is fixed when the node joins. If the
- * machine later reports a different name, that name is only recorded until a user gives it to the
- * node.
+ * Returns the node's host name in the cluster, and the name that its machine reports (`said`) if
+ * that differs. The host name is fixed when the node joins, because constraints such as
+ * `node.hostname==vault` decide which node gets a task and its secrets. A name reported later is
+ * recorded, but has no effect until a user assigns it to the node.
  */
 export function hostNames(
   view: View,
@@ -55,8 +55,8 @@ function fixedName(view: View, node: Node, said: string | undefined): string | u
 function freeName(view: View, nodeId: string, wanted: string): string {
   if (!holderOf(view, nodeId, wanted)) return wanted;
   const stem = wanted.slice(0, MAX_STEM);
-  // Try one number for each node. All of them are taken only if nodes have two names each, a host
-  // name and a user's name; the node's id then serves as the name.
+  // Try as many numeric suffixes as there are nodes. They can only all be taken if nodes have both
+  // a host name and a user-assigned name. In that case, fall back to the node's id.
   const candidates = view.count("node");
   for (let n = 2; n <= candidates + 1; n++) {
     if (!holderOf(view, nodeId, `${stem}-${n}`)) return `${stem}-${n}`;

@@ -27,8 +27,8 @@ export function pinnedSpec(spec: ServiceSpec, image: string, found: Distribution
 }
 
 /**
- * An update's spec without the platforms of the replaced image. A client that cannot reach the
- * registry sends these platforms again with the new image.
+ * Removes the old image's platforms from an updated spec. A client that cannot reach the registry
+ * sends those stale platforms along with the new image.
  */
 export function withoutStalePlatforms(spec: ServiceSpec, before: ServiceSpec): ServiceSpec {
   const [task, old] = [spec.TaskTemplate, before.TaskTemplate];

@@ -1,7 +1,10 @@
 import { obj, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 
-/** The default registry. Docker's clients and engines know its login as {@link HUB_LOGIN}. */
+/**
+ * The default registry. Docker's clients and engines store its login under the key
+ * {@link HUB_LOGIN}.
+ */
 export const HUB = "docker.io";
 const HUB_LOGIN = "https://index.docker.io/v1/";
 

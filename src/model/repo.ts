@@ -5,7 +5,10 @@ import { metaFields, timeMs } from "./meta.ts";
 
 export const FORGES = ["forgejo", "gitea", "github", "gitlab"] as const;
 
-/** Service label that names the repository that has deployed the service, and may remove it. */
+/**
+ * Service label that names the repository that deployed the service. That repository may also
+ * remove the service.
+ */
 export const REPO_LABEL = "io.fleet.repo";
 
 /** A Git repository with the compose files of stacks. */
@@ -50,7 +53,7 @@ export type RepoStack = Infer<typeof RepoStack>;
 /** Limit for the stacks of a repository, so that its record fits into one entry of the log. */
 export const MAX_STACKS = 150;
 
-/** An open request of a person or a webhook to check the repository now. */
+/** A pending request, from a user or a webhook, to check the repository now. */
 const RepoWish = obj({
   ID: str,
   /** Deploy all stacks, also those whose files did not change. */
@@ -74,11 +77,11 @@ export type Repo = Infer<typeof Repo>;
 
 /** The kinds of secrets that a repository can have, with the ending of the secret's name. */
 export const REPO_SECRETS = {
-  /** Opens repositories over HTTPS. */
+  /** Access token for repositories over HTTPS. */
   Token: "repo-token",
-  /** Opens repositories over SSH. */
+  /** Private key for repositories over SSH. */
   Key: "repo-key",
-  /** Opens files that sops has encrypted for age. */
+  /** The age key that decrypts files encrypted with sops. */
   AgeKey: "repo-age",
   /** Proves that a webhook comes from the repository's server. */
   Hook: "repo-hook",
@@ -158,8 +161,8 @@ export interface RepoTrouble {
 }
 
 /**
- * The problems of a repository and its stacks, and the changes that wait for approval. A repository
- * that no manager has checked for long is also a problem, so that it never stops unnoticed.
+ * The problems of a repository and its stacks, and the changes that wait for approval. A long time
+ * without any check is also reported, so that deployments never stall unnoticed.
  */
 export function repoTroubles(
   { Spec, Problem, LookedAt, CreatedAt, Stacks, Commit }: Repo,

@@ -80,8 +80,8 @@ export interface RpcStream extends AsyncIterable<unknown> {
    */
   send(message: unknown): Promise<void>;
   /**
-   * Writes messages to the socket before the running code returns to the event loop; useful before
-   * work that blocks. Returns false if messages of this stream still wait.
+   * Writes queued messages to the socket synchronously; useful before work that blocks the event
+   * loop. Returns false if messages of this stream are still queued.
    */
   flush(): boolean;
   /** Tells the peer that no more messages follow; the peer can still send. */
@@ -108,8 +108,8 @@ export interface RpcCaller {
   /** Aborts when the connection has ended; the reason is a FleetError. */
   readonly closed: AbortSignal;
   /**
-   * @throws FleetError of the handler; without an answer, `timeout` or the reason why the
-   * connection ended
+   * @throws FleetError from the handler. If no response arrives: `timeout`, or the reason why the
+   *   connection ended.
    */
   call(route: string, body: unknown, options?: CallOptions): Promise<unknown>;
   /**

@@ -27,8 +27,8 @@ const MIN_COOLDOWN_MS = 10_000;
 export interface Target {
   readonly resource: "CPU" | "memory" | "requests";
   /**
-   * For `requests`, their number per second. Otherwise a percentage of the task's limit, or else of
-   * its reservation. For CPU, a task without both counts as having one CPU.
+   * For `requests`: requests per second. For CPU and memory: a percentage of the task's limit, or
+   * of its reservation if it has no limit. If neither is set, the CPU percentage refers to one CPU.
    */
   readonly target: number;
   /** The target per task in units of 10⁻⁹ CPUs, in bytes, or in requests per second. */
@@ -69,7 +69,7 @@ export function scalingOf(spec: ServiceSpec): Scaling | undefined {
   return { min, max, targets, cooldownMs: cooldownOf(labels[COOLDOWN_LABEL]) };
 }
 
-/** Like {@link scalingOf}, for a stored service: invalid labels count as none. */
+/** Like {@link scalingOf}, for a stored service: returns undefined for invalid labels. */
 export function workingScaling(spec: ServiceSpec): Scaling | undefined {
   try {
     return scalingOf(spec);
@@ -80,10 +80,10 @@ export function workingScaling(spec: ServiceSpec): Scaling | undefined {
 }
 
 /**
- * Gives the new `spec` of a scaled service the current number of replicas, within the range in
- * `spec`: the load decides the number, so the number in a compose file is outdated. If `current` is
- * not scaled or has no replicas, the number in `spec` counts. A `spec` with 0 replicas stays
- * unchanged, because it stops the service.
+ * Keeps an autoscaled service's current replica count across an update, because the count in a
+ * compose file is stale. If `current` is not autoscaled or has 0 replicas, the count in `spec` is
+ * used instead. Either count is clamped to the range in `spec`. A `spec` with 0 replicas is
+ * returned unchanged, because it stops the service.
  */
 export function keepScaled(spec: ServiceSpec, current: ServiceSpec): ServiceSpec {
   const scaling = workingScaling(spec);

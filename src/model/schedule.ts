@@ -22,10 +22,7 @@ export type Overlap = typeof OVERLAPS[number];
 
 const DEFAULT_LATE_MS = 3_600_000;
 export const DEFAULT_KEEP = 5;
-/**
- * Limit for the runs to keep, because every change of a service writes all of its stored runs
- * again.
- */
+/** Upper limit for `keep`, because every change of a service rewrites all of its stored runs. */
 const MAX_KEEP = 50;
 
 export interface Schedule {
@@ -72,7 +69,7 @@ export function scheduleOf(spec: ServiceSpec): Schedule | undefined {
   };
 }
 
-/** Like {@link scheduleOf}, for a stored service: an invalid schedule counts as none. */
+/** Like {@link scheduleOf}, for a stored service: returns undefined for an invalid schedule. */
 export function workingSchedule(spec: ServiceSpec): Schedule | undefined {
   try {
     return scheduleOf(spec);

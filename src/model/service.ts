@@ -28,7 +28,7 @@ export const UpdateStatus = obj({
   StartedAt: opt(str),
   CompletedAt: opt(str),
   Message: opt(str),
-  /** Applies to this update instead of the order in the spec. */
+  /** Overrides the spec's update order for this update only. */
   Order: opt(oneOf(UPDATE_ORDERS)),
 });
 export type UpdateStatus = Infer<typeof UpdateStatus>;
@@ -74,10 +74,7 @@ const SCALING_STATES = [
   "stopped",
 ] as const;
 
-/**
- * The result of the last check whether the load requires another number of replicas. Times are RFC
- * 3339.
- */
+/** The result of the last autoscaling check. Times are RFC 3339. */
 export const ScalingStatus = obj({
   State: oneOf(SCALING_STATES),
   Reason: str,
@@ -96,7 +93,7 @@ export const Service = obj({
   Endpoint: opt(Endpoint),
   UpdateStatus: opt(UpdateStatus),
   JobStatus: opt(obj({ JobIteration: Version, LastExecution: opt(str) })),
-  /** Internal: number of the spec's version. Each task has the number that it was created with. */
+  /** Internal: number of the spec's version. Each task records the version that created it. */
   SpecVersion: opt(Version),
   PreviousSpecVersion: opt(Version),
   /** Internal: the W3C trace context of the request that created or last changed the service. */
@@ -139,7 +136,7 @@ export function isPaused({ UpdateStatus: status }: Pick<Service, "UpdateStatus">
   return status?.State === "paused" || status?.State === "rollback_paused";
 }
 
-/** Ports that every node answers, even without a task of the service. */
+/** Ports that are published on every node, even on nodes without a task of the service. */
 export function ingressPorts(spec: ServiceSpec): readonly PortConfig[] {
   return (spec.EndpointSpec?.Ports ?? []).filter(({ PublishMode }) =>
     (PublishMode ?? "ingress") === "ingress"

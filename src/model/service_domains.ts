@@ -22,9 +22,9 @@ const MAX_DOMAINS = 100;
 export const WEB_PORTS: readonly number[] = [80, 443];
 
 /**
- * The domains in fleet's own labels of a service. Without these labels, and with the option
- * `traefik`, the domains in labels for Traefik.
- * @throws FleetError invalid for fleet's own labels that cannot be read
+ * Reads a service's domains from fleet's own labels. If there are none and `options.traefik` is
+ * set, reads the service's Traefik labels instead.
+ * @throws FleetError invalid if fleet's own labels are malformed
  */
 export function domainsIn(
   { Labels = {}, TaskTemplate }: ServiceSpec,
@@ -56,8 +56,8 @@ export function domainsIn(
 }
 
 /**
- * The service's domains that no other service has, and a sentence about each domain that leads to
- * another service.
+ * Splits the service's domains into those that are free and those that another service already
+ * uses. `taken` has an error message for each of the latter.
  * @throws FleetError invalid
  */
 export function freeDomains(
@@ -82,8 +82,8 @@ const isTraefik = ({ TaskTemplate }: ServiceSpec): boolean =>
   /(^|\/)traefik([:@]|$)/.test(TaskTemplate?.ContainerSpec?.Image ?? "");
 
 /**
- * Whether a change makes a service Traefik, or makes it publish port 80 or 443. From then on,
- * fleet's proxy no longer serves domains from labels for Traefik.
+ * Whether a change makes a service start running Traefik, or start publishing port 80 or 443. From
+ * then on, fleet's proxy no longer serves domains from Traefik labels.
  */
 export const replacesProxy = (spec: ServiceSpec, before: ServiceSpec = {}): boolean =>
   (isTraefik(spec) && !isTraefik(before)) ||
@@ -96,9 +96,8 @@ export const publishesWeb = (ports: readonly PortConfig[] = []): boolean =>
   );
 
 /**
- * Whether fleet may serve the domains that a service with this spec has in labels for Traefik. It
- * may not if the cluster has a Traefik service, or if any service except fleet's own proxy
- * publishes port 80 or 443.
+ * Whether fleet's proxy may serve the domains in this spec's Traefik labels. False if the cluster
+ * has a Traefik service, or if any service except fleet's own proxy publishes port 80 or 443.
  */
 function mayServeTraefik(view: View, spec: ServiceSpec, id: string): boolean {
   if (isTraefik(spec) || publishesWeb(spec.EndpointSpec?.Ports)) return false;
@@ -109,8 +108,8 @@ function mayServeTraefik(view: View, spec: ServiceSpec, id: string): boolean {
     if (isTraefik(Spec)) return false;
     if (publishesWeb(Endpoint?.Ports)) return false;
   }
-  // Older managers would drop the services' `Domains` field. Managers that know this field also
-  // report `Volumes`.
+  // Older managers would drop the services' `Domains` field, so all managers must be new enough.
+  // `Volumes` serves as the version check: every manager that supports `Domains` reports it.
   return [...view.all("node")].every(({ Role, Description }) =>
     Role !== "manager" || !Description || Description.Volumes !== undefined
   );

@@ -53,9 +53,7 @@ export type NetworkAttachmentConfig = Infer<typeof NetworkAttachmentConfig>;
 /** Docker's TaskSpec: everything that one task of the service needs. */
 export const TaskSpec = obj({
   ContainerSpec: opt(ContainerSpec),
-  /**
-   * Internal: set for a container outside services that a user has attached to a cluster network.
-   */
+  /** Internal: set for a standalone container that a user has attached to a cluster network. */
   NetworkAttachmentSpec: opt(obj({
     ContainerID: opt(str),
     /** The container's own name servers, for names that the cluster does not know. */

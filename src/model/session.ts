@@ -14,7 +14,8 @@ export type FromAgent =
   /** At most {@link MAX_STATUS_BATCH} updates in one message. */
   | { readonly type: "status"; readonly updates: readonly TaskStatusUpdate[] }
   /**
-   * The node's load balancer and proxy have applied all assignments up to `resultsIn` = `sequence`.
+   * The node's load balancer and proxy have applied all assignments whose `resultsIn` is at most
+   * `sequence`.
    */
   | { readonly type: "applied"; readonly sequence: number }
   /** The agent is about to restart with another version; its containers keep running. */
@@ -149,8 +150,8 @@ export interface EndpointAssignment {
   readonly serviceId?: string;
   readonly service?: string;
   /**
-   * Name of a container outside services. A container on several networks has one endpoint for each
-   * network, with the same `nodeId` and `container`.
+   * Name of a standalone container (not part of a service). A container on several networks has one
+   * endpoint for each network, with the same `nodeId` and `container`.
    */
   readonly container?: string;
   readonly names: readonly string[];

@@ -60,9 +60,9 @@ export function endpointText(endpoint: EndpointSpec | undefined): string {
   return `${endpoint?.Mode ?? "vip"} ${ports.sort().join(" ")}`;
 }
 
-/** Fields in which zero has another meaning than a missing value. */
+/** Fields for which zero or false means something different from an absent value. */
 const ZERO_MATTERS: ReadonlySet<string> = new Set(["Init", "StopGracePeriod", "MemorySwappiness"]);
-/** Maps with the user's own keys, where an empty text is a value. */
+/** Maps with user-defined keys, in which an empty string is a real value and must be kept. */
 const OWN_KEYS: ReadonlySet<string> = new Set(["Labels", "Sysctls", "Options", "DriverOpts"]);
 
 /**

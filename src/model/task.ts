@@ -83,13 +83,13 @@ export const Task = obj({
   /** Internal: times of the attempts within the policy's window, oldest first. */
   AttemptTimes: opt(list(str)),
   /**
-   * Internal: when the leader stored that the task runs. An update's delay and monitoring time
-   * begin then.
+   * Internal: when the leader recorded the task as running. An update's delay and monitoring period
+   * start at this time.
    */
   RunningAt: opt(str),
   /**
-   * Internal: since `At`, the task must move to another node for an even spread, if possible to the
-   * node `To`.
+   * Internal: marks the task to be moved for rebalancing. `At` is when the mark was set, and `To`
+   * is the preferred target node.
    */
   Relocate: opt(obj({ At: str, To: opt(str) })),
   /** Internal: the node that the scheduler prefers for this task, if the node is suitable. */
@@ -122,8 +122,7 @@ export function containerKey({ Status }: Pick<Task, "Status">): string | undefin
 }
 
 /**
- * A task's mark to move expires after this time, because the plan for an even spread is outdated by
- * then.
+ * A task's `Relocate` mark expires after this time, because the rebalancing plan is stale by then.
  */
 const RELOCATE_EXPIRES_MS = 10 * 60_000;
 

@@ -1,4 +1,4 @@
-/** SwarmKit's task states and their numbers. The observed state of a task only rises. */
+/** SwarmKit's task states and their numbers. The observed state of a task never moves backwards. */
 const ORDER = {
   new: 0,
   allocated: 32,

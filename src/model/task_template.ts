@@ -130,9 +130,9 @@ const MAX_SHOWN = 100;
 const PLACEHOLDER = /(\{\{-?\s*\.[\w.]*\s*-?\}\})/;
 
 /**
- * Replaces the fixed texts of a template by `…`, because an error message must not show passwords:
- * `user:password@{{.Nope}}` becomes `…{{.Nope}}`. Only simple placeholders stay, because any other
- * expression can contain a password, too.
+ * Replaces the literal text of a template with `…`, because an error message must not show
+ * passwords: `user:password@{{.Nope}}` becomes `…{{.Nope}}`. Only simple placeholders stay, because
+ * any other expression can contain a password, too.
  */
 function withoutTexts(text: string): string {
   return text.split(PLACEHOLDER).map((part, i) => {

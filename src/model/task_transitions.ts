@@ -18,7 +18,8 @@ import type { Task } from "./task.ts";
  *
  * Only the orchestrator sets desired states: a new task gets `ready`, `running` or `complete`, and
  * later the state only rises. Only the reaper removes tasks. An observed state never goes back.
- * After a final one (all after `running`), only the agent can still report a later state.
+ * Once a task is in a terminal state (any state after `running`), only the agent can still report a
+ * later state.
  */
 export type TaskActor =
   | "orchestrator"

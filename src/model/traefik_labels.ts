@@ -41,8 +41,8 @@ export function traefikDomains(labels: Labels): Domains {
     }
   }
   const domains = [...found.values()];
-  // In Traefik, a login for the path /a also protects /ab. Fleet's proxy would serve /ab without a
-  // login, so fleet serves none of the service's domains.
+  // In Traefik, a login for the path /a also protects /ab, but in fleet's proxy it does not. So if
+  // only some paths of a host require a login, serve none of the service's domains.
   const isPartial = domains.some(({ Host, Logins }) =>
     Logins && domains.some((other) => other.Host === Host && !other.Logins)
   );

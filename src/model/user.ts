@@ -73,8 +73,8 @@ export const User = obj({
   /** Whether a rule of single sign-on created the account. The rules then also decide its role. */
   ByRule: opt(bool),
   /**
-   * The provider that knows the person by `Spec.SignOn`. Absent if the account was created before
-   * the cluster's first provider: it then belongs to that provider.
+   * The sign-on provider that issued the identity in `Spec.SignOn`. Absent if the account predates
+   * the cluster's first provider, in which case that first provider is assumed.
    */
   Issuer: opt(str),
   Tokens: list(UserToken),
@@ -98,7 +98,7 @@ export const SignOn = obj({
   /** The claim that the rules are about, such as `groups`. */
   Claim: opt(str),
   /**
-   * The first matching rule counts. Without a match, only people whose account an administrator
+   * The first matching rule applies. Without a match, only people whose account an administrator
    * created can log in.
    */
   Rules: opt(list(SignOnRule)),
@@ -136,7 +136,7 @@ export function personOf({ ID, Spec: { Name, Role, Stacks } }: User): Person {
   return { id: ID, name: Name, role: Role, ...(Stacks === undefined ? {} : { stacks: Stacks }) };
 }
 
-/** Whether `stack` is one of the person's stacks; empty for an object outside stacks. */
+/** Whether `stack` is one of the person's stacks. Pass "" for an object outside any stack. */
 export function coversStack({ stacks }: Pick<Person, "stacks">, stack: string): boolean {
   return stacks === undefined || (stack !== "" && stacks.some((one) => globMatcher(one)(stack)));
 }

@@ -5,7 +5,7 @@ import { expand } from "./task_template.ts";
 import type { Task } from "./task.ts";
 import { backupFields, JobResult } from "./volume_backup.ts";
 
-/** When a task of a slot, such as `shop_db.1`, last started with a volume's data. */
+/** Records when a slot, such as `shop_db.1`, last started a task with a volume's data. */
 export const VolumeUser = obj({
   Slot: str,
   At: str,
@@ -22,8 +22,8 @@ export const VolumePlace = obj({
   /** The slots that used the data, newest last. */
   Users: opt(list(VolumeUser)),
   /**
-   * Set if a task started here although the data that it used before, or newer data, is on another
-   * node: the id of that node.
+   * The id of another node that holds newer data, or the data that the slot used before. Set when a
+   * task started here regardless.
    */
   NewerOn: opt(str),
   /**
@@ -52,8 +52,8 @@ export const VolumeMove = obj({
   From: str,
   To: str,
   /**
-   * The volume that a user moved, if this volume moves along because the same tasks use both
-   * volumes.
+   * Set if this volume moves only because the same tasks also use a volume that a user moved: the
+   * name of that volume.
    */
   With: opt(str),
   Phase: oneOf(["copy", "switch"]),
@@ -69,7 +69,7 @@ export const MoveResult = obj({
   From: str,
   To: str,
   At: str,
-  /** Why the data stayed where it was. */
+  /** Why the move failed. */
   Problem: opt(str),
   /** How long the tasks could not use the data. */
   PauseMs: opt(int),

@@ -59,8 +59,8 @@ export const BackupPlan = obj({
   Zone: opt(str),
   Keep: opt(KeepRules),
   /**
-   * Commands in labels of docker-volume-backup run only in containers whose label
-   * `docker-volume-backup.exec-label` has this value.
+   * Filter for commands set by docker-volume-backup's labels: they only run in containers whose
+   * `docker-volume-backup.exec-label` label has this value.
    */
   ExecLabel: opt(str),
   /** When the last backup began or the plan last changed. Earlier due times need no backup. */
@@ -120,9 +120,9 @@ export const backupFields = {
   /** The last successful backup, if a later one has failed. */
   GoodBackup: opt(JobResult),
   /**
-   * The node whose data the backups contain; empty if it is not known. Scheduled backups of another
-   * node's data fail, unless tasks use the volume on several nodes: snapshots of a new, empty
-   * volume would displace those of the lost data.
+   * The node whose data the backups contain; empty if unknown. A scheduled backup from any other
+   * node is refused, unless tasks use the volume on several nodes. After a data loss, this keeps
+   * snapshots of a new, empty volume from pushing out the good snapshots.
    */
   BackupOf: opt(str),
   LastRestore: opt(JobResult),
@@ -190,7 +190,8 @@ export interface ContainerCommand {
 export type CommandMoment = "before" | "after" | "stored";
 
 /**
- * The commands that a container's labels name for one moment of a backup, such as before its start.
+ * The hook commands that a container's labels define for one stage of a backup, such as before it
+ * starts.
  */
 export function commandsAt(
   moment: CommandMoment,

@@ -24,7 +24,7 @@ export interface ListedVolume {
   readonly CopyProblem?: string;
   /** When the newest backup that can be restored was made. */
   readonly BackupAt?: string;
-  /** Why the volume lacks the backup that it should have. */
+  /** Why the volume's backup has failed or is overdue. */
   readonly BackupProblem?: string;
   readonly Move?: VolumeMove & { readonly ToName: string };
   readonly LastMove?: MoveResult;

@@ -1,17 +1,17 @@
 import type { Task } from "../../model/task.ts";
 
 /**
- * Limit for the service versions whose shared fields are remembered. Beyond it, all are forgotten:
- * new tasks then share no fields with older ones, which only costs memory.
+ * Maximum number of service versions in the cache of shared fields. When it is full, the cache is
+ * cleared. New tasks then share no fields with older tasks, which only costs memory.
  */
 const MAX_VERSIONS = 10_000;
 /** Fields that are equal in all tasks of one service version. */
 const PARTS = ["Spec", "ServiceAnnotations"] as const satisfies (keyof Task)[];
 
 /**
- * Lets the tasks of a service share equal fields. Every task has its whole spec, decoded from its
- * own log entry, and with many tasks these copies would take most of a manager's memory. Sharing is
- * safe because objects in the store are never changed in place.
+ * Deduplicates equal fields among the tasks of a service. Each task is decoded from its own log
+ * entry with a full copy of the spec. With many tasks, these copies would take most of a manager's
+ * memory. Sharing is safe because objects in the store are never changed in place.
  */
 export class SharedParts {
   readonly #newest = new Map<string, { readonly text: string; readonly value: unknown }>();

@@ -180,7 +180,7 @@ export class Transaction implements View {
     this.#touchedIn(table).set(id, undefined);
   }
 
-  /** Makes one of the changes that a decision (see {@link View}) returned. */
+  /** Applies one change returned by a decision function (see {@link View}). */
   perform(change: Change): void {
     if (change.op === "remove") this.remove(change.table, change.id);
     else if (change.op === "create") this.create(change.table, change.object as Objects["task"]);
@@ -204,7 +204,7 @@ export class Transaction implements View {
 
   #record(change: Change): void {
     const id = change.op === "remove" ? change.id : change.object.ID;
-    // An object that was removed before in this transaction still exists in the store.
+    // If this transaction removed the object earlier, the store still has it: record an update.
     const isUpdate = change.op === "create" && this.#base.get(change.table, id) !== undefined;
     const recorded = isUpdate ? { ...change, op: "update" } as Change : change;
     this.#changes.set(`${change.table}/${id}`, recorded);

@@ -10,7 +10,7 @@ export interface Exit {
    * removed.
    */
   readonly reason?: string;
-  /** The program did not end by itself: a person or a stopping engine ended it. */
+  /** The program did not exit by itself: a user stopped it, or the engine shut down. */
   readonly interrupted?: true;
 }
 
@@ -27,9 +27,9 @@ export interface TaskFacts {
 }
 
 /**
- * Acts on the node for one task. Every method may be called again after a crash and leaves finished
- * work as it is. Failures are thrown, and their message becomes the task's error. After an abort,
- * nothing continues in the background.
+ * Manages one task on its node. Every method is idempotent, so it can be retried after a crash.
+ * Failures are thrown, and their message becomes the task's error. After an abort, nothing
+ * continues in the background.
  */
 export interface Controller {
   /**
@@ -38,13 +38,13 @@ export interface Controller {
    */
   prepare(signal: AbortSignal, report?: (sentence: string) => void): Promise<void>;
   /**
-   * Starts the program and, if it has a health check, waits until it is healthy. `runs` gets the
-   * facts when such a wait begins, because it can last for minutes.
+   * Starts the program and, if it has a health check, waits until it is healthy. That wait can take
+   * minutes, so `runs` is called with the container's facts before it begins.
    */
   start(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void>;
   /**
-   * Resolves when the program has ended, for any reason. `runs` gets the facts at the beginning and
-   * after `docker restart`, which changes them.
+   * Resolves when the program has ended, for any reason. `runs` is called with the container's
+   * facts at the start, and again when `docker restart` changes them.
    */
   wait(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<Exit>;
   /**
@@ -64,8 +64,8 @@ export interface Executor {
   /** Ids of all tasks of this cluster that left anything on this node. */
   taskIds(signal: AbortSignal): Promise<string[]>;
   /**
-   * Ids of tasks of this cluster whose container runs. Absent where only fleet can start
-   * containers.
+   * Ids of tasks of this cluster whose container runs. Not implemented by executors whose
+   * containers only fleet can start.
    */
   runningTaskIds?(signal: AbortSignal): Promise<string[]>;
   /**
@@ -77,7 +77,7 @@ export interface Executor {
   removeUnknown(taskId: string, signal: AbortSignal): Promise<void>;
 }
 
-/** A failure that may pass, for example while the engine restarts. The step is tried again. */
+/** A transient failure, for example while the engine restarts. The step is retried. */
 export class TemporaryError extends Error {
   override readonly name = "TemporaryError";
 }

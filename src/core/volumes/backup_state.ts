@@ -22,12 +22,12 @@ export function nextBackupMs({ BackupPlan: plan }: Volume, afterMs: number): num
   return cronRule(plan.Schedule, plan.Zone ?? "UTC").next(afterMs);
 }
 
-/** Why a volume lacks the backup that it should have; undefined if it has it. */
+/** Why the volume's backup has failed or is overdue; undefined if there is no problem. */
 export function backupTrouble(volume: Volume, nowMs: number): string | undefined {
   const { BackupPlan: plan, LastBackup, Job, Places } = volume;
   if (LastBackup?.Problem !== undefined) return `the last backup failed: ${LastBackup.Problem}`;
-  // `LastBackup` is the last backup of any node's data. It can be a success although the backup of
-  // another node's data failed.
+  // `LastBackup` is only the most recent backup across all nodes. Its success can hide an earlier
+  // failure on another node.
   const failed = Places.find(({ Backup }) => Backup?.Problem !== undefined)?.Backup;
   if (failed) return `the last backup of one node's data failed: ${failed.Problem}`;
   if (!plan || (Job?.Kind === "backup" && Job.Phase !== "wait")) return undefined;
@@ -47,8 +47,8 @@ export function isStopped(volume: Volume, task: Task): boolean {
 }
 
 /**
- * The slots that will use data that is restored on the node: those that used the node's data last,
- * and those of services with one replica. Other replicas keep their own data.
+ * The slots that will use the data restored on this node: slots whose latest use of the volume was
+ * on this node, and slots of single-replica services. Other replicas keep their own data.
  */
 export function restoredSlots({ Places }: Pick<Volume, "Places">, nodeId: string): string[] {
   const uses = Places.flatMap(({ NodeID, Users = [] }) =>
@@ -66,8 +66,8 @@ export function restoredSlots({ Places }: Pick<Volume, "Places">, nodeId: string
 }
 
 /**
- * Of one task's volumes, finds one whose restore has not finished, although another volume's
- * restore has. The task must wait for both: a service with only a part of its old data could damage
+ * Given one task's volumes, finds a volume that is still being restored after another has finished.
+ * The task must wait for both restores: running with only part of its data restored could damage
  * the rest.
  */
 export function restoredNext(volumes: readonly Volume[]): Volume | undefined {

@@ -36,9 +36,8 @@ export const hasOwnHistories = (view: View, volume: Volume): boolean =>
   nodesInUse(view, volume).length > 1;
 
 /**
- * Whether the rules for removing old snapshots apply to each node's snapshots separately, because
- * nodes have different data of the volume. Nodes that are down count, too: their snapshots are
- * needed most.
+ * Whether retention rules apply to each node's snapshots separately, as they do when nodes hold
+ * different data for the volume. This includes nodes that are down, whose snapshots matter most.
  */
 export function isCountedApart(view: View, { ID: name, Places }: Volume): boolean {
   const known = Places.filter(({ NodeID }) => view.get("node", NodeID) !== undefined);
@@ -135,8 +134,8 @@ export function nodesForBackups(view: View): Node[] {
 }
 
 /**
- * The services whose tasks on the node use the volume, by name, each with its labels that matter to
- * a backup.
+ * The backup-related labels of each service whose tasks use the volume on this node, by service
+ * name.
  */
 export function serviceLabels(
   view: View,

@@ -12,7 +12,7 @@ export interface DueCopy {
   readonly to: string;
 }
 
-/** The place whose data is copied: the place that tasks used last. */
+/** The source for copies: the place (a node's data of the volume) that tasks used most recently. */
 function mainPlace(volume: Volume) {
   return volume.Places.toSorted((a, b) => (a.UsedAt ?? "") > (b.UsedAt ?? "") ? -1 : 1)[0];
 }
@@ -86,7 +86,8 @@ const canCopy = ({ Status, Description }: Node) =>
   Description.Volumes.Problem === undefined;
 
 /**
- * Volumes whose data has been lost for so long that a copy takes over, with the node of this copy.
+ * Volumes that must now fail over to a copy because their data has been unavailable for too long,
+ * each with the node of that copy.
  */
 export function dueTakeOvers(view: View, nowMs: number): { volume: string; nodeId: string }[] {
   const due = [];
@@ -137,8 +138,9 @@ export function usableCopy(view: View, volume: Volume): VolumeCopy | undefined {
 }
 
 /**
- * Whether one of the volume's tasks may run where the copy is, or no task uses the volume. On any
- * other node, the copy would take the place of the lost data without a task that can use it.
+ * Whether failing over to this copy is useful: at least one of the volume's tasks may run on the
+ * copy's node, or no task uses the volume. Otherwise the copy would replace the lost data on a node
+ * where no task can use it.
  */
 function mayUse(view: View, { ID }: Volume, { NodeID, From }: VolumeCopy): boolean {
   return usersOn(view, ID, From).length === 0 || usersFor(view, ID, From, NodeID) > 0;

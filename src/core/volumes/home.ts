@@ -19,9 +19,9 @@ export interface Home {
 }
 
 /**
- * Whether a task may only start where its data is. The service's label decides, or else the
- * cluster's policy. Without a label, tasks whose volumes have copies always stay: a user who has
- * data copied never wants to start without it.
+ * Whether a task may only start on the node that has its data. The service's label decides. Without
+ * a label, the cluster's policy applies, except that a task whose volume has copies always stays: a
+ * user who set up copies never wants a start without the data.
  */
 export function staysWithData(view: View, task: Task): boolean {
   const label = view.get("service", task.ServiceID ?? "")?.Spec.Labels?.[VOLUMES_LABEL];
@@ -33,9 +33,9 @@ export function staysWithData(view: View, task: Task): boolean {
 }
 
 /**
- * Where the data of a task's volumes is, the last used first. If the task's slot has used some of
- * the data before, only this data counts. Empty if there is no data, and for global services, which
- * have data of their own on each node.
+ * The nodes that hold data of a task's volumes, most recently used first. If the task's slot has
+ * used some of that data before, only that data is returned. Empty if there is no data, and for
+ * global services, which have separate data on each node.
  */
 export function homesOf(view: View, task: Task): Home[] {
   if (task.Slot === undefined) return [];
@@ -48,7 +48,8 @@ export function homesOf(view: View, task: Task): Home[] {
 }
 
 /**
- * The data that a slot used last, or else the newest data that no other slot of its service used.
+ * Locates the data that the slot used last. If there is none, falls back to the most recently used
+ * data that no other slot of the same service has used.
  */
 export function homeIn(view: View, volume: Volume, slot: string): Home | undefined {
   const lastUse = ({ Users = [] }: VolumePlace) =>
@@ -80,9 +81,9 @@ export const hasCopyOf = ({ Copies = [] }: Volume, nodeId: string): boolean =>
   Copies.some(({ From }) => From === nodeId);
 
 /**
- * Whether only copies of the data are left, so that one of them takes over at once. Copies of lost
- * data have an empty `From`. If a user gave the data up by a reset, `From` is set, and no copy
- * takes over.
+ * Whether the original data is lost and only copies remain, so that a copy takes over at once.
+ * Copies of lost data have an empty `From`. If a user discarded the data with a reset instead, the
+ * copies keep their `From` and do not take over.
  */
 export const isOnlyCopied = (volume: Volume | undefined): boolean =>
   volume?.CopyPlan !== undefined && volume.Places.length === 0 && hasCopyOf(volume, "");
@@ -127,7 +128,10 @@ export function companions(view: View, name: string, nodeId: string): string[] {
   return [...found].sort();
 }
 
-/** Why a task that uses a volume on one node may not run on another; undefined if all may. */
+/**
+ * Why one of the tasks that use the volume on node `from` cannot run on node `to`; undefined if
+ * they all can.
+ */
 export function forbiddenOn(
   view: View,
   name: string,
@@ -145,8 +149,9 @@ export function usersOn(view: View, name: string, nodeId: string): Task[] {
 }
 
 /**
- * The constraint that keeps a task off a node, in a sentence. Checks the service's current
- * constraints: they can change without a new task, and a lost node keeps its old tasks.
+ * The constraint that keeps a task off a node, in a sentence. Uses the service's current
+ * constraints, since the task's copy may be stale: a constraint change does not always replace the
+ * task, and tasks on a lost node keep their old spec.
  */
 export function obstacle(view: View, task: Task, to: Node): string | undefined {
   const service = view.get("service", task.ServiceID ?? "");

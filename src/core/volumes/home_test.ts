@@ -322,7 +322,7 @@ Deno.test("a copy does not take over on a node where the volume's tasks may not 
   assert.deepEqual(dueTakeOvers(world.store, world.nowMs + 60_000), []);
   limitTo(due!.to);
   assert.equal(dueTakeOvers(world.store, world.nowMs + 60_000)[0]?.nodeId, due!.to);
-  // The lost node still has its task with the old constraint when the service's constraint changes.
+  // The service's current constraints apply, not the stale ones of its task on the lost node.
   limitTo(home);
   const Spec = { Name: "db", TaskTemplate: {} };
   const object = { ...META, ID: user.ServiceID!, Spec };
@@ -551,7 +551,7 @@ Deno.test("copies of a service's volumes take over on the same node, even if one
   const nodes = () => dueTakeOvers(world.store, world.nowMs + 10).map(({ nodeId }) => nodeId);
   world.apply({ op: "create", table: "task", object: limitedTo("h3") });
   assert.deepEqual(nodes(), ["h3", "h3"]);
-  // A service that may only run on the lost node does not keep the others from their data.
+  // A service that is pinned to the lost node does not block the failover for other services.
   const user = { ...object, ID: "b", ServiceID: "b" };
   world.apply(
     { op: "update", table: "task", object: limitedTo("h1") },

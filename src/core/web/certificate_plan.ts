@@ -5,8 +5,8 @@ import type { View } from "../../model/view.ts";
 
 export interface CertificatePlan {
   /**
-   * Hosts for which the cluster itself signs a certificate now: they have none yet, or a renewal by
-   * the cluster is due.
+   * Hosts that need a cluster-signed certificate now, either as their first certificate or as a
+   * renewal.
    */
   readonly sign: readonly string[];
   /** Hosts that need a new certificate from a public authority. */

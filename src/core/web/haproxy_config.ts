@@ -17,7 +17,7 @@ export interface ProxyState {
   /** Path of the proxy's folder inside the proxy's container. */
   readonly folder: string;
   readonly hasIPv6: boolean;
-  /** Whether HAProxy only checks the files, and no process starts with them. */
+  /** Whether the files are only for validation by HAProxy, not for running the proxy. */
   readonly isTrial?: boolean;
 }
 
@@ -164,7 +164,7 @@ function frontends(
 
 /**
  * The condition under which the proxy answers an ACME challenge. If all domains of a host use plain
- * HTTP, the service gets the challenge instead, because it may order its own certificates.
+ * HTTP, challenges are forwarded to the service, which may be ordering its own certificates.
  */
 function answeredChallenges(
   sites: readonly WebSite[],
@@ -246,7 +246,7 @@ function backendLines(site: WebSite, name: string): string[] {
       `userlist ${logins}`,
       ...Logins.map((login) => {
         const at = login.indexOf(":");
-        // musl, the proxy's C library, does not know $2b$. The prefix $2y$ has the same hashes.
+        // musl, the proxy's C library, does not support bcrypt's $2b$ prefix. $2y$ is equivalent.
         const hash = login.slice(at + 1).replace(/^\$2b/, () => "$2y");
         return `  user ${quoted(login.slice(0, at))} password ${quoted(hash)}`;
       }),

@@ -6,9 +6,7 @@ import type { Backend } from "./haproxy_config.ts";
  */
 const POOL = "pool-max-conn -1 pool-purge-delay 5s";
 
-/**
- * The names of fleet's own servers are tasks' ids. All other servers belong to users' additions.
- */
+/** Servers that fleet manages are named after task ids. Any others come from user configuration. */
 const TASK_ID = /^[0-9a-z]{25}$/;
 
 interface Running {
@@ -78,7 +76,7 @@ function runningServers(shown: string): Running[] {
   return lines.flatMap((line) => {
     const values = line.split(" ");
     const of = (field: string) => values[fields.indexOf(field)] ?? "";
-    // Each bit of `srv_admin_state` is a reason why the server is out of use.
+    // `srv_admin_state` is a bit mask of reasons why the server is disabled; 0 means ready.
     const isReady = of("srv_admin_state") === "0";
     const name = of("srv_name");
     return TASK_ID.test(name) ? [{ backend: of("be_name"), name, isReady }] : [];

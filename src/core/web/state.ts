@@ -5,7 +5,7 @@ export interface WebServer {
   /** The task's id. */
   readonly name: string;
   readonly address: string;
-  /** Whether the task finishes its requests and gets no new ones. */
+  /** Whether the task is draining: it finishes its current requests but gets no new ones. */
   readonly drains: boolean;
 }
 

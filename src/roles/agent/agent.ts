@@ -42,9 +42,9 @@ export interface SessionOpener {
   open(signal: AbortSignal): Promise<OpenSession>;
 }
 
-/** An executor whose engine may be away at times. */
+/** An executor whose engine may be temporarily unavailable. */
 export interface AgentExecutor extends Executor {
-  /** Follows the engine's events until `signal` aborts; waits while the engine is away. */
+  /** Follows the engine's events until `signal` aborts; waits while the engine is unavailable. */
   run(signal: AbortSignal): Promise<void>;
   /** @throws FleetError unavailable when the engine does not answer */
   ping(signal: AbortSignal): Promise<void>;
@@ -78,8 +78,8 @@ export interface AgentOptions {
   readonly networks?: AgentNetworks;
   readonly proxy?: AgentProxy;
   /**
-   * Watches containers outside services that are attached to networks of the cluster, until the
-   * signal aborts.
+   * Watches standalone containers that are attached to networks of the cluster, until the signal
+   * aborts.
    */
   readonly attached?: (signal: AbortSignal) => Promise<void>;
   /**
@@ -101,9 +101,9 @@ export interface AgentOptions {
 }
 
 /**
- * Limits of the delay before reconnecting: the limit begins at the first value and doubles with
- * each failure up to the second. Below the limit, the delay is random, so that the agents of a
- * cluster do not reconnect at the same time.
+ * Exponential backoff for reconnects: the maximum delay starts at `FIRST_BACKOFF_MS` and doubles
+ * with each failure, up to `LAST_BACKOFF_MS`. The actual delay is random up to that maximum, so
+ * that agents do not all reconnect at once.
  */
 const FIRST_BACKOFF_MS = 100;
 const LAST_BACKOFF_MS = 8_000;
@@ -324,7 +324,7 @@ export class Agent {
           this.#options.networks?.apply(message.assignments, () => {
             const tell = () =>
               session.send({ type: "applied", sequence: message.assignments.resultsIn });
-            // If the session has ended, this message is not needed: the next session starts with a
+            // Ignore a send failure after the session has ended: the next session starts with a
             // complete set of assignments.
             (this.#options.proxy?.settled() ?? Promise.resolve()).then(tell).catch(() => {});
           });
@@ -348,7 +348,7 @@ export class Agent {
 
   /**
    * Removes containers without a task. Tries again after a failure, for example while the engine is
-   * away.
+   * unavailable.
    */
   async #sweep(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;

@@ -58,9 +58,7 @@ const LOOK_EVERY_MS = 1_000;
  * container also causes a check.
  */
 const IDLE_LOOK_EVERY_MS = 5_000;
-/**
- * Shortest pause between two checks. Events come in groups, and one check can handle a whole group.
- */
+/** Minimum pause between two checks. Events come in bursts, and one check handles a whole burst. */
 const MIN_REST_MS = 100;
 /**
  * Number of checks after an event. One is not enough, because the engine reports the end of a
@@ -70,13 +68,13 @@ const LOOKS_PER_EVENT = 4;
 /** How long a newly created container may take to start before it counts as stopped. */
 const FRESH_MS = 10_000;
 /**
- * How long a container's address may differ from the managers' record before the container is
- * moved. The managers' next message may end the difference.
+ * How long a container's address may differ from the managers' record before the container gets a
+ * new address. The managers' next message may resolve the mismatch.
  */
 const SETTLE_MS = 2_000;
 
 /**
- * Tells the managers when containers outside services stop or start, whatever the cause. A stopped
+ * Tells the managers when standalone containers stop or start, whatever the cause. A stopped
  * container loses its name, and usually its address. If the engine starts a container whose address
  * has been reassigned, the container gets another address.
  */
@@ -109,8 +107,8 @@ export class AttachedContainers {
       soon = LOOKS_PER_EVENT;
       this.#wake();
     };
-    // While there are attachments, each check lists all containers, which takes long. So ignore the
-    // frequent events of services' containers.
+    // With attachments, each check lists all containers, which is slow. Skip the frequent events of
+    // service containers.
     const unwatch = look.onChange((id) => {
       if (id === undefined || this.#isIdle || this.#known.has(id)) ring();
     });
