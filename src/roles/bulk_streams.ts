@@ -3,13 +3,13 @@ import { FleetError } from "../base/errors.ts";
 import type { RpcCaller, RpcDialer, RpcStream } from "../model/rpc.ts";
 
 /**
- * Limit for the streams on one connection. It is lower than the limit of the node at the other end,
- * which also counts streams that are just ending (`src/adapters/rpc/limits.ts`).
+ * Maximum number of streams on one connection. It is below the receiving node's limit
+ * (`src/adapters/rpc/limits.ts`), because that node also counts streams that are still closing.
  */
 const STREAMS_PER_CONNECTION = 64;
 /**
- * Limit for the connections to one node, which accepts a few more. This is enough for thousands of
- * followed logs, which need one stream each.
+ * Maximum number of connections to one node, slightly below the number that a node accepts. This is
+ * enough for thousands of followed logs, which need one stream each.
  */
 const MAX_CONNECTIONS = 48;
 /** How long a connection without streams stays open for the next stream. */
@@ -80,8 +80,8 @@ export class BulkStreams {
   }
 
   /**
-   * Reserves a place on a connection. The stream counts at once, so that simultaneous callers do
-   * not exceed the limit while a connection is being opened.
+   * Reserves a slot for a stream on a connection. The slot is taken immediately, even if the
+   * connection is still being opened, so that concurrent callers cannot exceed the limit.
    */
   #withRoom(target: BulkTarget): Shared {
     const same = [...this.#shared].filter((shared) =>

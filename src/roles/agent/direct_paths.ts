@@ -3,21 +3,21 @@ import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 
-/** The effects on the machine; `src/adapters/network` implements them. */
+/** The operations on the host machine; `src/adapters/network` implements them. */
 export interface DirectPathsHost {
   /**
-   * Updates the short cut for the tasks on these networks: rules that move packets past the bridge
-   * (`nftables/direct.ts`).
+   * Updates the shortcut for the tasks on these networks. The shortcut is a set of rules that let
+   * packets bypass the bridge (`nftables/direct.ts`).
    */
   apply(networks: readonly DesiredNetwork[], signal: AbortSignal): Promise<void>;
   /**
-   * Takes these containers out of the short cut until the next `apply`, so that their traffic uses
+   * Takes these containers out of the shortcut until the next `apply`, so that their traffic uses
    * the bridge.
    */
   unplug(containers: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
   /**
    * Calls `unplugged` with each container that has lost a veth pair, and with undefined when events
-   * may have been missed. Runs until the signal.
+   * may have been missed. Runs until the signal aborts.
    */
   watch(unplugged: (container: string | undefined) => void, signal: AbortSignal): Promise<void>;
 }
@@ -34,16 +34,16 @@ export interface DirectPathsOptions {
  */
 const REST_MS = 1_000;
 /**
- * Limit for the remembered containers that have lost a veth pair. At the limit, an update checks
- * all containers instead.
+ * Maximum size of the set of containers that have lost a veth pair. When the set is full, the next
+ * update checks all containers instead.
  */
 const MAX_UNPLUGGED = 1_000;
 
 /**
- * Maintains the short cut between containers on different nodes (`nftables/direct.ts`). Without the
- * short cut, traffic is only slower, so updates run in the background. Only a removed veth pair is
- * urgent: packets that the short cut sends to this pair are lost, although the container may
- * already have a new pair.
+ * Maintains the shortcut between containers on different nodes (`nftables/direct.ts`). Traffic also
+ * works without the shortcut, just more slowly, so updates run in the background. The only urgent
+ * case is a removed veth pair: the shortcut keeps sending packets to the removed pair, where they
+ * are lost, even if the container already has a new pair.
  */
 export class DirectPaths {
   readonly #options: DirectPathsOptions;
@@ -64,7 +64,7 @@ export class DirectPaths {
     this.#options = options;
   }
 
-  /** Watches veth pairs until the signal. */
+  /** Watches veth pairs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     await this.#options.host.watch((container) => {
       if (container === undefined || this.#unplugged.size >= MAX_UNPLUGGED) {
@@ -77,7 +77,7 @@ export class DirectPaths {
     }, signal);
   }
 
-  /** Applies the networks in the background if they have changed; with `look`, always. */
+  /** Applies the networks in the background if they have changed or if `look` is true. */
   update(networks: readonly DesiredNetwork[], look: boolean, signal: AbortSignal): void {
     const asked = keyOf(networks);
     this.#last = networks;

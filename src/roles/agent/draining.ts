@@ -48,16 +48,15 @@ const LOOK_EVERY_MS = 100;
 const FORGOTTEN_TIMEOUT_MS = 2_000;
 const FORGOTTEN_LOOK_EVERY_MS = 300;
 /**
- * Limit for the stored confirmations; at the limit, all are dropped. They are stored because a
- * confirmation may arrive before the order to stop its task, and because a failed stop is tried
- * again.
+ * Maximum number of stored confirmations that a task is drained; at the limit, all are dropped. A
+ * confirmation is stored because it may arrive before the order to stop its task, and because it is
+ * needed again when a failed stop is retried.
  */
 const MAX_KEPT = 1_000;
 
 /**
- * Delays the first signal to a task's program until no node sends new connections to the task, its
- * connections are finished, and conntrack has dropped their entries. Each of these waits is
- * limited.
+ * Delays stopping a task until no node sends it new connections, its open connections have
+ * finished, and conntrack has dropped their entries. Each of these waits has a timeout.
  */
 export class Draining {
   readonly #options: DrainingOptions;
@@ -81,8 +80,8 @@ export class Draining {
    */
   async wait(task: Task, status: TaskStatus, signal: AbortSignal): Promise<void> {
     const limitMs = drainMs(task);
-    // While a task's data moves, no other task can take over: draining would only lengthen the
-    // outage.
+    // Skip draining while the task's volume is being moved, backed up or restored: no other task
+    // can take over, so draining would only lengthen the outage.
     if (!isBalanced(task) || limitMs === 0 || task.Status.Err === DATA_MOVES) return;
     const { clock, logger } = this.#options;
     const begun = clock.monotonic();

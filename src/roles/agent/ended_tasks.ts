@@ -5,14 +5,14 @@ import type { Logger } from "../../base/log.ts";
 import type { Executor } from "../../core/task/controller.ts";
 import type { Worker } from "./worker.ts";
 
-/** Containers that are started within this time are handled together. */
+/** Delay between a container's start and the check, so that one check covers a burst of starts. */
 const GATHER_MS = 250;
 /** Pause after a failed check. */
 const RETRY_MS = 5_000;
 
 /**
- * Stops the container of an ended task if someone starts it again, because another task may have
- * replaced the ended one. Runs until the signal.
+ * Stops the container of an ended task if someone restarts it, because a replacement task may
+ * already be running. Runs until the signal aborts.
  */
 export async function keepEnded(
   { worker, executor, clock, logger }: {

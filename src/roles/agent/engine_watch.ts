@@ -3,11 +3,11 @@ import { sleep, untilBeat } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 
 const PING_EVERY_MS = 5_000;
-/** An engine that takes longer to answer counts as away. */
+/** Timeout of a ping; after it, the engine is considered unreachable. */
 const PING_TIMEOUT_MS = 5_000;
 /**
- * How long the engine may be away before the session with the managers ends. A restart or an
- * upgrade of the engine only takes seconds.
+ * How long the engine may be unreachable before the agent ends its session with the managers. A
+ * restart or an upgrade of the engine only takes seconds.
  */
 const MAX_ABSENCE_MS = 15_000;
 
@@ -22,8 +22,8 @@ export class EngineWatch {
   }
 
   /**
-   * Never resolves. Rejects with `unavailable` after the engine was away for too long, or with the
-   * signal's reason.
+   * Never resolves. Rejects with `unavailable` once the engine has been unreachable for too long,
+   * or with the signal's reason.
    */
   async untilGone(signal: AbortSignal): Promise<never> {
     let seenAt = this.#clock.monotonic();

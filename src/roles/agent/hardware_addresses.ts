@@ -3,7 +3,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 
-/** The effects on the machine; `src/adapters/network` implements them. */
+/** The operations on the host machine; `src/adapters/network` implements them. */
 export interface HardwareAddressHost {
   /**
    * Gives running containers the MAC addresses that other nodes expect. Returns the remaining
@@ -13,7 +13,9 @@ export interface HardwareAddressHost {
     networks: readonly Pick<DesiredNetwork, "name" | "bridge">[],
     signal: AbortSignal,
   ): Promise<ReadonlyMap<string, string>>;
-  /** Calls `changed` when a container's MAC address may have changed, until the signal. */
+  /**
+   * Calls `changed` when a container's MAC address may have changed. Runs until the signal aborts.
+   */
   watch(changed: () => void, signal: AbortSignal): Promise<void>;
 }
 
@@ -48,7 +50,7 @@ export class HardwareAddresses {
     return this.#problems;
   }
 
-  /** Sets the networks to check. Starts a check if they have changed, or with `look`. */
+  /** Sets the networks to check. Starts a check if they have changed or if `look` is true. */
   update(networks: readonly DesiredNetwork[], look: boolean): void {
     const isSame = networks.length === this.#networks.length &&
       networks.every(({ name }, i) => this.#networks[i]?.name === name);

@@ -18,7 +18,7 @@ export interface RulesHost {
   applyIpvs(services: readonly IpvsService[], signal: AbortSignal): Promise<void>;
   /** Replaces all of fleet's rules with those of the script; returns the new listing. */
   applyRuleset(script: string, signal: AbortSignal): Promise<string>;
-  /** Applies a script that changes some of the rules: all of its changes or none. */
+  /** Atomically applies a script that changes some of the rules. */
   patchRuleset(script: string, signal: AbortSignal): Promise<void>;
   /**
    * Applies a script that shortens conntrack's timeouts. Returns false if the kernel or `nft`
@@ -26,20 +26,22 @@ export interface RulesHost {
    */
   shortenMemory(script: string, signal: AbortSignal): Promise<boolean>;
   /**
-   * Deletes conntrack entries of TCP connections that these addresses have not answered, and of all
-   * their UDP traffic.
+   * Deletes the conntrack entries for these addresses: those of unanswered TCP connections and
+   * those of all UDP traffic.
    */
   forget(addresses: readonly string[], signal: AbortSignal): Promise<void>;
   /** Addresses that have unanswered TCP connections or any UDP traffic in conntrack. */
   unanswered(signal: AbortSignal): Promise<readonly string[]>;
 }
 
-/** Stands for a listing of the rules that was skipped, because listing many rules takes long. */
+/**
+ * Placeholder for the listing of the rules when listing was skipped; it is slow with many rules.
+ */
 export const NOT_LISTED = "not listed";
 
 /**
- * Number of audits (regular checks of the kernel's state) that still delete the conntrack entries
- * of a removed address. After that, clients have given up or have found another task.
+ * After an address is removed, its conntrack entries are deleted again in this many audits
+ * (periodic checks of the kernel's state). By then, clients have given up or found another task.
  */
 const LOOKS_AFTER = 12;
 
@@ -60,7 +62,7 @@ export class MeshRules {
    * Addresses of tasks that get traffic or are draining; undefined right after the agent's start.
    */
   #balanced: ReadonlySet<string> | undefined;
-  /** Removed addresses, with the number of audits that still delete their conntrack entries. */
+  /** For each removed address, how many more audits will delete its conntrack entries. */
   readonly #out = new Map<string, number>();
 
   constructor({ host, logger }: { readonly host: RulesHost; readonly logger: Logger }) {
@@ -167,10 +169,10 @@ export class MeshRules {
   }
 
   /**
-   * Deletes the conntrack entries of clients that wait for an answer of a removed task. A client
-   * repeats its packet after seconds, and the old entry would send the packet to the removed task
-   * again instead of another task. Entries of draining tasks stay: without them, the rest of an
-   * answer would not reach its client.
+   * Deletes the conntrack entries of clients that are waiting for a reply from a removed task. A
+   * client retransmits its packet after a few seconds, and the stale entry would route it to the
+   * removed task again instead of to another task. Entries of draining tasks are kept: without
+   * them, the rest of a response would not reach its client.
    */
   async letGo(
     { networks, balancers, published }: DesiredState,
@@ -184,8 +186,9 @@ export class MeshRules {
     this.#balanced = now;
     if (audit) await this.#letGoAgain(now, signal);
     try {
-      // After the agent's start, the removed tasks are unknown. So begin with all addresses on
-      // these networks that have unanswered connections, because clients keep trying for minutes.
+      // A restarted agent does not know which tasks were removed, and their clients keep retrying
+      // for minutes. So treat every address on these networks that has unanswered connections as a
+      // possibly removed task.
       const before = known ??
         (networks.length === 0 ? [] : await this.#host.unanswered(signal)).filter((address) =>
           networks.some(({ subnet }) => inCidr(address, subnet))

@@ -4,7 +4,7 @@ import type { ObservedState } from "../../core/network/observed.ts";
 import type { Operation } from "../../core/network/operations.ts";
 import type { RulesHost } from "./mesh_rules.ts";
 
-/** The effects on the machine; `src/adapters/network` implements them. */
+/** The operations on the host machine; `src/adapters/network` implements them. */
 export interface NetworkHost extends RulesHost {
   /**
    * Reads the state of the machine's networks. With `leaving`, a failure to read IPVS is ignored,
@@ -25,8 +25,8 @@ export interface NetworkHost extends RulesHost {
   taskPorts?(signal: AbortSignal): Promise<ReadonlySet<string>>;
   dataPathMtu(address: string, signal: AbortSignal): Promise<number>;
   /**
-   * Lets connections from outside reach `bridge`, the bridge of the ingress network, and no other
-   * of fleet's bridges.
+   * Allows connections from outside to reach `bridge`, the bridge of the ingress network. Fleet's
+   * other bridges stay closed to them.
    */
   openMesh(bridge: string | undefined, signal: AbortSignal): Promise<void>;
 }

@@ -41,7 +41,7 @@ export interface NetworkSyncOptions {
   readonly paths?: {
     look(networks: readonly ProbedNetwork[], signal: AbortSignal): Promise<void>;
   };
-  /** The short cut between containers on different nodes; see `direct_paths.ts`. */
+  /** The shortcut between containers on different nodes; see `direct_paths.ts`. */
   readonly direct?: Pick<DirectPaths, "run" | "update" | "settled">;
   /** Gives containers the MAC addresses that other nodes expect. */
   readonly hardware?: Pick<HardwareAddresses, "run" | "update" | "problems">;
@@ -97,13 +97,13 @@ export class NetworkSync {
   #observed: ObservedState | undefined;
   #ready = new Map<string, { readonly gateway: string }>();
   #problems = new Map<string, string>();
-  /** Networks with a problem that needs an administrator; other problems may pass by themselves. */
+  /** Networks with a problem that needs an administrator; other problems may be transient. */
   #lasting: ReadonlySet<string> = new Set();
   /** Networks that a later pass creates, because each pass creates only a few. */
   #queued: ReadonlySet<string> = new Set();
   /**
-   * Ids of networks, and of engine networks to remove, whose last attempt failed; the next to try
-   * comes first.
+   * Ids of the networks that could not be set up and of the engine networks that could not be
+   * removed, in the order in which they will be retried.
    */
   #failed: ReadonlySet<string> = new Set();
   /** When a pass last completed, in monotonic milliseconds. */
@@ -117,7 +117,7 @@ export class NetworkSync {
   #changed = false;
   /** The networks and services that the kernel was last set up for. */
   #inForce: Picture | undefined;
-  /** Reports that the kernel is set up for the newest state; undefined once it has been called. */
+  /** Callback to run when the kernel is set up for the newest state; cleared once it has run. */
   #done: (() => void) | undefined;
   #wake: () => void = () => {};
   readonly #waiters: NetworkWaiters;
@@ -141,8 +141,8 @@ export class NetworkSync {
   }
 
   /**
-   * Takes over new assignments, which the next pass applies. `done` is called when the kernel is
-   * set up for them, unless newer assignments have arrived.
+   * Stores new assignments for the next pass to apply. `done` is called when the kernel is set up
+   * for them, unless newer assignments have arrived.
    */
   apply(assignments: Assignments, done: () => void = () => {}): void {
     this.#done = done;
@@ -334,8 +334,8 @@ export class NetworkSync {
     const plan = planOperations(desired, observed);
     const rulesetLost = audit && known !== undefined && known.ruleset !== NOT_LISTED &&
       observed.ruleset !== known.ruleset;
-    // After a change of only some rules, an audit has no listing to compare with, so it writes all
-    // rules again.
+    // After a partial update of the rules, there is no listing to compare the kernel's rules with,
+    // so the next audit rewrites all rules.
     const renew = rulesetLost || (audit && known?.ruleset === NOT_LISTED);
     if (audit && known !== undefined) {
       this.#countDrift(repairsOf(plan, rulesetLost, desired, known, observed));
@@ -374,7 +374,7 @@ export class NetworkSync {
     this.#lasting = new Set(plan.problems.keys());
     const failed = this.#failed;
     const waiting = later.flatMap(subjectsOf);
-    // Continue at once if new work is left; work that failed before waits for the usual pause.
+    // Start the next pass at once if untried work remains. Retries wait for the usual backoff.
     if (waiting.some((subject) => !failed.has(subject))) this.#changed = true;
     const unremoved = new Set(
       failures.flatMap(({ operation }) =>
@@ -385,7 +385,7 @@ export class NetworkSync {
       ...waiting.filter((subject) => failed.has(subject)),
       ...now.flatMap(subjectsOf).filter((id) => problems.has(id) || unremoved.has(id)),
     ]);
-    // A network that waits for its next attempt keeps its problem.
+    // Keep reporting a network's last problem while the network waits for its retry.
     for (const id of queued) {
       const problem = failed.has(id) ? this.#problems.get(id) : undefined;
       if (problem !== undefined) problems.set(id, problem);
@@ -431,7 +431,9 @@ export class NetworkSync {
   );
   /** Ports that are still in use by tasks which are being replaced. */
   #passingPorts: ReadonlySet<string> = new Set();
-  /** Number of passes that found {@link #passingPorts} since the managers' last message. */
+  /**
+   * Number of passes since the managers' last message in which {@link #passingPorts} was not empty.
+   */
   #passingLooks = 0;
   /** Messages about published ports that are in use already, by `protocol/port`. */
   #portProblems: ReadonlyMap<string, string> = new Map();

@@ -4,8 +4,8 @@ import type { Picture } from "../../core/network/picture.ts";
 import type { PublishedPort } from "../../model/session.ts";
 
 /**
- * How long a task waits for a network, as in Docker. The time while earlier networks are being
- * created does not count.
+ * How long a task waits for a network, as in Docker. Time that the network spends queued behind
+ * other networks is not counted.
  */
 const READY_TIMEOUT_MS = 30_000;
 
@@ -17,7 +17,7 @@ export interface PassState {
   /** The networks that are ready, by id; the gateway is this node's address on the network. */
   readonly ready: ReadonlyMap<string, { readonly gateway: string }>;
   readonly problems: ReadonlyMap<string, string>;
-  /** Networks with a problem that needs an administrator; other problems may pass by themselves. */
+  /** Networks with a problem that needs an administrator; other problems may be transient. */
   readonly lasting: ReadonlySet<string>;
   /** Networks that a later pass creates, because each pass creates only a few. */
   readonly queued: ReadonlySet<string>;
@@ -67,7 +67,7 @@ export class NetworkWaiters {
     let cancel = () => {};
     const expectBy = (timeMs: number) =>
       cancel = clock.after(timeMs - clock.monotonic(), () => {
-        // While earlier networks are being created, the time limit starts again with each pass.
+        // While the network is queued behind other networks, each pass restarts the timeout.
         const { queued, movedMs } = this.#state();
         const dueMs = queued.has(networkId) ? movedMs + READY_TIMEOUT_MS : timeMs;
         if (dueMs > clock.monotonic()) return expectBy(dueMs);

@@ -2,11 +2,11 @@ import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 
-/** The effects on the machine; `src/adapters/network` implements them. */
+/** The operations on the host machine; `src/adapters/network` implements them. */
 export interface OffloadHost {
   /** Whether a name server at `to` answers over UDP, asked from this machine's address `from`. */
   answers(from: string, to: string, signal: AbortSignal): Promise<boolean>;
-  /** Whether the device leaves the checksums of sent packets to the hardware below it. */
+  /** Whether the device offloads the checksums of outgoing packets to the underlying hardware. */
   leavesChecksums(device: string, signal: AbortSignal): Promise<boolean>;
   leaveChecksums(device: string, leave: boolean, signal: AbortSignal): Promise<void>;
 }
@@ -25,28 +25,24 @@ export interface OffloadProbeOptions {
 
 /** Shortest time between two checks. */
 const LOOK_EVERY_MS = 5_000;
-/**
- * After this many checks without an answer, a peer is given up: it is reported in the log and no
- * longer checked.
- */
+/** After this many unanswered checks, the probe logs the peer and stops checking it. */
 const MAX_LOOKS = 8;
 /**
- * Unanswered checks of a peer before checksums are suspected, because the peer's name server may
- * still be starting.
+ * How many checks a peer may leave unanswered before checksum offloading is suspected. The first
+ * failures may only mean that the peer's name server is still starting.
  */
 const PATIENT_LOOKS = 2;
 
 /**
  * Detects network cards that damage packets. Some cards, especially virtual ones, claim to compute
  * the checksums of packets inside VXLAN but do not. The packets that this node sends are then
- * dropped at their destination, although the kernel's own ICMP works. So the probe asks the name
- * server of each other node over the overlay, by UDP. If there is no answer, it lets the kernel
- * compute the checksums and asks again.
+ * dropped at their destination, although the kernel's own ICMP works. So the probe sends a UDP
+ * query over the overlay to each other node's name server. If there is no answer, it turns checksum
+ * offloading off and asks again. The modes are:
  *
- * - `hardware`: no problem is known.
- * - `trial`: a peer did not answer. The kernel computes checksums until a peer answers, or until
- *   all unanswered peers have been given up.
- * - `kernel`: the hardware was the cause; this stays so as long as the device exists.
+ * - `hardware`: no problem is known, so checksums are offloaded.
+ * - `trial`: offloading is off until a silent peer answers or the probe gives up on all of them.
+ * - `kernel`: the hardware was the cause, so offloading stays off as long as the device exists.
  */
 export class OffloadProbe {
   readonly #options: OffloadProbeOptions;
@@ -91,8 +87,8 @@ export class OffloadProbe {
       if (this.#proven.has(nodeId) || (this.#looks.get(nodeId) ?? 0) >= MAX_LOOKS) continue;
       await this.#lookAt(nodeId, networks, signal);
     }
-    // If all unanswered peers have been given up, checksums were not the cause, and the hardware
-    // computes them again.
+    // If no silent peer has answered within its maximum number of checks, checksums were not the
+    // cause, so turn offloading back on.
     const open = [...this.#looks.values()].some((looks) => looks < MAX_LOOKS);
     if (this.#mode === "trial" && !open) {
       this.#mode = "hardware";
@@ -100,7 +96,7 @@ export class OffloadProbe {
     }
   }
 
-  /** Takes over the result of an earlier agent from the settings of the devices. */
+  /** Recovers the mode that an earlier agent chose, by reading the devices' offload settings. */
   async #recall(networks: readonly ProbedNetwork[], signal: AbortSignal): Promise<void> {
     for (const { vxlan } of networks) {
       if (!await this.#options.host.leavesChecksums(vxlan, signal)) this.#mode = "kernel";
@@ -137,7 +133,8 @@ export class OffloadProbe {
     this.#looks.delete(nodeId);
     this.#proven.add(nodeId);
     if (this.#mode !== "trial") return;
-    // The peer answers now, but it may just have become ready: try again with the hardware.
+    // The peer answers now, but perhaps only because it has finished starting. To find out, check
+    // again with offloading on.
     await this.#leave(networks, true, signal);
     if (await answers()) {
       this.#mode = "hardware";

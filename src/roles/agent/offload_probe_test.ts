@@ -5,8 +5,8 @@ import { OffloadProbe } from "./offload_probe.ts";
 import type { ProbedNetwork } from "./offload_probe.ts";
 
 /**
- * Two nodes with a network between them. A damaging card loses every packet whose checksums it
- * computes.
+ * Two nodes with a network between them. `damaging` says which nodes have a faulty network card,
+ * which loses every packet whose checksum is offloaded to it.
  */
 function setUp(damaging: { a?: boolean; b?: boolean }, up: { b?: boolean } = { b: true }) {
   const clock = new ManualClock();

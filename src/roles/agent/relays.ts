@@ -7,7 +7,9 @@ import type { TakenLook } from "./taken_ports.ts";
  * protocol.
  */
 export interface PortRelay {
-  /** Serves exactly these ports. Returns why ports cannot be served, by `protocol/port`. */
+  /**
+   * Serves exactly these ports. Returns the reason for each port that fails, by `protocol/port`.
+   */
   serve(ports: readonly RelayedPort[]): ReadonlyMap<string, string>;
 }
 

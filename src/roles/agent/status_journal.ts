@@ -5,8 +5,8 @@ import type { TaskStatus } from "../../model/task.ts";
 import type { TaskStore } from "./task_store.ts";
 
 /**
- * How long statuses gather before they are written together: a starting task passes five states in
- * half a second.
+ * How long statuses are buffered before they are written in one batch. A starting task goes through
+ * five states in half a second.
  */
 const GATHER_MS = 50;
 /** Pause after a failed write. */

@@ -5,7 +5,7 @@ import type { FromAgent, TaskStatusUpdate } from "../../model/session.ts";
 import { compareStates } from "../../model/task_state.ts";
 import type { TaskStatus } from "../../model/task.ts";
 
-/** How long statuses gather, so that a burst becomes one message. */
+/** How long statuses are buffered, so that a burst becomes one message. */
 const GATHER_MS = 50;
 /** Limit for messages that the managers have not acknowledged yet; further statuses wait. */
 const MAX_IN_FLIGHT = 8;
@@ -74,8 +74,8 @@ export class StatusReporter {
   }
 
   /**
-   * Queues the unacknowledged statuses of an earlier session again, except for tasks with a newer
-   * status in the queue. Begins with the newest message, so that older ones do not replace it.
+   * Requeues the unacknowledged statuses of an earlier session, except for tasks that already have
+   * a status in the queue. Messages are processed newest first, so each task's newest status wins.
    */
   #takeBack(): void {
     for (const { updates } of this.#inFlight.splice(0).reverse()) {

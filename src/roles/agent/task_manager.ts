@@ -54,9 +54,9 @@ export class TaskManager {
   }
 
   /**
-   * Takes over a newer version of the task; only its desired state matters here. The current step
-   * is aborted only if the task must stop. If a task may start while it is still being prepared,
-   * the preparation continues.
+   * Accepts a newer version of the task; only its desired state matters here. The current step is
+   * aborted only if the task must stop. Permission to start, for example, does not interrupt the
+   * task's preparation.
    */
   update(task: Task): void {
     const mustStop = shallStop(task) && !shallStop(this.#task);
@@ -135,22 +135,20 @@ export class TaskManager {
     return new Promise((resolve) => this.#wake = resolve);
   }
 
-  /** Reports how far the preparation is. */
+  /** Reports the progress of the task's preparation. */
   #describe(Message: string): void {
     if (this.#status.State !== "preparing") return;
     this.#add({ ...this.#status, Message });
   }
 
-  /** Reports a status with new details of the current state, and ignores any other. */
+  /** Reports the status only if the state is unchanged and some other field has changed. */
   #add(status: TaskStatus): void {
     if (this.#status.State !== status.State || isEqual(this.#status, status)) return;
     this.#status = status;
     this.#options.onStatus(status);
   }
 
-  /**
-   * Reports a status with a higher state, and ignores any other: a task's state never goes back.
-   */
+  /** Reports the status only if it advances the state: a task's state never goes back. */
   #report(next: TaskStatus): void {
     if (compareStates(next.State, this.#status.State) <= 0) return;
     this.#status = next;

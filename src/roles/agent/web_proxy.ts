@@ -29,8 +29,8 @@ export interface WebProxyOptions {
 /** How often the proxy's state is compared with the desired one. */
 const AUDIT_EVERY_MS = 5_000;
 /**
- * How long the proxy may delay the report that this node has applied a change. Other nodes wait for
- * this report before they stop a task.
+ * How long this node waits for its proxy before it reports a change as applied. Other nodes wait
+ * for this report before they stop a task.
  */
 const SETTLE_MS = 5_000;
 const APPLY_TIMEOUT_MS = 60_000;
@@ -124,7 +124,8 @@ export class WebProxy {
   }
 
   /**
-   * Returns why HAProxy refuses an addition to its configuration; undefined if it accepts.
+   * Checks `config`, extra text for HAProxy's configuration. Returns the reason if HAProxy rejects
+   * it, otherwise undefined.
    * @throws FleetError not-found if no proxy runs on this node
    */
   async check(config: string, signal: AbortSignal): Promise<string | undefined> {

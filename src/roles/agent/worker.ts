@@ -47,7 +47,7 @@ export class Worker {
   /** Tasks that were removed while the disk was full; the next write deletes their rows. */
   readonly #rowsLeft = new Set<string>();
   readonly #stop = new AbortController();
-  /** `resultsIn` of the last applied assignments. */
+  /** The version (`resultsIn`) of the last applied assignments. */
   #applied = -1;
 
   constructor(options: WorkerOptions) {
@@ -88,8 +88,8 @@ export class Worker {
   }
 
   /**
-   * Applies a complete set or a difference. Returns false when a difference does not match the last
-   * applied state; the session must then be opened again.
+   * Applies complete or incremental assignments. Returns false when incremental assignments are not
+   * based on the last applied version; the session must then be reopened.
    */
   apply(assignments: Assignments): boolean {
     if (assignments.kind === "incremental" && assignments.appliesTo !== this.#applied) return false;
@@ -230,8 +230,8 @@ export class Worker {
 }
 
 /**
- * The first status of a task on this node. An ended task stays ended. Any other task begins at
- * `assigned`, because repeated steps leave finished work as it is.
+ * The initial status of a task on this node. An ended task stays ended. Any other task begins at
+ * `assigned`, which is safe because the steps of the life cycle are idempotent.
  */
 function beginning(task: Task): TaskStatus {
   return isTerminal(task.Status.State) ? task.Status : { ...task.Status, State: "assigned" };

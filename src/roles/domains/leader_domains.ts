@@ -11,14 +11,14 @@ import type { LeaderDomainsOptions } from "./tools.ts";
 /** How often a name that waits for its certificate is checked. */
 const LOOK_EVERY_MS = 60_000;
 /**
- * How long the order for a new name waits for the proxies to answer under this name, because the
- * proxies of a new cluster need time to start.
+ * How long to wait for the proxies to answer under a new name before ordering its certificate
+ * anyway. The proxies of a new cluster need time to start.
  */
 const START_MS = 2 * 60_000;
 const START_LOOK_MS = 3_000;
 /**
- * When the proxies begin to answer under a name, its certificate is ordered before the planned
- * time, but at least this long after the last recorded attempt.
+ * Minimum time between the last recorded attempt and an early retry. An order is retried ahead of
+ * schedule when the proxies begin to answer under its name.
  */
 const EARLY_MS = 12 * 60_000;
 /** How often authorities are asked whether a certificate has to be renewed early. */
@@ -27,10 +27,10 @@ const PLAN_EVERY_MS = 12 * 60 * 60_000;
 const MIN_AGE_MS = 60 * 60_000;
 const MAX_REST_MS = 60 * 60_000;
 const MIN_REST_MS = 1_000;
-/** Limit for a check, an order and the user's DNS program together. */
+/** Total timeout for checking a host, ordering its certificate and running the user's DNS hook. */
 const ORDER_TIMEOUT_MS = 15 * 60_000;
 
-/** This manager's own knowledge of a host, in addition to the record that all managers have. */
+/** This manager's in-memory state for a host, in addition to the replicated record. */
 interface Known {
   readonly sinceMs: number;
   nextMs: number;
@@ -105,8 +105,8 @@ class LeaderDomains {
       const nowMs = clock.now();
       const known = this.#known.get(host) ?? { sinceMs: nowMs, nextMs: 0 };
       this.#known.set(host, known);
-      // A user's request for another attempt removes the recorded problem. In this case, check the
-      // host now, not at its planned time.
+      // When a user asks for a retry, the recorded problem is cleared. So check a host without a
+      // recorded problem now, not at its scheduled time.
       const isAsked = store.byName("certificate", host)?.Problem === undefined;
       if (known.nextMs > nowMs && !(isAsked && known.nextMs > nowMs + START_LOOK_MS)) continue;
       // Check the plan again: an earlier order may have taken minutes, or brought a wildcard
@@ -127,8 +127,8 @@ class LeaderDomains {
   }
 
   /**
-   * While an order runs, which can take minutes, signs the cluster's own certificates for new
-   * names. Without a certificate, the proxies would not answer these names.
+   * Awaits an order, which can take minutes. Meanwhile, signs certificates for new names with the
+   * cluster's own CA, because the proxies do not serve a name without a certificate.
    */
   async #signDuring<T>(order: Promise<T>, ordered?: string): Promise<T> {
     const { store, clock, logger } = this.#options;
@@ -243,8 +243,7 @@ class LeaderDomains {
       chain,
       key,
       until: timeText(untilMs),
-      // Keep a minimum time between two orders, even if the authority's clock differs from this
-      // one.
+      // Enforce a minimum time between two orders, even if the authority's clock differs from ours.
       renewAt: timeText(
         Math.max(
           ordered.renewMs ?? renewalMs(fromMs, untilMs),
@@ -336,8 +335,8 @@ class LeaderDomains {
   }
 
   /**
-   * Describes the most frequent problem: the name resolves to machines outside the cluster.
-   * Authorities cannot recognise this.
+   * Returns a message if the name resolves to machines outside the cluster. This is the most common
+   * problem, and a certificate authority cannot diagnose it.
    */
   #elsewhere(host: string, { answers, addresses }: NameLook): string | undefined {
     const nodes = this.#nodes();

@@ -11,7 +11,7 @@ import type {
   Ordered,
 } from "../../model/certificate_order.ts";
 
-/** The effects that certificates need; `src/wiring` provides them. */
+/** The external operations needed to obtain certificates; `src/wiring` provides them. */
 export interface DomainTools {
   register(authority: Authority, email: string | undefined, signal: AbortSignal): Promise<Account>;
   /** Replaces or removes the account's mail address. @throws FleetError */

@@ -14,9 +14,9 @@ const MAX_INSPECTION_BYTES = 4 * 1024 * 1024;
 export type DialEngine = () => Promise<Duplex>;
 
 /**
- * Sends the engine the head of a request about a container, and returns the connection for the body
- * and the answer. The head is composed here from allowed parts, so that only requests about this
- * container reach the engine.
+ * Sends the head of an HTTP request about a container to the engine. Returns the connection, which
+ * carries the request body and the response. The head is built here from allowed parts, so that
+ * only requests about this container reach the engine.
  * @throws FleetError forbidden, not-found, unavailable
  */
 export async function requestEngine(

@@ -10,7 +10,7 @@ import { WINDOW_BYTES } from "./resumable_duplex.ts";
 import { openThroughLeader } from "./routes.ts";
 
 const MIB = 1024 * 1024;
-/** Far more than the exchanges' windows need, because the platform frees memory late. */
+/** Far more than the flow-control windows need, because the runtime is slow to free memory. */
 const MAX_MEMORY_BYTES = 192 * MIB;
 const never = () => new AbortController().signal;
 const encode = (text: string) => new TextEncoder().encode(text);
@@ -92,8 +92,8 @@ Deno.test("a reader that stops reading stops the engine", async () => {
   );
   const connection = await world.open({ path: "export" });
   await eventually("the window is full", () => sent >= WINDOW_BYTES);
-  // Other requests still pass on the same connections. Their answers prove that all earlier
-  // messages have arrived.
+  // Other requests still get through on the same connections. Their responses prove that all
+  // earlier messages have arrived.
   for (let i = 0; i < 10; i++) {
     const own = await world.open({ taskId: "", nodeId: "wrk1", path: "health" });
     await textOf(await readAnswer(own, never()), 100);

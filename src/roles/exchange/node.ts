@@ -126,8 +126,8 @@ export class NodeExchanges {
     void link.over.then(() => {
       open.cancelHold();
       this.#open.delete(id);
-      // Close the connection here, because a silent engine would not notice that the manager has
-      // gone.
+      // Close the connection to the engine explicitly: an engine that is not sending anything would
+      // never notice that the manager has gone.
       close(answer);
     });
     void splice(link, answer, NOTHING);
@@ -160,7 +160,10 @@ export class NodeExchanges {
     return await requestEngine(dialEngine, container, request, signal);
   }
 
-  /** Counts an exchange; call the returned function at its end. @throws FleetError unavailable */
+  /**
+   * Counts an exchange towards its limit. Call the returned function when the exchange ends.
+   * @throws FleetError unavailable
+   */
   #counted(path: string): () => void {
     const kind = FOLLOWED_LOG.test(path) ? "followed" : "exchanges";
     const most = kind === "followed" ? MAX_FOLLOWED : MAX_EXCHANGES;

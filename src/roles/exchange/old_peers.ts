@@ -18,8 +18,8 @@ const PIECE_BYTES = 32 * 1024;
 const WITHOUT_HEAD = /^(logs|json|top|stats)(\?|$)/;
 
 /**
- * Repeats method and headers in the field where nodes of 0.1 read them. The field is left out of
- * requests that these nodes only answer in their old form, which {@link oldAnswer} reads.
+ * Copies the method and headers into `exchange`, the field where 0.1 nodes expect them. The field
+ * is omitted for requests that 0.1 nodes can only answer in the old format (see {@link oldAnswer}).
  */
 export function forOldNodes(request: ExchangeRequest): Pick<ExchangeMessage, "exchange"> {
   const { taskId, path, method, headers } = request;
@@ -27,7 +27,7 @@ export function forOldNodes(request: ExchangeRequest): Pick<ExchangeMessage, "ex
 }
 
 /**
- * The answer of a node of 0.1 as a connection, if `first` begins such an answer.
+ * Wraps a 0.1 node's response as a connection, if the message `first` is in the 0.1 format.
  * @param onClose called when the connection is closed
  */
 export function oldAnswer(

@@ -1,4 +1,4 @@
-/** Tests with nodes and managers of fleet 0.1, which are imitated by their messages. */
+/** Tests against fake 0.1 nodes and managers, which send the same messages as fleet 0.1. */
 import assert from "node:assert/strict";
 import { writeAll } from "../../base/duplex.ts";
 import { readAnswer, textOf } from "../../base/http/answer.ts";
@@ -16,8 +16,8 @@ const decode = (bytes: unknown) => new TextDecoder().decode(bytes as Uint8Array)
 const UPGRADE = [["upgrade", "tcp"]] as const;
 
 /**
- * A node of 0.1. It returns all bytes of a request with method and headers in `exchange`, and
- * answers other requests with their path.
+ * A fake 0.1 node. If a request has the `exchange` field, the node echoes all bytes that it
+ * receives. Otherwise it responds with the request's path.
  */
 async function oldNode(
   { path, exchange }: ExchangeMessage,
@@ -89,7 +89,7 @@ Deno.test("managers of 0.1 work with this version's nodes and leader", async () 
   assert(world.requests.includes(`POST /containers/${CONTAINER}/attach`));
 });
 
-/** The text of the messages after the first one, up to `typed`. */
+/** Skips the first message, then collects the text of the messages until it ends in "typed". */
 async function shown(stream: RpcStream, textOfPiece: (piece: unknown) => string): Promise<string> {
   const messages = stream[Symbol.asyncIterator]();
   await messages.next();

@@ -12,7 +12,7 @@ import { StreamDuplex } from "./stream_duplex.ts";
 /** How long fleet tries to resume a broken exchange before the exchange fails. */
 const RESUME_MS = 15_000;
 const RETRY_MS = 250;
-/** Failures that can be over at the next attempt, for example because the leader changes. */
+/** Transient errors that are worth a retry, such as those caused by a change of leader. */
 const PASSING: readonly ErrorKind[] = ["unavailable", "timeout", "canceled"];
 
 export interface ExchangeOpener {

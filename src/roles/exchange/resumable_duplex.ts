@@ -3,8 +3,8 @@ import { FleetError } from "../../base/errors.ts";
 import type { RpcStream } from "../../model/rpc.ts";
 
 /**
- * Limit for the bytes that a side sends ahead of what the other side has read. The sender keeps a
- * copy of them.
+ * The send window: the maximum number of bytes sent but not yet read by the other side. The sender
+ * keeps a copy of these bytes.
  */
 export const WINDOW_BYTES = 512 * 1024;
 /** Size limit of one message; longer data is split. */
@@ -25,7 +25,7 @@ interface Piece {
 
 /** Control messages. Exactly one field is set. */
 interface Notice {
-  /** Bytes that the sender has read. The end of the data counts as one more byte. */
+  /** How many bytes the sender of this message has read. End of data counts as one extra byte. */
   readonly read?: unknown;
   /** The sender has written everything. */
   readonly end?: unknown;
@@ -34,8 +34,9 @@ interface Notice {
 }
 
 /**
- * A connection for bytes that survives broken streams between two nodes. Both sides count the bytes
- * and keep what the other side has not read, so the next stream continues where the last one broke.
+ * A byte connection between two nodes that survives the failure of its underlying stream. Each side
+ * counts the bytes and buffers those that the other side has not read yet, so a new stream can
+ * resume where the broken one stopped.
  */
 export class ResumableDuplex implements Duplex {
   readonly #onBreak: (error: FleetError) => void;

@@ -58,7 +58,7 @@ async function relay(asker: RpcStream, { stream, release }: BulkStream): Promise
   } finally {
     stream.cancel("the exchange is over");
     release();
-    // Also wait for the end of the manager's messages: it comes after the manager has read the
+    // Also wait for the manager to end its side of the stream, which it does after it has read the
     // node's last message.
     await onward;
   }

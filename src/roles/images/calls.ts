@@ -3,9 +3,9 @@ import { int, list, obj, oneOf, opt, str } from "../../model/json.ts";
 import type { Infer } from "../../model/json.ts";
 
 /**
- * A node's request to the leader about images, which opens a stream on the connections for bulk
- * data. The first message of the answer contains the result. For `read`, the bytes of the file or
- * upload follow.
+ * A node's request to the leader about images. Each request opens a stream on a bulk-data
+ * connection. The first message of the response contains the result. For `read`, the bytes of the
+ * file or upload follow.
  */
 export const ImageCall = obj({
   ask: oneOf([

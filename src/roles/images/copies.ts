@@ -12,8 +12,8 @@ const MAX_COPYING = 2;
 /** How long the leader waits before it repeats a failed copy of an image to a node. */
 const RETRY_MS = 60_000;
 /**
- * How often copies are checked while the store does not change. A node that is down counts as lost
- * only after some minutes, and nothing in the store changes at that moment.
+ * How often copies are checked even if the store has not changed. A node is considered lost once it
+ * has been down for some minutes, and no change in the store marks that moment.
  */
 const CHECK_MS = 60_000;
 const MAX_FAILURES = 1_000;
@@ -76,7 +76,7 @@ export class ImageCopies {
   }
 
   /**
-   * Resolves when an image has all the copies that are possible now, or when `signal` is aborted.
+   * Resolves when an image is on as many nodes as is currently possible, or when `signal` aborts.
    * @throws FleetError unavailable when this manager no longer leads
    */
   async settled(imageId: string, signal: AbortSignal): Promise<void> {

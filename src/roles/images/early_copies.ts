@@ -7,7 +7,7 @@ import type { StoredFiles } from "./calls.ts";
 
 /** Limit for uploads that are copied while they arrive. Other uploads are copied after the push. */
 const MAX_EARLY = 4;
-/** An early copy that moves no bytes for this long is not waited for. */
+/** Stop waiting for an early copy when it has transferred no bytes for this long. */
 const STALL_MS = 5_000;
 
 export interface EarlyCopiesOptions {
@@ -16,9 +16,7 @@ export interface EarlyCopiesOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
-  /**
-   * Ids of the nodes that get copies of the layers that `pusher` receives for repository `name`.
-   */
+  /** Ids of the nodes that should copy the layers pushed to node `pusher` for repository `name`. */
   readonly placesFor: (name: string, pusher: string) => readonly string[];
 }
 
@@ -37,9 +35,10 @@ interface Transfer {
 }
 
 /**
- * Copies a layer to other nodes while an engine still pushes it to the first node. Engines compress
- * a layer while they send it, which is slower than the network. So the other nodes have the layer
- * when the push ends. If an early copy fails, the layer is copied after the push.
+ * Copies a layer to other nodes while an engine is still pushing it to the first node. An engine
+ * compresses a layer as it pushes, and compression is slower than the network. So the copies keep
+ * up, and are complete when the push ends. If an early copy fails, the layer is copied after the
+ * push.
  */
 export class EarlyCopies {
   readonly #options: EarlyCopiesOptions;
@@ -74,8 +73,9 @@ export class EarlyCopies {
   }
 
   /**
-   * Waits until the early copies of a repository's layers to a node have ended or stalled. On a slow
-   * network they outlast the push, and a copy of the image would send the same layers again.
+   * Waits until the early copies of a repository's layers to a node have ended or stalled. On a
+   * slow network they outlast the push. Copying the whole image before they end would send the same
+   * layers twice.
    */
   async arrived(nodeId: string, name: string, signal: AbortSignal): Promise<void> {
     for (const copy of [...this.#running.values()]) {

@@ -63,8 +63,8 @@ export interface LeaderImagesOptions extends Omit<CopiesOptions, "copy" | "forge
 }
 
 /**
- * The leader's work with images: it knows which nodes have which files, passes files between nodes,
- * and makes nodes store copies.
+ * The leader's side of image storage: tracks which nodes have which files, relays files between
+ * nodes, and tells nodes to store copies.
  */
 export class LeaderImages {
   readonly #options: LeaderImagesOptions;
@@ -108,7 +108,7 @@ export class LeaderImages {
     this.#public.start(group.signal);
   }
 
-  /** Serves one request of the node that the certificate names. */
+  /** Serves one request from a node, which is identified by its certificate. */
   async serve(stream: RpcStream, { peer }: RpcContext): Promise<void> {
     if (peer.role === "anonymous") throw new FleetError("forbidden", "no certificate");
     const call = decodeFromNode(ImageCall, stream.meta, "images.ask");
@@ -259,8 +259,8 @@ export class LeaderImages {
   #find(nodeId: string, name: string, reference: string): FoundImage | undefined {
     const { store } = this.#options;
     const known = findImage(store, name, reference);
-    // Engines do not push a manifest that the cluster already has. So treat an image as unknown if
-    // no running node has its files: the next push then restores it.
+    // If no running node has the image's files, report the image as unknown, so that the next push
+    // restores it. Engines skip pushing a manifest that the cluster claims to have.
     const image = known && isReachable(store, known) ? known : this.#public.find(name, reference);
     if (!image) return undefined;
     // A node that stores the image needs no permission, because it has the files already.
@@ -270,9 +270,9 @@ export class LeaderImages {
   }
 
   /**
-   * Size of a file for a node that lacks it; undefined if the node may not read the file. Also
-   * undefined if no other running node has the file and this leader is not fetching it: engines
-   * then send the file again with the next push.
+   * Returns the size of a file to a node that lacks the file. Returns undefined if the node may not
+   * read the file, or if the file is unavailable (no other running node has it and this leader is
+   * not fetching it). An engine then uploads the file again in its next push.
    */
   #size(nodeId: string, digest: string): number | undefined {
     if (!this.#allows(nodeId, digest)) return undefined;
@@ -291,7 +291,7 @@ export class LeaderImages {
     const { id } = await perform("image.put", { image, nodeId }).catch((error: unknown) => {
       const own = store.get("node", ownId);
       if (!own || !messageOf(error).includes("no space left")) throw error;
-      // Name this manager, because the user pushes on another node.
+      // Say which node's disk is full, because the user is pushing to a different node.
       const message = `the disk of ${nodeName(own)} is full: ${messageOf(error)}`;
       throw new FleetError(kindOf(error), message);
     });
@@ -312,8 +312,8 @@ export class LeaderImages {
   }
 
   /**
-   * Records that a node has lost these files. The node then no longer counts among the nodes that
-   * store their images.
+   * Records that a node has lost these files: removes the node from the list of nodes of each
+   * affected image.
    */
   async #lost(nodeId: string, digests: ReadonlySet<string>): Promise<void> {
     const { store, perform } = this.#options;

@@ -13,7 +13,7 @@ const PASSING: ReadonlySet<string> = new Set(["unavailable", "timeout", "cancele
 
 export interface NodeImagesOptions {
   readonly nodeId: () => string;
-  /** The leader's work with images, if this node leads. */
+  /** The leader's side of image storage; undefined unless this node is the leader. */
   readonly leader: () => LeaderImages | undefined;
   /** Opens a stream to the leader. @throws FleetError unavailable */
   readonly open: (call: ImageCall, signal: AbortSignal) => Promise<BulkStream>;
@@ -146,8 +146,8 @@ export class NodeImages {
       } catch (error) {
         signal.throwIfAborted();
         const nowMs = clock.monotonic();
-        // An attempt that lasted longer than the limit counts as progress, so the limit begins
-        // again.
+        // If the attempt ran for longer than the retry period, assume that it made progress and
+        // restart the period.
         if (nowMs - beganMs > RETRY_FOR_MS) giveUpMs = nowMs + RETRY_FOR_MS;
         if (!PASSING.has(kindOf(error)) || nowMs >= giveUpMs) throw error;
         await sleep(clock, RETRY_MS, signal);

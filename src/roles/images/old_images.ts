@@ -19,9 +19,7 @@ export interface OldImagesOptions {
 /** Removes images from the cluster that no service needs any more. */
 export class OldImages {
   readonly #options: OldImagesOptions;
-  /**
-   * By image id: since when this leader has seen the image as unneeded (milliseconds since 1970).
-   */
+  /** When this leader first found each image unneeded (milliseconds since 1970), by image id. */
   readonly #unneededSince = new Map<string, number>();
 
   constructor(options: OldImagesOptions) {
@@ -42,8 +40,8 @@ export class OldImages {
   }
 
   /**
-   * Removes old images from the cluster to free space on a node whose disk is full. Images that a
-   * service needs, images younger than a day and the newest image of each repository stay.
+   * Removes old images from the cluster to free space on a node whose disk is full. Keeps the
+   * images that services need, those younger than a day, and the newest image of each repository.
    */
   async giveUp(nodeId: string): Promise<void> {
     const { store, clock } = this.#options;

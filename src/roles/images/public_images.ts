@@ -13,8 +13,8 @@ import type { StoredFiles } from "./calls.ts";
 /** Limit for layers of one image that are fetched at the same time, as in Docker's engine. */
 const MAX_PARALLEL = 3;
 /**
- * Limit for images that are fetched at the same time. Each needs up to three uploads of this node's
- * file store, which allows 64.
+ * Maximum number of images that are fetched at the same time. Each image uses up to three of the 64
+ * concurrent uploads that this node's file store allows.
  */
 const MAX_FETCHING = 12;
 const REFUSALS: ReadonlySet<string> = new Set(["unauthorized", "not-found"]);
@@ -94,8 +94,8 @@ export class PublicImages {
       return this.#open(image, stored, undefined);
     }).then(() => true, (error: unknown) => {
       this.#fetching--;
-      // Keep using the registry after a refusal: a missing login or image does not affect its other
-      // images.
+      // Back off from the registry, unless it only refused this request: a missing login or image
+      // says nothing about the registry's other images.
       if (!REFUSALS.has(kindOf(error))) this.#resting.set(registry, clock.now() + REST_MS);
       logger.log("info", "nodes pull an image themselves", { image, reason: messageOf(error) });
       return false;
@@ -131,8 +131,8 @@ export class PublicImages {
   }
 
   /**
-   * Whether the leader should fetch images for the nodes: with a single node, this saves no
-   * downloads.
+   * Whether the leader should fetch images on behalf of the nodes. In a single-node cluster, that
+   * would save no downloads.
    */
   #isWorthIt(): boolean {
     let nodes = 0;
@@ -215,8 +215,8 @@ export class PublicImages {
   ): Promise<void> {
     const { files, put } = this.#options;
     const waiting = [...queue];
-    // Handle rejections here, too: the rejection of a promise that nobody awaits yet would end the
-    // process.
+    // Attach a handler now: if a promise is rejected before anything awaits it, the unhandled
+    // rejection would crash the process.
     for (const [, { promise }] of waiting) promise.catch(() => {});
     await Promise.all(Array.from({ length: MAX_PARALLEL }, async () => {
       for (let next = waiting.shift(); next; next = waiting.shift()) {

@@ -26,11 +26,11 @@ export interface SessionOptions {
   readonly managers: () => readonly { readonly nodeId: string; readonly addr: string }[];
 }
 
-/** How long changed assignments gather before they are sent to a node. */
+/** How long changes to assignments are batched before they are sent to a node. */
 const ASSIGNMENT_DELAY_MS = 5;
 /**
- * Limit for warnings in one session that the node claims another task's container. A dishonest node
- * could send any number of such claims.
+ * Maximum number of warnings per session about the node claiming another task's container. A
+ * dishonest node could send any number of such claims.
  */
 const MAX_REFUSALS_LOGGED = 10;
 
@@ -120,7 +120,10 @@ export class AgentSession {
     return true;
   }
 
-  /** Whether the node's assignments include one of these networks or, with `any`, any network. */
+  /**
+   * Whether the node's assignments include one of these networks. If `any` is true, any network is
+   * enough.
+   */
   isOn(networks: ReadonlySet<string>, any: boolean): boolean {
     if (any) return this.#networks.size > 0;
     for (const id of networks) if (this.#networks.has(id)) return true;

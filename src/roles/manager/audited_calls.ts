@@ -5,8 +5,8 @@ import type { ControlArgs, ControlMethod, ControlResult } from "../../core/contr
 import { perform } from "../../core/control/perform.ts";
 
 /**
- * Limit for refusals whose audit entries are written at the same time. Further refusals are not
- * recorded, because more of them would not help a reader.
+ * Maximum number of concurrent audit-log writes for refused calls. Refusals beyond the limit are
+ * not recorded, because a flood of entries would not help a reader of the log.
  */
 const MAX_NOTES = 16;
 let notes = 0;

@@ -240,9 +240,9 @@ function reply(context: ControlContext, subject: Subject, { certPem }: Signed): 
 }
 
 /**
- * Issues this manager's own certificate with the root key in its copy of the store. This works
- * without the leader, which cannot be reached once all managers' certificates have expired. This
- * adds no risk, because every manager has the root key anyway. Returns undefined when the store has
+ * Issues this manager's own certificate with the root key in its copy of the store. The leader is
+ * not involved, because it is unreachable once all managers' certificates have expired. Signing
+ * locally adds no risk: every manager has the root key anyway. Returns undefined when the store has
  * no root key or the node is not a manager.
  */
 export function signOwn(

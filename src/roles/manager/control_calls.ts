@@ -98,8 +98,8 @@ export class ControlCalls {
       ? await this.#prepareRootChange(args as ControlArgs<"cluster.update">)
       : undefined;
     const more = { ...(prepared && { prepared }), ...(trace !== undefined && { trace }) };
-    // Copy the context only to add something: copying lists the members, which most changes do not
-    // need.
+    // Copy the context only when there is something to add. Spreading it runs the slow `managers`
+    // getter, which most changes do not need.
     const isPlain = prepared === undefined && trace === undefined;
     const extended = (context: ControlContext): ControlContext =>
       isPlain ? context : { ...context, ...more };
@@ -122,8 +122,8 @@ export class ControlCalls {
 
   /**
    * Asks a majority to confirm that this manager still leads, before a refusal is returned.
-   * Refusals are not written to raft's log, so a leader that was replaced unnoticed could refuse on
-   * outdated state.
+   * Refusals are not written to raft's log. Without this check, a deposed leader could refuse a
+   * request based on stale state.
    * @throws FleetError unavailable
    */
   async #confirmLead(term: number): Promise<void> {

@@ -9,8 +9,8 @@ import { LoopPace } from "./loop_pace.ts";
 import { commitTraced } from "./traced_changes.ts";
 
 /**
- * The decisions of a control loop: which changes the store needs for a key. A key usually names an
- * object, such as a service. The loop commits the changes.
+ * The logic of a control loop: computes the changes that the store needs for a key. A key usually
+ * names an object, such as a service. The loop commits the changes.
  */
 export interface Reconciler {
   readonly name: string;
@@ -18,7 +18,7 @@ export interface Reconciler {
   allKeys(view: View): Iterable<string>;
   /** The keys that a change affects. Called once for every change, in log order. */
   keysOf(change: Applied, view: View): Iterable<string>;
-  /** Decides about one key. `wakeAtMs` asks for another decision at that time. */
+  /** Computes the changes for one key. Return `wakeAtMs` to be called again at that time. */
   reconcile(
     view: View,
     key: string,
@@ -163,15 +163,15 @@ class ControlLoop {
   }
 
   /**
-   * Waits for more changes, and until the rest after the last pass is over. The wait cannot be
-   * cancelled, but it is short.
+   * Pauses to batch further changes and to let the cooldown after the last pass expire. The pause
+   * cannot be cancelled, but it is short.
    */
   #pause(): Promise<void> {
     const { clock } = this.#options;
     return new Promise((resolve) => clock.after(this.#pace.pauseMs(clock.monotonic()), resolve));
   }
 
-  /** The keys that have changed or are due. A key that must still rest gets a deadline instead. */
+  /** The keys that have changed or are due. A key still in its cooldown is scheduled for later. */
   #takeKeys(): string[] {
     const { clock } = this.#options;
     const [now, monotonic] = [clock.now(), clock.monotonic()];
@@ -190,7 +190,7 @@ class ControlLoop {
     return keys;
   }
 
-  /** Decides about the keys and commits the changes. */
+  /** Reconciles the keys and commits the changes. */
   async #decide(keys: readonly string[]): Promise<void> {
     const { reconciler, store, clock } = this.#options;
     let batch: Change[] = [];

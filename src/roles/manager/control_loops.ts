@@ -34,7 +34,7 @@ export interface ControlLoopsOptions {
   readonly tracer?: Tracer | undefined;
   /** Digest of a root certificate, in the form that join tokens contain. */
   readonly caDigest: (caPem: string) => string;
-  /** The issuer in certificates that a root signs. */
+  /** The issuer that appears in certificates signed by this root. */
   readonly caIssuer: (caPem: string) => Issuer;
 }
 

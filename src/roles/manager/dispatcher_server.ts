@@ -36,14 +36,14 @@ import type { Writer } from "./writer.ts";
 /** Limit for the changes in one transaction; the same as in SwarmKit. */
 const MAX_CHANGES = 200;
 /**
- * After a check of all deadlines, the loop rests four times as long as the check took. Without the
- * rest, checks could keep the leader busy: each ended session and each probed machine triggers one,
- * and it takes milliseconds with 10,000 nodes.
+ * After a check of all deadlines, the loop sleeps four times as long as the check took. Otherwise
+ * checks could keep the leader busy: one runs whenever a session ends or a machine is probed, and
+ * with 10,000 nodes a check takes milliseconds.
  */
 const REST_PER_LOOK = 4;
 /**
- * Longest rest. It is far below a second, because a leader that checks much later than planned
- * extends all deadlines.
+ * Upper limit for that sleep. It is well below a second, because the leader extends all deadlines
+ * if a check runs much later than scheduled.
  */
 const MAX_REST_MS = 250;
 
@@ -235,9 +235,9 @@ export class DispatcherServer implements LeaderWork {
   }
 
   /**
-   * Commits the changes that `decide` returns for the newest state. This state includes changes
-   * that are not committed yet. Without them, `decide` could find nothing to do, although the state
-   * is about to change.
+   * Commits the changes that `decide` returns. `decide` sees the newest state, including pending
+   * writes that are not committed yet. On committed state alone, it could wrongly find nothing to
+   * do just before a pending write takes effect.
    */
   async #commit(decide: (view: View) => readonly Change[]): Promise<void> {
     await this.#options.writer.write((tx) => {
@@ -377,8 +377,8 @@ export class DispatcherServer implements LeaderWork {
   }
 
   /**
-   * Sends changed settings. A change that concerns one node goes only to this node, because a
-   * cluster can have thousands.
+   * Sends changed settings. A change that concerns one node is sent only to that node, because a
+   * cluster can have thousands of nodes.
    */
   #tellSettings(changed: ReadonlySet<string>): void {
     const forAll = JSON.stringify(commonSettings(this.#options));

@@ -3,14 +3,14 @@
  * when every node that knew of it has confirmed that the node's kernel no longer routes to the
  * task.
  *
- * This state is only in the leader's memory. A new leader starts again with all running tasks that
- * must stop. The node of such a task waits only for a limited time before it stops the task.
+ * This state exists only in the leader's memory. A new leader restarts the drain of every running
+ * task that must stop. If no confirmation arrives, the task's node stops the task after a timeout.
  */
 export class Drains {
   /**
    * For each task, the node that runs it (`owner`) and the nodes that may still send connections to
-   * it. The value of a node is the sequence number of the message that tells the node to stop
-   * sending; undefined until this message was sent.
+   * it (`nodes`). `nodes` maps each node to the sequence number of the message that told it to stop
+   * sending, or to undefined if that message has not been sent yet.
    */
   readonly #waiting = new Map<string, { owner: string; nodes: Map<string, number | undefined> }>();
   /**
@@ -70,8 +70,8 @@ export class Drains {
   }
 
   /**
-   * Forgets the node's sequence numbers. Call this for each new session, because each session
-   * counts from the beginning.
+   * Forgets the node's sequence numbers. Call this for each new session, because numbering restarts
+   * with each session.
    */
   reset(nodeId: string): void {
     this.#applied.delete(nodeId);

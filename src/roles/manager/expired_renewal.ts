@@ -46,10 +46,11 @@ export function decodeExpiredRequest(body: unknown): ExpiredRequest {
 }
 
 /**
- * The id of the node that sent the request. Three conditions must hold: the certificate belongs to
- * this cluster and expired no longer ago than the grace period; its key is the node's newest or
- * second newest key that the cluster knows; and the request was signed with that key. A removed
- * node is refused.
+ * Authenticates the request and returns the sender's node id. A removed node is refused. These
+ * conditions must hold:
+ * - The certificate belongs to this cluster, and its expiry is within the grace period.
+ * - Its key is one of the two newest keys that the cluster has recorded for the node.
+ * - The request is signed with that key.
  * @throws FleetError unauthorized, forbidden
  */
 export function nodeOfExpired(

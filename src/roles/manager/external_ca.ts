@@ -43,7 +43,7 @@ export interface ExternalCa {
 const CROSS_SIGN_PROFILE = "CA";
 
 /**
- * The roots to trust when connecting to external CAs: the cluster's, and those given with the CAs.
+ * The roots to trust when connecting to external CAs: the cluster's roots and each CA's `CACert`.
  */
 export function trustFor({ RootCA }: Cluster, cas: readonly ExternalCaSpec[]): string {
   return [trustBundle(RootCA), ...cas.map(({ CACert }) => CACert ?? "")].join("\n");

@@ -8,9 +8,11 @@ const ALL = Number.MAX_SAFE_INTEGER;
 /**
  * Turns the log of a manager that lost its quorum into the log of a new cluster: a snapshot of
  * everything in the log, with this node as the only member. Entries that may be uncommitted are
- * kept, too: the lost leader may have acknowledged them, and an extra change does less harm than a
- * lost one. `begin` makes the first change of the new cluster. It is part of the snapshot, so that
- * the new cluster is complete even if this manager can only start later.
+ * kept, too: the old leader may have acknowledged them, and an extra change does less harm than a
+ * lost one.
+ *
+ * `begin` makes the new cluster's first change. That change goes into the snapshot, so the stored
+ * state is complete even if this manager fails to start right away.
  */
 export async function forceNewCluster(
   log: RaftLog,
@@ -43,9 +45,9 @@ export async function forceNewCluster(
 }
 
 /**
- * Demotes all other managers to workers, which must leave and join the cluster again. Workers may
- * have to do the same if the cluster continues at another address. All host names become free, so
- * that each machine that joins again gets its old name back.
+ * Demotes all other managers to workers; those nodes must leave the cluster and rejoin. Existing
+ * workers may have to rejoin too, if the manager's address has changed. All host names are
+ * released, so that each machine gets its old name back when it rejoins.
  */
 export function dropOtherManagers(tx: Transaction, nodeId: string): void {
   for (const node of [...tx.all("node")]) {

@@ -21,7 +21,7 @@ export const MEMBERS_ROUTE = "raft.members";
 /** Time limit for getting the leader's view, including the wait for a new leader. */
 const WAIT_MS = 2_000;
 const RETRY_MS = 50;
-/** Errors after which the question is repeated, because a new leader may answer it. */
+/** Errors after which the request is retried, because a new leader may answer it. */
 const PASSING: ReadonlySet<ErrorKind> = new Set<ErrorKind>(["unavailable", "timeout", "canceled"]);
 
 export interface GroupAskerOptions {
@@ -32,9 +32,10 @@ export interface GroupAskerOptions {
 }
 
 /**
- * Gets the leader's view of the group, which tells which members are reachable. A follower only
- * knows which of its connections are open, and a connection to a machine that vanished stays open
- * for a while. The leader is asked only on demand, and simultaneous callers share one answer.
+ * Fetches the leader's view of the group, to learn which members are reachable. A follower cannot
+ * tell: it only sees which of its connections are open, and a connection to a vanished machine
+ * stays open for a while. The leader is asked only on demand, and concurrent callers share one
+ * request.
  */
 export class GroupAsker {
   readonly #options: GroupAskerOptions;

@@ -9,15 +9,15 @@ import type { RaftId } from "../../core/raft/types.ts";
  */
 const LEAST_MS = 2;
 /**
- * Limit for this wait while another entry is being prepared, which takes several milliseconds under
- * load.
+ * The longer wait that applies while another entry is being prepared. Under load, preparing an
+ * entry takes several milliseconds.
  */
 const MOST_MS = 20;
 
 /**
- * Delays appends without entries, which only announce a new commit index: the next append contains
- * the index, too. Under load, such appends would be half of all messages, and sending them would
- * delay the answer to the client.
+ * Holds back empty append messages, which only announce a new commit index. The next append carries
+ * that index anyway. Under load, empty appends would be half of all messages, and sending them
+ * would delay the response to the client.
  */
 export class HeldCommits {
   readonly #send: (messages: readonly Message[]) => void;

@@ -1,8 +1,9 @@
 import { kindOf } from "../../base/errors.ts";
 
 /**
- * Calls `act` on `items` in order, at most `max` at a time. A part that `act` refuses as `invalid`
- * may be too large for one log entry, so it is halved and tried again, down to single items.
+ * Calls `act` on `items` in order, in batches of at most `max`. If `act` rejects a batch as
+ * `invalid`, the batch may be too large for one log entry, so it is halved and retried, down to
+ * single items.
  * @throws any other error of `act`, and `invalid` for a single item
  */
 export async function inParts<T>(

@@ -43,7 +43,8 @@ export class Lead {
   }
 
   async end(): Promise<void> {
-    // If this manager soon leads again, its store must be up to date before the work begins.
+    // Cancel a pending retry. If this manager soon became leader again, the retry could start the
+    // work before the store has caught up.
     this.#cancelRetry();
     const group = this.#group;
     this.#group = undefined;
@@ -52,8 +53,8 @@ export class Lead {
   }
 
   /**
-   * After a failure of the leader's work, hands the lead over. Without a successor, the work starts
-   * again here.
+   * After the leader's work has failed, tries to transfer leadership. If no other manager takes
+   * over, the work restarts here.
    */
   #failed(group: Group, error: unknown): void {
     if (this.#group !== group) return;

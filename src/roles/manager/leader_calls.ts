@@ -66,9 +66,9 @@ export class LeaderCalls {
   }
 
   /**
-   * Reacts to a new or unknown leader. A leader that hangs keeps its connections open, so calls
-   * that wait for it are ended here: at once when there is another leader, otherwise after the time
-   * that an election may take.
+   * Called when the leader changes or becomes unknown. Fails the calls that still wait for the old
+   * leader, because a hung leader keeps its connections open. The calls fail at once if there is a
+   * new leader, otherwise after the time that an election may take.
    */
   leaderChanged(): void {
     this.#cancelWait();
@@ -95,8 +95,8 @@ export class LeaderCalls {
   }
 
   /**
-   * Returns the open connection, or opens one that all simultaneous callers share, because a node
-   * accepts only a few connections.
+   * Returns the connection to the leader, opening it if needed. Concurrent callers share one
+   * connection, because a node accepts only a few.
    */
   async #connect(
     leader: { nodeId: string; addr: string },

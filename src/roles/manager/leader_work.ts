@@ -9,7 +9,7 @@ export interface LeaderWork {
   readonly sessions: number;
   /** Ids of nodes whose agent has no session, but which are not down yet. */
   readonly silentNodes: readonly string[];
-  /** The leader's work with images; absent in simulations. */
+  /** The leader's side of image storage; absent in simulations. */
   readonly images?: LeaderImages | undefined;
   /** Serves one agent's session until it ends. */
   serveSession(stream: RpcStream, context: RpcContext): Promise<void>;

@@ -20,7 +20,7 @@ import type { Writer } from "./writer.ts";
 
 /** Time between two measurements; the CPU use is the average over this time. */
 const LOOK_MS = 10_000;
-/** Limit for the measured tasks of a service; the other tasks are assumed to have the same use. */
+/** Maximum number of tasks measured per service; the others are assumed to have the same load. */
 const MAX_MEASURED = 32;
 /** Number of services that are measured at the same time. */
 const MAX_AT_ONCE = 4;
@@ -133,8 +133,8 @@ export class LoadScaler {
   }
 
   /**
-   * The largest useful number of replicas: the nodes have room for all of them, and enough CPUs for
-   * each to use its CPU target.
+   * The largest useful number of replicas. The nodes must have room for all replicas, and enough
+   * CPUs for every replica to reach its CPU target.
    */
   #capacity(service: Service, task: Task | undefined, scaling: Scaling, wanted: number): number {
     const now = replicasOf(service.Spec);
@@ -147,8 +147,8 @@ export class LoadScaler {
   }
 
   /**
-   * Adds the requests per second to the use of each task. All tasks have the same share, because
-   * the proxies spread requests evenly. `unrequested` says why there are no figures.
+   * Adds the request rate to each task's usage figures. The service's rate is split evenly, because
+   * the proxies spread requests evenly. If no rate is available, `unrequested` gives the reason.
    */
   #withRequests(
     id: string,
@@ -187,7 +187,7 @@ export class LoadScaler {
       const { ID, ...now } = answer.value;
       this.#counters.set(ID, now);
       const last = before.get(ID);
-      // Compare only measurements of the same run: the counter starts again with the container.
+      // Do not compare across a container restart, which resets the counter.
       if (!last || now.atMs <= last.atMs || now.cpuNs < last.cpuNs) continue;
       const cpus = (now.cpuNs - last.cpuNs) / ((now.atMs - last.atMs) / 1_000);
       uses.push({ cpus, memory: now.memory, requests: 0 });
@@ -210,8 +210,8 @@ const hasRequests = ({ targets }: Scaling): boolean =>
   targets.some(({ resource }) => resource === "requests");
 
 /**
- * Repeats the figures of measured tasks for running tasks that were not measured, so that the
- * average use stays the same.
+ * Extrapolates from the measured sample to all running tasks by repeating its figures, which keeps
+ * the average unchanged.
  */
 function asMany(uses: readonly TaskUse[], running: number): readonly TaskUse[] {
   if (running <= MAX_MEASURED || uses.length === 0) return uses;

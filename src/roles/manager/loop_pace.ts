@@ -1,28 +1,28 @@
 /** Shortest wait for more changes, because related changes arrive together. */
 const MIN_GATHER_MS = 2;
 /**
- * Longest wait for more changes. The wait is as long as the last pass took, up to this limit, which
- * leaves time for other loops.
+ * Longest wait for more changes. Below this limit, the loop waits as long as its last pass took, so
+ * that other loops get time to run.
  */
 const MAX_GATHER_MS = 50;
 /**
- * Decisions that take longer than `SHORT_MS` are followed by a rest of four times the excess. Small
- * clusters stay below `SHORT_MS`, even while newly loaded code still runs slowly.
+ * When decisions take longer than `SHORT_MS`, the loop pauses for four times the excess. Small
+ * clusters stay below `SHORT_MS`, even before the JIT has warmed up.
  */
 const REST_PER_DECISION = 4;
 const SHORT_MS = 20;
-/** Longest rest of the whole loop. */
+/** Longest pause of the whole loop. */
 const MAX_REST_MS = 250;
-/** Longest rest of slow keys. */
+/** Longest cooldown of slow keys. */
 const MAX_SLOW_REST_MS = 5_000;
 
 /**
  * Limits the share of time that a control loop spends on decisions. A decision about a service
- * reads all of its tasks. Without rests, it would be repeated after every few changes, and the work
- * would grow with the square of the service's size.
+ * reads all of the service's tasks. Without pauses, the decision would be repeated after every few
+ * task changes, so the work would grow with the square of the service's size.
  *
- * The whole loop only rests briefly. A key is slow if its last two decisions both took long. Slow
- * keys rest longer, so a huge service hardly delays the small ones. All times are monotonic.
+ * The loop as a whole only pauses briefly. Slow keys, whose last two decisions both took long, get
+ * a longer cooldown, so that a huge service hardly delays small ones. All times are monotonic.
  */
 export class LoopPace {
   /** Duration of the last decision, for keys whose last decision took long. */
@@ -48,11 +48,11 @@ export class LoopPace {
     if (ms <= SHORT_MS) return void this.#long.delete(key);
     const before = this.#long.get(key);
     this.#long.set(key, { ms, isSlow: before !== undefined });
-    // The shorter duration counts, because a busy machine can delay any single decision.
+    // Use the shorter of the last two durations: a busy machine can delay any single decision.
     this.#slowMs += Math.min(ms, before?.ms ?? 0);
   }
 
-  /** Ends a pass. The time that it took to store the changes counts as rest. */
+  /** Records the end of a pass. Time spent storing the changes counts towards the pause. */
   passed(beganMs: number, endedMs: number): void {
     const restEnd = (ms: number, maxMs: number) =>
       Math.min(beganMs + ms + REST_PER_DECISION * Math.max(0, ms - SHORT_MS), endedMs + maxMs);

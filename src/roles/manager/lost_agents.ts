@@ -28,7 +28,7 @@ export class LostAgents {
     this.#options = options;
   }
 
-  /** Probes one machine until its agent has reconnected or is given up. */
+  /** Probes one machine until its agent has reconnected or the leader stops waiting for it. */
   async ask(nodeId: string, addr: string, signal: AbortSignal): Promise<void> {
     const { sessions, machineAnswers, clock, now, onAnswer } = this.#options;
     if (!machineAnswers || !sessions.askMachine(nodeId, now())) return;
@@ -44,7 +44,7 @@ export class LostAgents {
 
   /**
    * Probes the nodes that have not reconnected after a change of leader. One of them may be the
-   * previous leader, lost with its whole machine.
+   * previous leader, whose whole machine may have failed.
    */
   async askMissing(view: View, signal: AbortSignal): Promise<void> {
     const { sessions, machineAnswers, clock } = this.#options;

@@ -80,7 +80,7 @@ export interface ManagerOptions {
   readonly meter?: Meter | undefined;
   readonly tracer?: Tracer | undefined;
   readonly defer: (fn: () => void) => void;
-  /** Addresses of managers that were known at the start; used until the store contains them. */
+  /** Managers' addresses known at startup; used until the addresses are available in the store. */
   readonly knownManagers: readonly { readonly nodeId: string; readonly addr: string }[];
   /** Index of the entry that added this member; 0 for the founder. */
   readonly joinedIndex: number;
@@ -105,8 +105,8 @@ const READ_TIMEOUT_MS = 2_000;
 /** Pause before a new leader repeats its first read after a failure. */
 const FIRST_READ_RETRY_MS = 100;
 /**
- * Pause between two parts of a snapshot. No caller waits for a snapshot, so writes get most of the
- * time.
+ * Pause between two parts of a snapshot. Snapshots are not urgent, so they leave most of the time
+ * to writes.
  */
 const SNAPSHOT_PAUSE_MS = 10;
 /** How often raft's knowledge of the other members is saved. */
@@ -395,8 +395,8 @@ export class Manager {
   }
 
   /**
-   * Reads this node's own state. Adds to the message of an error that the state may be stale,
-   * because an object that is missing here may exist by now.
+   * Reads this node's own state. If `read` throws, adds a note to the error that the state may be
+   * stale: an object that is missing here may exist by now.
    */
   #readStale<T>(read: (view: View) => T): T {
     try {
@@ -436,8 +436,8 @@ export class Manager {
       newId: () => newId(random),
       randomBytes: (n) => random.bytes(n),
       roots: trust,
-      // A getter, because few changes need the members, and listing them takes longer than a small
-      // change.
+      // A getter, so that the list is only built on demand: few changes need it, and building it
+      // takes longer than a small change does.
       get managers() {
         return members();
       },
@@ -458,8 +458,9 @@ export class Manager {
 
   /**
    * Starts the leader's work once the store has all entries of earlier terms, because the leader's
-   * decisions are based on the store. A failed read is repeated while this manager leads: followers
-   * that answer heartbeats keep it in the lead, even if they take long to store its first entry.
+   * decisions are based on the store. The read barrier is retried for as long as this manager
+   * leads. It can time out without a loss of leadership, when followers answer heartbeats but are
+   * slow to store the new leader's first entry.
    */
   #catchUp(): void {
     if (this.#stopped) return;

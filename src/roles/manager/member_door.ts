@@ -5,7 +5,7 @@ import { MEMBERS_ROUTE } from "./group_view.ts";
 import type { GroupView } from "./group_view.ts";
 import type { Address, Membership } from "./membership.ts";
 
-/** Time limit for the connection to a member, and again for its answer. */
+/** Timeout for connecting to a member. The same timeout then applies to the member's response. */
 const ASK_TIMEOUT_MS = 2_000;
 /**
  * Limit for unknown peers that are checked at the same time. Few managers are unknown to a member
@@ -71,8 +71,8 @@ export class MemberDoor {
    */
   async enquire(id: RaftId, joinedIndex: number): Promise<void> {
     if (this.#options.membership.includes(id) || this.#isVouched(id)) return;
-    // Ask only about peers that were added after the last entry applied here. Any other peer would
-    // be listed as a member, unless it has been removed.
+    // Ask other members only if the peer joined after the last entry applied here. A peer that
+    // joined earlier and is not in the local member list must have been removed.
     if (joinedIndex > this.#options.applied()) await this.#ask(id);
     this.assertMember(id);
   }
@@ -103,9 +103,9 @@ export class MemberDoor {
   }
 
   /**
-   * Returns the log index at which `member` lists `id` as a member.
-   * @throws when `member` does not list `id`, or when its log is not longer than the local one or
-   * ends before the entry that added this manager
+   * Asks `member` to confirm that `id` is a member, and returns the log index of its answer.
+   * @throws if `member` does not list `id`, or if its answer may be stale: its index must be ahead
+   * of the local one and must include the entry that added this manager
    */
   async #askMember(member: Address, id: RaftId): Promise<number> {
     const { dialer, applied, joinedIndex } = this.#options;

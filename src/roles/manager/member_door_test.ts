@@ -82,8 +82,7 @@ Deno.test("a demoted manager with its old certificate is refused by every member
   await using managers = await RealManagers.prepare(["m1"], { workers: ["old"] });
   const one = await managers.start("m1");
   await eventually("it leads", () => one.manager.runner.leading);
-  // A node that the cluster does not know can have a valid certificate, too, if the cluster was
-  // founded again from an old log.
+  // A stranger can have a valid certificate too, if the cluster was re-created from an old log.
   for (const as of ["old", "stranger"]) await attack(managers, one, as);
   assert.ok(one.manager.runner.leading);
 });

@@ -2,9 +2,9 @@ import { FleetError } from "../../base/errors.ts";
 import type { ConfState, RaftId } from "../../core/raft/types.ts";
 
 /**
- * One start of a member's process on its log. Starts of the same member are ordered by the entry
- * that added the member, then by the start count in its log. Two equal starts with different
- * `name`s come from two copies of one data directory.
+ * Identifies one start (incarnation) of a member's process. A member's starts are ordered by
+ * `joinedIndex`, then by `starts`. If two starts are equal in both but differ in `name`, they come
+ * from two copies of the same data directory.
  */
 export interface Run {
   readonly joinedIndex: number;
@@ -35,8 +35,8 @@ export interface MemoryRecord {
 const EMPTY_MEMORY: MemoryRecord = { starts: 0, confirmed: 0, peers: [] };
 
 /**
- * Stores the record in the same file as the log. So an outdated copy of the log comes with an
- * equally outdated record, by which other members recognise it.
+ * Stores the record in the same file as the log. An outdated copy of the log therefore contains an
+ * equally outdated record, which lets other members detect the copy.
  */
 export interface MemoryRecordStorage {
   memory(): MemoryRecord | undefined;
@@ -58,10 +58,10 @@ export class MemberMemory {
   readonly #runs = new Map<RaftId, Run>();
   #confirmed: ReadonlyMap<RaftId, number>;
   #ownConfirmed: number;
-  /** Whether the record was left for the log's next write, so that it may not be on disk yet. */
+  /** Whether saving the record was deferred to the log's next write, so it may not be on disk. */
   #waiting = false;
 
-  /** Counts this start on disk, before any other member learns of it. */
+  /** Increments the start count on disk before any other member can learn of this start. */
   constructor(storage: MemoryRecordStorage, options: { joinedIndex: number; name: string }) {
     this.#storage = storage;
     const record = storage.memory() ?? EMPTY_MEMORY;
@@ -88,8 +88,8 @@ export class MemberMemory {
   }
 
   /**
-   * Saves at once that this member has confirmed `index`, although its log ends earlier. The next
-   * start then refuses this log.
+   * Immediately records that this member once confirmed `index`, which is beyond the end of its
+   * log. On its next start, the manager then refuses to use this log.
    */
   noteOwnConfirmed(index: number): void {
     if (index <= this.#ownConfirmed) return;
@@ -125,9 +125,9 @@ export class MemberMemory {
   }
 
   /**
-   * Takes over what raft knows of the other members, and forgets the starts of removed members. The
-   * record is written with the log's next write, at the latest on the next call that brings nothing
-   * new.
+   * Copies the indexes that raft knows the other members have confirmed, and forgets the starts of
+   * removed members. A changed record is saved with the log's next write. As a fallback, the next
+   * call that finds no change saves it immediately.
    */
   note(remembered: readonly (readonly [RaftId, number])[], conf: ConfState): void {
     let changed = remembered.length !== this.#confirmed.size;

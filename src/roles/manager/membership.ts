@@ -7,8 +7,8 @@ import type { View } from "../../model/view.ts";
 import type { RaftRunner } from "./raft_runner.ts";
 
 /**
- * While there is no leader, a voter counts as unreachable after this many election timeouts without
- * a message. Each running voter asks for votes within two.
+ * While there is no leader, a voter is considered unreachable after this many election timeouts
+ * without a message. A running voter would have asked for votes within two timeouts.
  */
 const SILENT_ELECTIONS = 3;
 
@@ -31,7 +31,7 @@ export interface MembershipOptions {
   readonly view: View;
   readonly clock: Clock;
   readonly tickMs: number;
-  /** Addresses of managers that were known at the start; used until the store contains them. */
+  /** Managers' addresses known at startup; used until the addresses are available in the store. */
   readonly knownManagers: readonly Address[];
   /** Index of the entry that added this member; 0 for the founder. */
   readonly joinedIndex: number;
@@ -40,7 +40,7 @@ export interface MembershipOptions {
   readonly connected: (nodeId: string) => boolean;
 }
 
-/** Knows the members, their addresses, and which of them are reachable from here. */
+/** Tracks the members, their addresses, and which of them are reachable from here. */
 export class Membership {
   conf: ConfState = { voters: [], learners: [] };
   readonly #options: MembershipOptions;

@@ -75,8 +75,8 @@ export interface RaftEvents {
 export interface RaftRunnerOptions {
   readonly id: RaftId;
   /**
-   * Random name of this start. Read requests contain it, so that a late answer to the previous
-   * process does not count for this one.
+   * Random id of this process run. Read requests include it, so that a late response meant for the
+   * previous run is not mistaken for a response to this run.
    */
   readonly run: string;
   readonly node: RaftNode;
@@ -200,7 +200,8 @@ export class RaftRunner implements Proposer {
 
   /** Passes a message from another member to the raft node. */
   step(message: Message): void {
-    // Raft repeats lost messages. While the disk is full, answers would only pile up in memory.
+    // Drop messages while the disk is full, because the responses would only pile up in memory.
+    // This is safe: raft resends lost messages.
     if (this.#stopped || this.#unwritten) return;
     this.#ticker.catchUp();
     this.#options.node.step(message);
@@ -425,8 +426,8 @@ export class RaftRunner implements Proposer {
       }
       this.#unwritten = ready;
       this.#ticker.enabled = false;
-      // Other members may already have the entries, and this log gets them once there is room. So
-      // the outcome is unknown.
+      // The outcome of pending proposals is unknown: other members may already have the entries,
+      // and this log will store them once there is room.
       this.#failAll("this manager's disk has no space left for the log: free some space");
       this.#options.clock.after(DISK_RETRY_MS, () => this.#work());
       return false;

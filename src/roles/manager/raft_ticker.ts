@@ -33,8 +33,8 @@ export class RaftTicker {
   }
 
   /**
-   * Gives the core the ticks that are due. Call before each input of the core: otherwise the input
-   * would seem to come earlier than it did.
+   * Delivers the ticks that are due. Call this before passing any input to the core. Otherwise the
+   * core would count those ticks as time that passed after the input.
    */
   catchUp(): void {
     const { clock, node, tickMs } = this.#options;
@@ -43,8 +43,8 @@ export class RaftTicker {
     this.#tickedAt += passed * tickMs;
     const idle = node.idleTicks();
     if (!this.enabled || idle === Infinity) return;
-    // Drop further ticks: after a pause of the process, the core must first read the messages that
-    // have arrived, not start an election.
+    // Deliver ticks only up to the first that has an effect, and drop the rest. If the process was
+    // paused, the core should read the messages that have arrived instead of starting an election.
     for (let left = Math.min(passed, idle); left > 0; left--) node.tick();
   }
 
@@ -52,8 +52,8 @@ export class RaftTicker {
   plan(): void {
     const { clock, node, tickMs } = this.#options;
     const at = this.#tickedAt + node.idleTicks() * tickMs;
-    // Keep a timer that is due too early. Deno wakes up for cancelled timers, too, so a new timer
-    // after each heartbeat would double the wake-ups of a follower.
+    // If the existing timer fires earlier than needed, keep it. Deno wakes up even for cancelled
+    // timers, so replacing the timer after each heartbeat would double a follower's wake-ups.
     if (at >= this.#wakeAt) return;
     this.#cancel();
     this.#wakeAt = at;

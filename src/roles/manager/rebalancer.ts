@@ -23,16 +23,16 @@ const REQUEST_LIFE_MS = 60 * 60_000;
  * without an event.
  */
 const LOOK_AGAIN_MS = 5_000;
-/** With this many open requests, a joining node adds none. Each node has at most one. */
+/** Once this many requests are open, joining nodes add no more. A node has at most one request. */
 const MAX_REQUESTS = 1_000;
 
 const REQUESTS = "requests";
 
 /**
- * Carries out requests to spread tasks evenly. Plans again whenever the previous moves are done,
- * and marks as many tasks for moving as the limit for each minute allows. A request ends when there
- * is nothing left to move. With the policy on-join, a node that joins, comes back or becomes active
- * again also causes a request.
+ * Carries out requests to spread tasks evenly. Whenever the previous moves are done, it makes a new
+ * plan and marks tasks for moving, up to the per-minute limit. A request ends when there is nothing
+ * left to move. With the `on-join` policy, a request is also created when a node joins, comes back
+ * or becomes active again.
  */
 export function rebalanceReconciler(random: Random): Reconciler {
   return {

@@ -116,8 +116,8 @@ export function schedulerReconciler(): Reconciler {
 }
 
 /**
- * A network that was reported as nearly full can be reported again once its usage has dropped below
- * this share.
+ * The warning that a network is nearly full is logged once, and is re-armed when the network's
+ * usage drops below this fraction.
  */
 const CALM_AT = 0.75;
 
@@ -164,9 +164,9 @@ export function allocatorReconciler(logger: Logger): Reconciler {
 }
 
 /**
- * How long an old version of a secret or config is kept after its last use. To remove a stack,
- * Docker's client lists the stack's objects, then removes them one by one, services first. The
- * client reports an error for a secret or config that is already gone.
+ * How long an old version of a secret or config is kept after its last use. The delay is for
+ * `docker stack rm`, which lists a stack's objects and then removes them one by one, services
+ * first. It would report an error if a listed secret or config had disappeared in the meantime.
  */
 const KEEP_UNUSED_MS = 20_000;
 

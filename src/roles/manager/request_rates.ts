@@ -34,9 +34,9 @@ export class RequestRates {
   }
 
   /**
-   * Returns requests per second by service: the mean since each proxy's previous answer. Empty on
-   * the first call, and while a proxy does not answer, because its share of the requests is
-   * unknown.
+   * Returns requests per second by service, averaged over the time since each proxy's previous
+   * response. The result is empty on the first call. It is also empty if any proxy does not
+   * respond, because that proxy's share of the requests is unknown.
    */
   async look(signal: AbortSignal): Promise<ReadonlyMap<string, number>> {
     const { store } = this.#options;

@@ -10,13 +10,13 @@ import type { RaftRunner } from "./raft_runner.ts";
 import type { Writer } from "./writer.ts";
 
 /**
- * Pause between two comparisons of raft's membership with the nodes' roles: while a change is under
- * way, for {@link RECENT_MS} after a change of any node, and otherwise.
+ * How often raft's membership is compared with the nodes' roles. BUSY applies while a role change
+ * is under way, RECENT for {@link RECENT_MS} after any node has changed, and QUIET otherwise.
  */
 const BUSY_PERIOD_MS = 200;
 const RECENT_PERIOD_MS = 1_000;
 const QUIET_PERIOD_MS = 5_000;
-/** A promoted node has got its certificate and joined by then. */
+/** Long enough for a promoted node to get its certificate and join raft. */
 const RECENT_MS = 60_000;
 /** A learner counts as caught up when at most this many entries are missing. */
 const CAUGHT_UP_ENTRIES = 100;
@@ -108,8 +108,8 @@ async function settleOnce(options: RoleManagerOptions): Promise<void> {
       }
       if (node.Spec.Role === "worker" && node.Role === "manager") await demote(options, node, conf);
     } catch (error) {
-      // Continue with the other nodes: the demotion may need another manager, for example one that
-      // is being promoted.
+      // Continue with the other nodes: a failed demotion may only succeed once another node has
+      // been promoted.
       problems.push(error);
     }
   }

@@ -3,7 +3,7 @@ import { compareStates } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { Change } from "../../model/view.ts";
 
-/** Limit for the traces that get a span for one commit or message; further traces get none. */
+/** Maximum number of traces in which one commit or message is recorded as a span. */
 const MAX_TRACES = 16;
 
 /**

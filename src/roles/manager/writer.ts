@@ -16,16 +16,17 @@ export interface Proposer {
 }
 
 /**
- * Once a log entry has this many changes, no further writer joins it. This is twice SwarmKit's
- * limit of 200, because most changes add an entry to the audit log.
+ * Once a log entry has this many changes, no further writes are batched into it. This is twice
+ * SwarmKit's limit of 200, because most changes come with a second one for the audit log.
  */
 const MAX_CHANGES_PER_ENTRY = 400;
 /**
- * Limit for waiting writers. Further ones are refused, because their callers would give up first.
+ * Maximum length of the queue of writers. Further writers are refused, because their callers would
+ * give up before their turn came.
  */
 const MAX_WAITING = 10_000;
 
-/** Limit for the traces that get a span for one log entry; further traces get none. */
+/** Maximum number of traces in which one log entry is recorded as a span. */
 const MAX_TRACES = 16;
 
 interface Waiting {
@@ -39,11 +40,11 @@ interface Waiting {
 
 /**
  * The only way to change the store. A writer is a function that changes a transaction. Writers run
- * one after the other, and each takes effect completely or not at all. While one log entry is on
- * its way, later writers gather and share the next entry (group commit).
+ * one after the other, and each is atomic. While one log entry is being replicated, later writers
+ * queue up and then share the next entry (group commit).
  *
- * Two writers that change the same object never share an entry. Both would store the same version
- * of the object, so a reader could not tell the two contents apart.
+ * Two writers that change the same object never share an entry. Their changes would get the same
+ * version number, so a reader could not tell the two states of the object apart.
  */
 export class Writer {
   readonly #store: MemoryStore;
@@ -52,7 +53,7 @@ export class Writer {
   readonly #tracer: Tracer | undefined;
   readonly #waiting: Waiting[] = [];
   #running = false;
-  /** Number of writers that get an entry each, because together they were too large for one. */
+  /** How many queued writers each need their own log entry, because their batch was too large. */
   #alone = 0;
 
   constructor(

@@ -17,16 +17,16 @@ import type { Running } from "./running.ts";
 type AccountsNode = Pick<Running, "manager" | "dialer" | "identity">;
 
 const ProofBody = obj({ name: opt(str), token: opt(str) });
-/** Time limit for a manager's answer, which a client's request waits for. */
+/** Timeout for a manager's response. The client's request is blocked in the meantime. */
 const TIMEOUT_MS = 5_000;
-/** How long a worker uses a manager's answer for further requests of the same client. */
+/** How long a worker caches a manager's response about a client. */
 const KEPT_MS = 2_000;
 /**
- * How long a worker uses an answer while the cluster has no accounts. This time is longer, so that
- * few requests have to wait for a manager.
+ * How long a response is cached if the cluster has no accounts. This is longer, so that few
+ * requests have to wait for a manager.
  */
 const KEPT_WITHOUT_ACCOUNTS_MS = 30_000;
-/** Limit for the answers that a worker keeps; the oldest are dropped first. */
+/** Maximum number of cached responses; the oldest are evicted first. */
 const MAX_KEPT = 1_000;
 
 /** A manager's answer to a worker. */
@@ -65,8 +65,8 @@ export class Accounts {
     }
     const { manager } = running;
     if (manager) {
-      // Without accounts, as in most clusters, answer at once: `read` would first ask the other
-      // managers.
+      // Fast path for clusters without accounts, the common case: skip `read`, which would first
+      // contact the other managers.
       if (manager.store.count("user") === 0 && this.#hadNone(running)) return undefined;
       const { value, stale } = await manager.read((view) =>
         answerTo(view, proof, this.#clock.now())
@@ -77,8 +77,8 @@ export class Accounts {
     try {
       return (await this.#ask(running, proof)).found ?? undefined;
     } catch (error) {
-      // An older manager does not support accounts. The cluster then has none, because accounts
-      // need the support of all managers.
+      // `unimplemented` comes from an older manager that does not support accounts. The cluster
+      // then has no accounts, because they require support from all managers.
       if (kindOf(error) === "unimplemented" || this.#hadNone(running)) return undefined;
       throw new FleetError("unavailable", `no manager answers: ${messageOf(error)}`);
     }
@@ -89,7 +89,7 @@ export class Accounts {
     if (this.#files.read(NO_ACCOUNTS) !== undefined) this.#files.remove(NO_ACCOUNTS);
   }
 
-  /** Asks the leader about a client, or returns the leader's last answer while it is recent. */
+  /** Asks the leader about a client, unless a recent response is cached. */
   #ask(running: AccountsNode, proof: Proof): Promise<Answer> {
     const key = JSON.stringify([running.identity.nodeId, proof]);
     const now = this.#clock.monotonic();

@@ -22,10 +22,10 @@ export function resolveListenAddress(text: string | undefined, interfaces: Inter
 }
 
 /**
- * The address at which other nodes reach this one: the given address; otherwise the listening
- * address, unless it is `0.0.0.0` or `::`; otherwise this machine's only usable IPv4 address. The
- * errors for no usable address and for several are Docker's, because its client recognises them and
- * adds a hint about `--advertise-addr`.
+ * The address at which other nodes reach this node. In order of preference: the given address, the
+ * listening address (unless it is `0.0.0.0` or `::`), or this machine's only usable IPv4 address.
+ * If the machine has no usable address or several, the error uses Docker's wording, because
+ * Docker's client recognises it and adds a hint about `--advertise-addr`.
  * @throws FleetError invalid
  */
 export function resolveAdvertiseAddress(
@@ -162,8 +162,9 @@ export function foundersAddresses(
 }
 
 /**
- * The addresses of a manager after `--force-new-cluster`: its previous ones, unless the request
- * contains others. If the data path address was the advertised address, both change together.
+ * The addresses of a manager after `--force-new-cluster`: its previous addresses, unless the
+ * request overrides them. A data path address that was equal to the advertised address follows it
+ * when it changes.
  * @throws FleetError invalid
  */
 export function recoveredAddresses(
@@ -190,9 +191,9 @@ export function recoveredAddresses(
 }
 
 /**
- * The addresses of a manager that is restored from a backup: those of the backup as far as this
- * machine has them, unless the request or the agent's settings contain others. The backup's port is
- * used on another machine, too.
+ * The addresses of a manager that is restored from a backup. Addresses from the request or the
+ * agent's settings take precedence. Otherwise each address in the backup is reused if this machine
+ * has it. The backup's port is reused even on a different machine.
  * @throws FleetError invalid
  */
 export function restoredAddresses(

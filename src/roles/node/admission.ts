@@ -3,8 +3,8 @@ import type { Peer } from "../../model/rpc.ts";
 import type { Manager } from "../manager/manager.ts";
 
 /**
- * The reason to refuse a peer that was removed from the cluster, although its certificate is valid.
- * Undefined for other peers.
+ * Returns a reason to refuse the peer if it was removed from the cluster (its certificate may still
+ * be valid). Returns undefined for other peers.
  */
 export function refusal(
   running: { readonly blocked: ReadonlySet<string> },

@@ -17,8 +17,9 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
   const { trust, clock, files, logger } = options;
   let isSaved = true;
   /**
-   * Stores news from the managers. A failure is only logged, because an error would end the session
-   * before the node has received its tasks. The managers' next message causes another attempt.
+   * Saves information received from the managers. A failure is only logged, because throwing would
+   * end the session before the node has received its tasks. Saving is retried when the managers
+   * send their next message.
    */
   const keep = (store: () => void) => {
     try {

@@ -252,8 +252,8 @@ async function attach(
 
 /**
  * Waits until the attachment runs on its node and has an address.
- * @throws FleetError conflict, with the reason. The kind is not `unavailable`, because a worker
- * would then ask every other manager, too.
+ * @throws FleetError conflict, with the reason. It is deliberately not `unavailable`, which would
+ * make a worker retry the request with every other manager.
  */
 async function placeOf(
   manager: Manager,

@@ -111,8 +111,8 @@ export function backupFacts({ head, index, tables }: Backup): BackupFacts {
 }
 
 /**
- * A new certificate for the manager that made the backup, signed by the backup's own root, and the
- * facts that the cluster keeps about it.
+ * Issues a new certificate for the manager that made the backup, signed by the root CA in the
+ * backup. Also returns the certificate's metadata for the cluster to record.
  * @throws FleetError unavailable when only an external CA has the root's key
  */
 export function restoredCredentials(
@@ -187,8 +187,8 @@ export function beginRestored(
     const isOwn = node.ID === identity.nodeId;
     tx.update("node", {
       ...node,
-      // The other nodes must renew, because the backup lacks the certificates that were issued
-      // after it was made.
+      // Make the other nodes renew their certificates: they may be using certificates issued after
+      // the backup, of which the restored cluster has no record.
       ...(isOwn ? certificateFields(certificate, node) : { RenewCertificate: true }),
     });
   }

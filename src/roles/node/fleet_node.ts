@@ -65,7 +65,7 @@ import type { Running } from "./running.ts";
 /** How long `init` and `join` wait for the first session. */
 const REGISTER_MS = 10_000;
 
-/** A machine that is in a cluster or can join one, as the API sees it. */
+/** The API's backend: represents this machine, whether or not it has joined a cluster. */
 export class FleetNode implements Backend {
   readonly build: Backend["build"];
   readonly attachments = new Attachments(() => this.#member());
@@ -280,8 +280,8 @@ export class FleetNode implements Backend {
   }
 
   /**
-   * Rewrites the stored log, completely or not at all, for a cluster whose only manager is `alone`.
-   * @throws FleetError unavailable on a manager that joined, but has not caught up since
+   * Atomically rewrites the stored log for a cluster whose only manager is the node `alone`.
+   * @throws FleetError unavailable if this manager has not caught up since it joined
    */
   async #rewriteLog(alone: Identity): Promise<Identity> {
     const log = this.#options.openLog(false);
@@ -423,7 +423,8 @@ export class FleetNode implements Backend {
   }
 
   async findPerson(proof: Proof): Promise<FoundPerson | undefined> {
-    // A member that has not started yet is "inactive" too, but has an identity file.
+    // "inactive" is not enough: a member that has not started yet is also inactive. Only a node
+    // outside any cluster has no identity file.
     const isOutside = this.localState().state === "inactive" &&
       this.#options.files.read(IDENTITY) === undefined;
     return isOutside ? undefined : await this.#accounts.find(proof);

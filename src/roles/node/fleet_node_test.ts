@@ -294,7 +294,7 @@ Deno.test("a worker with several addresses has the one from which it reaches the
 
 Deno.test("a promoted worker tells the managers an address at which they reach it", async (t) => {
   const cases = [
-    // Earlier versions stored no address if a worker had several.
+    // Earlier versions stored 0.0.0.0 for a worker with several addresses.
     { what: "of two addresses, the one towards them", stored: "0.0.0.0:2377", later: "10.0.0.1" },
     { what: "its new address, if it has changed", stored: "10.0.0.1:2377", later: "10.0.0.5" },
   ];

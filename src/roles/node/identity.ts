@@ -25,8 +25,8 @@ export const IDENTITY = "node.json";
 /** This file exists while this node knows that the cluster has no accounts; see `accounts.ts`. */
 export const NO_ACCOUNTS = "node.no-accounts";
 /**
- * Holds the new certificate until key and certificate are both replaced. So the stored key always
- * has a matching certificate, even after a power failure.
+ * A temporary copy of the new certificate, kept until both the key file and the certificate file
+ * are replaced. It ensures that the stored key has a matching certificate even after a power cut.
  */
 const NEXT_CERTIFICATE = "node.crt.next";
 const FILES = { caPem: "ca.crt", certPem: "node.crt", keyPem: "node.key" } as const;

@@ -11,8 +11,8 @@ import type { IssueReply } from "../manager/certificate_authority.ts";
 const REFUSALS = new Set(["unauthorized", "invalid", "forbidden", "conflict"]);
 
 /**
- * Passes on requests of nodes without a valid certificate, and logs their results. An address that
- * is refused too often has to wait.
+ * Rate-limits and logs requests from nodes that have no valid certificate. An address whose
+ * requests are refused too often has to wait.
  */
 export class JoinDoor {
   readonly #attempts = new JoinAttempts();
@@ -56,7 +56,7 @@ export class JoinDoor {
       return reply;
     } catch (error) {
       if (!REFUSALS.has(kindOf(error))) this.#attempts.excuse(from);
-      // The limit for attempts also limits the number of these lines.
+      // This cannot flood the log, because attempts are rate-limited.
       this.#logger.log("warn", "a node was refused", { from, reason: messageOf(error) });
       throw error;
     }

@@ -76,9 +76,9 @@ async function joinThrough(
     trust.verify(reply.certPem, caPem, nowMs);
     return {
       reply,
-      // While the root changes, `reply.caPem` contains more roots than the one that the token
-      // names. They can be trusted, because the token's root has authenticated the manager that
-      // sent them.
+      // During a root rotation, `reply.caPem` contains other roots besides the one in the token.
+      // They can be trusted, because the manager that sent them was authenticated with the token's
+      // root.
       credentials: { caPem: reply.caPem, certPem: reply.certPem, keyPem },
       managerAddr: address,
     };

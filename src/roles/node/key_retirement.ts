@@ -16,8 +16,9 @@ import { managerAddresses } from "./running.ts";
 import type { Running } from "./running.ts";
 
 /**
- * File with the certificates whose keys were on the disk unencrypted, or encrypted with an earlier
- * unlock key. The certificates stay valid until the managers refuse them.
+ * File that lists the certificates whose keys still have to be retired. These keys were once on
+ * disk unencrypted, or encrypted with an earlier unlock key. The certificates remain usable until
+ * the managers block them.
  */
 const OPEN = "node.retired";
 /** Limit for the certificates in the file. Only a change of the unlock key adds one. */
@@ -27,8 +28,8 @@ const RETRY_MS = 30_000;
 /**
  * Replaces a manager's key after the key files were encrypted with a new unlock key, because an
  * older copy of the files may still reveal the key. The manager first gets a new certificate with a
- * new key, then has the managers refuse the old key. After a crash at any point, the next start
- * continues.
+ * new key, then asks the cluster to block the old key. After a crash at any point, the replacement
+ * resumes on the next start.
  */
 export class KeyRetirement {
   readonly #options: FleetNodeOptions;
@@ -74,7 +75,7 @@ export class KeyRetirement {
       }
       logger.log("info", "keys that were stored unsealed are refused from now on");
     } catch (error) {
-      // Log each reason only once: a leader of an older version will never support this.
+      // Log each reason only once, because with a leader of an older version every retry fails.
       const said = messageOf(error);
       if (said !== this.#said) {
         logger.log("warn", "a key that was stored unsealed is not refused yet; trying again", {
@@ -113,8 +114,8 @@ export function forgetOpenKeys(files: StateFiles): void {
 }
 
 /**
- * Registers `ca.retire`, with which a manager has the cluster refuse one of its own earlier keys.
- * `ownCertPem` is the manager's present certificate; older versions do not send it.
+ * Registers `ca.retire`, which a manager calls to block one of its own earlier keys. `ownCertPem`
+ * is the manager's current certificate; older versions do not send it.
  */
 export function registerRetirement(
   table: RouteTable,
@@ -141,24 +142,21 @@ export function registerRetirement(
   });
 }
 
-/**
- * The facts of a certificate that can still open a connection or be renewed; undefined for any
- * other.
- */
+/** Returns the certificate's details if it is still valid or renewable, otherwise undefined. */
 function renewable(trust: Trust, certPem: string, roots: string, nowMs: number) {
   try {
     return trust.verify(certPem, roots, nowMs, RENEWAL_GRACE_MS);
   } catch (error) {
-    // Fail for a certificate that is not valid yet: this manager's clock may be behind, and then
-    // the certificate is valid soon.
+    // If the certificate is not valid yet, throw instead of treating it as unusable: this manager's
+    // clock may be behind, and the certificate would soon become valid.
     if (kindOf(error) !== "unauthorized" || trust.inspect(certPem).notBeforeMs > nowMs) throw error;
     return undefined;
   }
 }
 
 /**
- * The reason to refuse a valid certificate, if its key was retired or it is older than the
- * certificate that replaced a retired key.
+ * Returns a reason to refuse an otherwise valid certificate. It is refused if its key was retired,
+ * or if it was issued before the certificate that replaced the node's retired key.
  */
 export function retiredKey(
   view: View | undefined,
@@ -169,8 +167,8 @@ export function retiredKey(
   if (!blocked || Object.keys(blocked).length === 0) return undefined;
   const { nodeId, keyId, notBeforeMs } = trust.inspect(certPem);
   const { CertificatesFrom: from, CertificateKeys: known } = view.get("node", nodeId) ?? {};
-  // The node's newest keys are accepted whatever their dates, because the clocks of different
-  // leaders differ.
+  // Skip the date check for the node's newest keys, because their certificates may have been issued
+  // by leaders whose clocks differ.
   const isOld = from !== undefined && notBeforeMs < wholeSeconds(from) && !known?.includes(keyId);
   if (blocked[keyId] === undefined && !isOld) return undefined;
   return `the key of this certificate of node ${nodeId} was replaced when its manager was locked`;

@@ -61,7 +61,7 @@ Deno.test("a retired key opens no connection; the newest key does, and cannot be
   retire(old);
   await assert.rejects(connect(old), /mgr2 was replaced when its manager was locked/);
   await connect(next);
-  // The old key is no longer listed, because a listed key can renew an expired certificate.
+  // The old key must be gone from the list, or it could still renew an expired certificate.
   assert.deepEqual(tx.get("node", "mgr2")?.CertificateKeys, [keyId(next!)]);
 });
 

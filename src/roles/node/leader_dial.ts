@@ -35,8 +35,9 @@ export async function dialLeader(
 /**
  * Calls the leader, after asking the managers at `addresses` for the leader's address. `timeoutMs`
  * limits only the call itself, which may take long; `signal` aborts every step.
- * @throws FleetError from the leader's answer. If the leader was not reached: the first error of a
- * manager that refused this node or could not be trusted, otherwise unavailable with all failures
+ * @throws FleetError from the leader's response. If the leader was not reached, throws the first
+ * error from a manager that refused this node or was not trusted. If there was no such error,
+ * throws `unavailable` with a list of all failures.
  */
 export async function callLeader(
   dialer: RpcDialer,
@@ -57,7 +58,7 @@ export async function callLeader(
       signal?.throwIfAborted();
       if (error instanceof FleetError && !["unavailable", "timeout"].includes(error.kind)) {
         if (leader) throw error;
-        // Another cluster may have this address by now, so the other managers are tried, too.
+        // Try the other managers before failing: this address may now belong to another cluster.
         refusal ??= error;
       }
       failures.push(messageOf(error));

@@ -131,8 +131,8 @@ export async function leaveCluster(
 }
 
 /**
- * Addresses of the managers that remain when this node has left. A manager lists only reachable
- * ones.
+ * Addresses of the managers to notify that this node is leaving. If this node is itself a manager,
+ * only those that it can reach are included.
  */
 export function managersToTell({ manager, identity }: Running): string[] {
   return manager
@@ -185,8 +185,8 @@ export async function takeBackJoin(
 }
 
 /**
- * Number of checks whether the lead was handed over, 100 ms apart. Handing over takes one round
- * trip, or at most an election.
+ * How many times to poll, 100 ms apart, for the leadership transfer to complete. A transfer takes
+ * one round trip, or at most as long as an election.
  */
 const TRANSFER_POLLS = 30;
 

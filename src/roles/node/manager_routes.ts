@@ -193,7 +193,7 @@ async function releaseName(manager: Manager, nodeId: string): Promise<void> {
 }
 
 /**
- * Removes a node that has never had a session: it leaves because its join has failed. Returns false
+ * Removes a leaving node that never had a session, which means that its join failed. Returns false
  * for other nodes.
  */
 function forgetFailedJoin(tx: Transaction, node: Node, nowMs: number): boolean {

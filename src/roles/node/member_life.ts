@@ -58,7 +58,7 @@ export class MemberLife {
     return this.#error;
   }
 
-  /** Takes the running parts out of service; the caller stops them. */
+  /** Drops the reference to the running parts; the caller must stop them. */
   release(): void {
     this.#running = undefined;
   }
@@ -160,7 +160,7 @@ export class MemberLife {
     });
   }
 
-  /** Starts as the member that the state files name, if any. */
+  /** Resumes the cluster membership recorded in the state files, if any. */
   async resumeStored(): Promise<void> {
     if (this.#running) return;
     let stored;
@@ -195,8 +195,8 @@ export class MemberLife {
   }
 
   /**
-   * Records why the node does not run. The start is repeated, because problems such as a full disk
-   * or a port in use may pass. Only data that cannot be trusted ends the attempts.
+   * Records why the node is not running, and schedules another start: problems such as a full disk
+   * or a port in use may be temporary. There is no retry if the node's data cannot be trusted.
    */
   #outOfService(error: unknown): void {
     const { clock, logger } = this.#options;
@@ -261,8 +261,8 @@ export class MemberLife {
   }
 
   /**
-   * Removes everything that makes this node a member. After a failure the node counts as a member
-   * that cannot start, so that a user can repeat `leave --force`.
+   * Removes everything that makes this node a member. If this fails, the node is treated as a
+   * member that cannot start, so that the user can run `leave --force` again.
    */
   forget(): void {
     this.#cancelStart();

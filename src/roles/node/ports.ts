@@ -8,7 +8,7 @@ import type {
   RpcListener,
 } from "../../model/rpc.ts";
 
-/** Interfaces for the effects that the node needs; `src/wiring/node.ts` passes in the adapters. */
+/** Interfaces to the node's environment; `src/wiring/node.ts` passes in the adapters. */
 
 /**
  * Encrypts this node's keys with the cluster's unlock key. After a restart, they are locked until
@@ -110,8 +110,8 @@ export interface Interfaces {
   /** Every address with the name of its interface, loopback included. */
   list(): readonly { readonly name: string; readonly address: string }[];
   /**
-   * This machine's own address on the route to `remote` (`host:port`); undefined if no server
-   * answers there.
+   * The local address that this machine uses to connect to `remote` (`host:port`); undefined if no
+   * server answers there.
    */
   towards(remote: string): Promise<string | undefined>;
 }

@@ -16,8 +16,8 @@ import type { HeldCredentials } from "./identity.ts";
 import type { NodeNetwork, Trust } from "./ports.ts";
 
 /**
- * How often the date of the next renewal is compared with the clock. Timers do not notice that the
- * clock was corrected or that the machine slept.
+ * How often the renewal date is compared with the wall clock. A single long timer would not account
+ * for clock corrections or for time that the machine spent asleep.
  */
 const LOOK_EVERY_MS = 3_600_000;
 
@@ -51,7 +51,7 @@ export class Renewal {
   #again = false;
   #stopped = true;
   #failures = 0;
-  /** The last threshold that caused a warning, in days before the expiry. */
+  /** The threshold of the last expiry warning, in days before expiry. */
   #warned: number | undefined;
 
   constructor(options: RenewalOptions) {
@@ -68,7 +68,9 @@ export class Renewal {
     this.#cancel();
   }
 
-  /** Renews after a short random delay, because all nodes renew while the root changes. */
+  /**
+   * Renews after a short random delay, so that nodes do not all renew at once in a root rotation.
+   */
   renewSoon(): void {
     if (this.#running) this.#again = true;
     else if (!this.#stopped) this.#wait(this.#options.random.float() * SOON_MS);

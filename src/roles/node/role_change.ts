@@ -28,8 +28,8 @@ export async function becomeManager(
   };
   if (running.halted) throw new FleetError("unavailable", "this node is stopping");
   running.identity = { ...running.identity, role: "manager", advertiseAddr: addr, ...reply };
-  // Remove the log of an earlier membership, for example of a failed attempt: joining has just
-  // ended that membership.
+  // Remove any log left from an earlier membership, such as a failed promotion. The join above has
+  // ended that membership, so the log is obsolete.
   options.wipeLog();
   const log = options.openLog(true);
   running.log = log;

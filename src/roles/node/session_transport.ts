@@ -62,8 +62,8 @@ export class SessionTransport {
     const nodeId = peer.role === "anonymous" ? "" : peer.nodeId;
     return {
       send: (message) => stream.send(message),
-      // A separate connection, because followed logs could use up the session connection's buffer
-      // limit.
+      // Use a separate connection, because streaming logs could fill the buffers of the session's
+      // connection.
       openExchange: (requestId) =>
         this.#bulk.open({ addr, nodeId }, "tasks.answer", { requestId }, signal),
       messages: stream as AsyncIterable<FromDispatcher>,

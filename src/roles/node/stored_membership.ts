@@ -25,8 +25,8 @@ export function storedMembership(
 }
 
 /**
- * Checks the disk right before a node enters a cluster, because files may have been put back since
- * the start.
+ * Checks that no membership is stored on disk, right before a node enters a cluster. Someone may
+ * have restored the state files since the agent started.
  * @throws FleetError unavailable
  */
 export function assertNothingStored(options: Parameters<typeof storedMembership>[0]): void {

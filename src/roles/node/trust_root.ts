@@ -36,8 +36,8 @@ export function followTrustRoot(
 }
 
 /**
- * A node's certificate facts for Docker's API. During a change of the root a node trusts two roots.
- * Only the first, current one is reported, as in the cluster's own TLSInfo.
+ * The node's `TLSInfo` for Docker's API. During a root rotation a node trusts two roots. Only the
+ * first, which is the current root, is reported, as in the cluster's own `TLSInfo`.
  */
 export function tlsInfo({ certPem, caPem }: TlsCredentials, trust: Trust, nowMs: number): TLSInfo {
   const inForce = /-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----\n?/.exec(caPem);
