@@ -2,9 +2,9 @@ import type { BuildInfo } from "../../cli/environment.ts";
 
 /** Version of this source. Release tags have the same version. */
 const VERSION = "0.1.0";
-/** A build can replace this word with another version, to test upgrades. */
+/** A build can replace this placeholder with another version, to test upgrades. */
 const OTHER_VERSION = "__FLEET_VERSION__";
-/** The build replaces these words with its own values. */
+/** The build replaces these placeholders with the real values. */
 const COMMIT = "__FLEET_COMMIT__";
 const BUILD_KIND = "__FLEET_BUILD_KIND__";
 

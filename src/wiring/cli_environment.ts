@@ -204,8 +204,8 @@ async function runProgram(
     }).spawn();
     if (input !== undefined) {
       const writer = child.stdin.getWriter();
-      // Ignore the broken pipe: a program that ends before it has read all input reports the
-      // reason.
+      // Ignore a broken pipe: if the program exits before reading all input, it reports its own
+      // error.
       await writer.write(encoder.encode(input)).catch(() => {});
       await writer.close().catch(() => {});
     }
@@ -276,8 +276,8 @@ async function startAgentInBackground(options: AgentOptions): Promise<Background
     ["--ui-cert", options.uiCert],
     ["--ui-key", options.uiKey],
   ].flatMap(([flag, value]) => value === undefined ? [] : [`${flag}=${value}`]);
-  // Deno cannot use a file as a child's output, but the shell can; `exec` then replaces the shell
-  // with the agent.
+  // Deno cannot redirect a child's output to a file, so a shell does the redirection; `exec` then
+  // replaces the shell with the agent.
   const child = new Deno.Command("/bin/sh", {
     args: ["-c", 'exec "$@" >>"$0" 2>&1', logFile, command, ...args, "agent", ...flags],
     cwd: options.dataDir,

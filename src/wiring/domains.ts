@@ -8,9 +8,7 @@ import type { WebProxy } from "../roles/agent/web_proxy.ts";
 
 const PREPARE_TIMEOUT_MS = 30_000;
 
-/**
- * The effects that the leader needs for certificates. The ACME client is loaded at its first use.
- */
+/** The leader's tools for obtaining certificates. The ACME client is loaded on first use. */
 export const domainTools: DomainTools = {
   createRoot: createWebRoot,
   signHost,

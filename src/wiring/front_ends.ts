@@ -18,7 +18,10 @@ export type Api = (user: string, person?: Person) => (request: Request) => Promi
 /** Limit for users whose API handlers are cached. */
 const MAX_USERS = 64;
 
-/** Creates the agent's API for each user, with the user's rights and the name for the audit log. */
+/**
+ * Creates one API handler per user. The handler enforces the user's rights and records the user's
+ * name in the audit log.
+ */
 export function apiByUser(
   backend: Backend,
   engine: Engine,

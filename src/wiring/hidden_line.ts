@@ -11,7 +11,7 @@ const BACKSPACE = new Set([0x08, 0x7f]);
 export function typeKey(line: number[], key: number): void {
   if (key === KILL) line.length = 0;
   else if (BACKSPACE.has(key)) {
-    // Remove a whole character: its further bytes in UTF-8 begin with the bits 10.
+    // Remove a whole character: UTF-8 continuation bytes begin with the bits 10.
     while ((line.pop() ?? 0) >> 6 === 0b10);
   } else line.push(key);
 }

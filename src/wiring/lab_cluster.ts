@@ -20,8 +20,8 @@ export async function wordsOf(lab: Lab, host: string, args: readonly string[]): 
 }
 
 /**
- * Replaces the output of a failed command while `until` waits. A busy cluster can be without a
- * leader for a moment, so the command is tried again.
+ * Turns a failed command into empty output, so that `until` tries it again. Commands can fail
+ * because a busy cluster is briefly without a leader.
  */
 const nothingYet = () => "";
 

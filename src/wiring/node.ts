@@ -65,8 +65,8 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
       local.figures.manager = manager;
       local.memory.releaseSoon();
     },
-    // Use no timer, because even a timer of 0 ms takes 1 ms. A write to the store defers three
-    // times, so timers would cause most of its latency.
+    // Use `setImmediate`, because even a 0 ms timer takes 1 ms. Each write to the store is deferred
+    // three times, so timers would account for most of its latency.
     defer: (fn) => void setImmediate(fn),
     tickMs: options.raftTickMs,
     listenAddr: options.listenAddr,

@@ -18,7 +18,7 @@ import { overlayNetworks } from "./overlay_networks.ts";
 import { ANNOUNCE_TIMEOUT_MS, workerPath } from "./node_parts.ts";
 import type { NodeParts } from "./node_parts.ts";
 
-/** How long a node that leaves may ask its engine which containers would lose their network. */
+/** Timeout for asking the engine which containers would lose their network if this node left. */
 const ENGINE_TIMEOUT_MS = 5_000;
 
 /** Starts the part of a cluster's node that runs tasks. */

@@ -183,8 +183,8 @@ async function proxyProblem(proxy: WebProxy | undefined, config: string, signal:
 const isUnspecified = (address: string) => ["", "0.0.0.0", "::"].includes(address);
 
 /**
- * The programs that the agent uses and this machine lacks, with one install command for the
- * required programs and one for the optional programs.
+ * Lists the programs that the agent uses but that are not installed. Includes two install commands:
+ * one for the required programs and one for the optional programs.
  */
 function lackingPrograms({ state, manager }: LocalState) {
   // A node outside a cluster may become a manager, so it is checked for all programs.
@@ -247,8 +247,8 @@ function diskOr(path: string) {
 }
 
 /**
- * When the certificate expires, and by when it should have been renewed, in milliseconds since
- * 1970. Without a certificate, the first time is 0.
+ * Returns the certificate's expiry time and renewal deadline, in milliseconds since 1970. Without a
+ * certificate, the expiry time is 0.
  */
 function certificateLife(path: string) {
   try {

@@ -81,10 +81,10 @@ export function overlayNetworks(
   return {
     sync,
     facts: () => ({ networks: sync.state(), dns: { ...names.stats } }),
-    /** Checks this machine now, for people who ask. */
+    /** Runs a fresh check of this machine, for an explicit request from a user. */
     support: async (signal: AbortSignal): Promise<OverlaySupport> =>
       withProblems(await check.check(host.dataPathAddr, signal)),
-    /** For the node's regular reports. */
+    /** May reuse a recent check; used for the node's periodic reports. */
     recentSupport: async (signal: AbortSignal): Promise<OverlaySupport> =>
       withProblems(await check.recent(host.dataPathAddr, signal)),
     remembered: (addresses: readonly string[], signal: AbortSignal) =>

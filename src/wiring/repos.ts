@@ -13,15 +13,14 @@ import type { RepoJob, RepoTools } from "../roles/repos/tools.ts";
 
 type Api = (user: string) => (request: Request) => Promise<Response>;
 
-/** Number of parallel deployments that can all poll their tasks at the usual interval. */
+/** With more parallel deployments than this, each polls its tasks less often. */
 const USUAL_DEPLOYMENTS = 4;
 const NO_CHANGE = /: no change$|: is not in the file and stays; /;
 const FAILURE = /: (failed|rolled back): |^ {4}task \S+: /;
 
 /**
- * Deploys from Git with the code of `fleet stack deploy`, which runs in this process. This code
- * sends its requests to the agent's API under the repository's name, and cannot read files outside
- * the repository.
+ * Deploys from Git by running the code of `fleet stack deploy` in this process. That code calls the
+ * agent's API as a user named after the repository, and cannot read files outside the repository.
  */
 export class OwnRepos implements RepoTools {
   /** The agent's API; undefined while the agent starts. */
@@ -177,7 +176,7 @@ export class OwnRepos implements RepoTools {
     const own = this.#env;
     /**
      * Returns the real path of a file.
-     * @throws FleetError if the path leads out of the repository, also through a symbolic link
+     * @throws FleetError if the path leads out of the repository, directly or through a symlink
      */
     const inside = async (path: string) => {
       const real = await Deno.realPath(resolve(here, path)).catch(() => resolve(here, path));

@@ -41,7 +41,7 @@ export async function sshTunnel(
       // An earlier call has removed the folder.
     }
   };
-  // `Deno.exit` ends this process without the caller's `close`, for example after a broken pipe.
+  // Also close on exit: `Deno.exit`, for example after a broken pipe, skips the caller's `close`.
   globalThis.addEventListener("unload", close);
   const deadline = Date.now() + CONNECT_TIMEOUT_MS;
   while (!await Deno.stat(socket).then(() => true, () => false)) {

@@ -29,9 +29,9 @@ export function agentUpgrader(
 }
 
 /**
- * Limits the trial of a new version after an upgrade. The trial succeeds with the node's first
- * session, or at once if the node is locked or in no cluster. Without success, calls `fail` after
- * `TRIAL_MS`. The returned function removes this limit.
+ * Starts the timeout for a new version's trial period after an upgrade. The trial succeeds when the
+ * node opens its first session, or at once if the node is locked or in no cluster. If it has not
+ * succeeded after `TRIAL_MS`, `fail` is called. The returned function cancels the timeout.
  */
 export function beginTrial(
   upgrader: Upgrader,

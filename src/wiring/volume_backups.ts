@@ -45,8 +45,8 @@ export class OwnBackups {
     const { services = {}, execLabel, quiet = "freeze", isSaved = false } = request;
     const { create = false, prune = false, hosts = [], ownHistory = false } = request;
     const keep = decode(KeepRules, request.keep ?? {}, "keep");
-    // Check the repository's address and variables: some of them make restic start programs, and
-    // managers must not get root access to this node.
+    // Validate the repository's URL and environment variables. Some values make restic run other
+    // programs, which would give managers root access to this node.
     checkRepository(access.url, access.env);
     if (name !== "" && !isVolumeName(name)) {
       throw new FleetError("invalid", `"${name}" is not a volume name`);

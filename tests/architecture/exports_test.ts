@@ -7,8 +7,8 @@ const EXPORT =
 const wordsOf = (text: string) => text.match(/[\w$]+/g) ?? [];
 
 /**
- * Finds exports that no other file uses. Types that their own file uses are left out, because an
- * exported function may need them for its arguments.
+ * Finds exports that no other file uses. A type is exempt if its own file uses it, because it may
+ * be part of an exported function's signature.
  */
 async function unusedExports(files: readonly string[]): Promise<string[]> {
   const texts = new Map<string, string>();
@@ -30,8 +30,8 @@ async function unusedExports(files: readonly string[]): Promise<string[]> {
     for (const [, kind = "", name = ""] of text.matchAll(EXPORT)) {
       if (users.get(file)?.has(name)) continue;
       const isType = kind === "type " || kind === "interface ";
-      // A type that occurs twice is used in its own file, or is the type of a schema with the same
-      // name.
+      // If a type's name occurs more than once in its file, the type is used there or shares its
+      // name with a schema.
       if (isType && words.filter((word) => word === name).length > 1) continue;
       unused.push(`${file}: ${name}`);
     }

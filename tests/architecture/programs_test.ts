@@ -26,13 +26,15 @@ const OF_ITS_KIND = new Set(
 );
 /** Programs that may be missing: their callers check this themselves. */
 const LOOKED_FOR = new Set(["wget", "node", "npm", "npx", "pristine.sh"]);
-/** Not a program, but a function of install.sh that the executable's header also contains. */
+/**
+ * Looks like a program, but is a shell function shared by install.sh and the executable's header.
+ */
 const SHARED = "machine_trouble";
 
 /**
- * By file, the expression for a program whose name is only known at run time. Unless a comment says
- * otherwise, the program is fleet or Deno itself, or the expression is an argument of a function
- * whose calls are checked instead.
+ * Programs whose names are only known at run time, as pairs of a file and the expression that
+ * yields the name. Unless a comment says otherwise, each is either fleet or Deno itself, or a
+ * parameter of a helper function whose callers are checked instead.
  */
 const BY_NAME = new Map([
   ["scripts/compile.ts", "Deno.execPath()"],

@@ -20,7 +20,7 @@ const OWN_VARIABLES = new Set([
   "FLEET_LAB_ROLE",
 ]);
 
-/** Each limit as the code and as the page write it. */
+/** Each limit as a pair: its text in the source code, and its text in docs/reference.md. */
 const LIMITS: readonly (readonly [code: string, words: string])[] = [
   ["MAX_REPLICAS = 50_000", "| 50,000 |"],
   ["{ secret: 500 * 1024, config: 1000 * 1024 }", "less than 500 KiB, less than 1,000 KiB"],

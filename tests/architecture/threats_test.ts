@@ -32,7 +32,7 @@ Deno.test("every test that THREATS.md names exists, and every threat names one",
       const texts = await Promise.all(
         files.map((file) => Deno.readTextFile(fromRoot(file)).catch(() => "")),
       );
-      // Some names are templates that end with a value.
+      // Some test names are template literals: the listed name, followed by an interpolated value.
       if (!texts.some((text) => text.includes(`"${name}"`) || text.includes(`\`${name} `))) {
         missing.push(`${files.join(", ")}: ${name}`);
       }

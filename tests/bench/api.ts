@@ -13,7 +13,7 @@ const ROUTES = ["/v1.41/services", "/v1.41/tasks", "/v1.41/nodes"];
 /** No node meets this constraint, so nothing runs, and both clusters hold 10,000 waiting tasks. */
 const NOWHERE = "node.labels.nowhere==yes";
 
-/** One of the two compared systems, with the processes that hold its objects. */
+/** One of the two compared systems, with the processes that keep its cluster state in memory. */
 interface Side {
   readonly name: string;
   readonly socket: string;

@@ -16,8 +16,8 @@ const DEFAULT_SIZES = ["1000"];
 /** Heap limit that is enough for 10,000 nodes. V8's default limit is too low for them. */
 const HEAP_MIB = 18_000;
 /**
- * V8's space for young objects grows with the cluster, as it does when each agent has a machine of
- * its own.
+ * Size of V8's young generation per node. It scales with the cluster, as the total would if each
+ * agent ran on its own machine.
  */
 const YOUNG_MIB_PER_NODE = 0.016;
 

@@ -13,7 +13,7 @@ const SERVICES = 20;
 const TASKS_PER_NODE = 20;
 /** One node in twenty is in the rack that is lost. */
 const NODES_PER_LOST_NODE = 20;
-/** A quarter of the services is updated, each a tenth at a time. */
+/** A quarter of the services are updated; each updates a tenth of its tasks at a time. */
 const UPDATED_SERVICES = SERVICES / 4;
 const UPDATE_STEPS = 10;
 /** Limit for the nodes that are created in one log entry; more would not fit. */
@@ -29,8 +29,8 @@ export interface Cost {
   readonly wallSeconds: number;
   readonly cpuSeconds: number;
   /**
-   * CPU time without the share that the idle cluster would have used in the same time, mainly for
-   * the agents' heartbeats.
+   * CPU time minus the baseline of an idle cluster over the same period. The baseline is mainly the
+   * agents' heartbeats.
    */
   readonly workSeconds: number;
   /** Entries that were added to the log. */
@@ -53,7 +53,7 @@ async function measure(nodeCount: number, copies: number): Promise<ClusterCost> 
     clusters.reduce((total, cluster) => total + of(cluster), 0);
   const counts = () => [sum(({ managers }) => managers.entries), sum(({ changes }) => changes)];
   const costs: Cost[] = [];
-  /** CPU seconds per second of the connected clusters without work. */
+  /** Idle baseline: CPU seconds per second while the clusters are connected but have no work. */
   let idleShare = 0;
   const part = async (name: string, act: (cluster: Cluster) => Promise<unknown>) => {
     const [at, cpu, before] = [performance.now(), cpuSeconds(), counts()];

@@ -138,8 +138,8 @@ async function swarm(lab: Lab, size: number): Promise<void> {
 }
 
 /**
- * Waits until the only service has `size` running tasks. The request is small and starts no process,
- * because it takes processor time from the engines.
+ * Waits until the only service has `size` running tasks. Polls with a small HTTP request instead of
+ * a subprocess, so that polling takes little CPU time away from the engines.
  */
 async function allRunning(socket: string, size: number): Promise<void> {
   using client = Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });

@@ -1,7 +1,7 @@
 /**
- * Compares the node's name server with dnsmasq, both with the same 1,000 services: questions per
- * second by dnsperf (100 in flight), and the time of single answers with 16 in flight, over UDP on
- * loopback.
+ * Compares the node's name server with dnsmasq. Both serve the same 1,000 services over UDP on
+ * loopback. Measures queries per second with dnsperf (100 in flight), and the latency of individual
+ * queries (16 in flight).
  *
  *     deno task bench dns
  */

@@ -5,7 +5,7 @@ import { formSwarm, leaveSwarm, swarmRunning } from "./swarm_peer.ts";
 
 const ROUNDS = 5;
 const REPLICAS = 6;
-/** Limit for the updates after which Swarm must have placed a task on h3. */
+/** Maximum number of forced updates to get Swarm to place a task on h3. */
 const MAX_SPREADS = 5;
 const IMAGE = ["busybox:latest", "sleep", "100000"];
 
@@ -132,8 +132,9 @@ export async function run(): Promise<void> {
 }
 
 /**
- * Updates the service until h3 has tasks, too. Swarm does not move tasks to a node that has come
- * back, and refuses updates while it records that the node is down.
+ * Forces updates of the service until h3 has tasks, too. An update is needed because Swarm does not
+ * move tasks to a node that has come back. It is retried because Swarm refuses updates while it is
+ * still recording that the node went down.
  */
 async function spreadBySwarm(lab: FleetLab): Promise<void> {
   const update = ["service", "update", "-d", "--force", "--update-parallelism", "0", "web"];

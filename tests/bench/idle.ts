@@ -2,7 +2,7 @@ import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../support/fleet_lab.ts";
 import { cpuSeconds, printTable } from "./figures.ts";
 
-/** After this time, a start or a join is over, and the agent has released the memory for it. */
+/** How long to wait after a start or a join, so that the agent has released the memory it used. */
 const CALM_SECONDS = 60;
 const SECONDS = 60;
 

@@ -37,7 +37,7 @@ export async function run(): Promise<void> {
           await ready(lab);
           const after = await onH3(lab);
           replaced += before.filter((id) => !after.includes(id)).length;
-          // Cut the link before the time starts: a machine without power is gone in an instant.
+          // Cut the link before starting the timer, because a real power failure takes no time.
           await lab.host("h3").link("down");
           machine.push(
             await timed(() => until("elsewhere", () => isElsewhere(lab), WAIT_MS, 50)),

@@ -29,8 +29,8 @@ rm -r "$root"`;
 
 /**
  * Measures the time to load the rules of a thousand services. Then measures requests through the
- * routing mesh, each on a new connection, and compares them with the same server without address
- * translation and behind a port that the engine publishes.
+ * routing mesh, each on a new connection. For comparison, the same server is also reached directly
+ * (without NAT) and through a port that the engine publishes.
  */
 export async function run(): Promise<void> {
   await rules();

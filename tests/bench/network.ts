@@ -16,11 +16,11 @@ interface Figures {
 }
 
 /**
- * Measures TCP throughput (iperf3, one stream) and the time of HTTP requests on new connections,
+ * Measures TCP throughput (iperf3, one stream) and the latency of HTTP requests on new connections,
  * between containers on two hosts. Compares fleet's overlay, Docker Swarm's overlay on the same
- * engines, and the hosts' own connection as the limit. fleet is measured with and without a virtual
- * address. Docker Swarm is measured only without one, because its virtual addresses need IPVS in
- * the kernel.
+ * engines, and the plain link between the hosts as a baseline. fleet is measured with and without a
+ * virtual address. Docker Swarm is measured only without one, because its virtual addresses need
+ * IPVS in the kernel.
  */
 export async function run(): Promise<void> {
   const lab = await FleetLab.up("bench", 2);

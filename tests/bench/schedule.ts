@@ -84,8 +84,8 @@ export function storeOf(nodes: number, tasks: number, spec: Task["Spec"]): Memor
 }
 
 /**
- * Returns the shortest time of several decisions, the time to build the scheduler's cache from the
- * store, both in milliseconds, and the number of placed tasks.
+ * Returns the time of the fastest of several decisions (`decideMs`), the time to build the
+ * scheduler's cache from the store (`resyncMs`), and the number of placed tasks.
  */
 function measure(
   nodes: number,

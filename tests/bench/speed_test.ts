@@ -26,14 +26,14 @@ const MAX_SLOWDOWN = 1.5;
 const WARM_UP_ROUNDS = 50;
 const LEAST_ROUNDS = 100;
 /**
- * Time limit for more rounds while a path seems slow. Only the fastest round counts, and on a busy
- * machine it can take many rounds until one is undisturbed.
+ * How long to keep running extra rounds while a path seems too slow. The fastest round is the
+ * result, and on a busy machine it can take many rounds to get an undisturbed one.
  */
 const LONGEST_MS = 8_000;
 
 const NOW = Date.UTC(2026, 0, 1);
 
-/** The work with which all paths are compared: objects, text, maps and sorting, without fleet. */
+/** The baseline for all paths: work with objects, text, maps and sorting, but no fleet code. */
 function fixedWork(): void {
   const items = Array.from({ length: 2_000 }, (_, i) => ({
     id: `item${(i * 7_919) % 2_000}`,

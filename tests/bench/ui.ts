@@ -142,8 +142,8 @@ async function measureFrames(page: Page, cluster: FakeCluster, ms: number) {
 
 /**
  * The main thread's work for each drawn frame in milliseconds: applying changes, script, style,
- * layout and paint. A task of the browser's event loop counts for the frame that it draws, or else
- * for the next frame.
+ * layout and paint. An event-loop task is attributed to the frame that it draws, or to the next
+ * frame if it draws none.
  */
 function frameWork(events: readonly TraceEvent[]): number[] {
   const whole = events.filter(({ ph }) => ph === "X");

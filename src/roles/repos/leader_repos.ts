@@ -114,8 +114,8 @@ class Follower {
       const round = this.#round;
       void round?.over.then(() => {
         if (this.#wake !== go || signal.aborted) return;
-        // Once the round's results are stored, its own request is gone from the store. A request
-        // that is there now is new, so handle it at once.
+        // Storing a round's results clears the request that the round handled. So any request that
+        // is still in the store is new, and is handled at once.
         const isHeard = store.get("repo", this.#id)?.Wish !== undefined;
         if (isHeard && isWell && round.isStored) cancels.push(clock.after(0, go));
         else if (isHeard || round.hasToRepeat) cancels.push(clock.after(retryMs, go));
@@ -147,7 +147,7 @@ class Follower {
         ));
     if (isSame && !wantsMore) {
       if (!round.isOver) {
-        // Keep waiting for the round's tasks, so that a failure is noticed.
+        // Let the current round keep waiting for its tasks, so that it notices if they fail.
         round.wish = Wish?.ID ?? round.wish;
         return true;
       }
@@ -156,7 +156,8 @@ class Follower {
         return true;
       }
     }
-    // End the wait: the old commit may never converge, and the new commit may be the fix.
+    // End the previous round without waiting for its tasks: its commit may never converge, and the
+    // new commit may be the fix.
     await round?.end();
     signal.throwIfAborted();
     const state = { Commit: commit, ...(hostKeys === undefined ? {} : { HostKeys: hostKeys }) };

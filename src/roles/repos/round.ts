@@ -99,8 +99,8 @@ export class RepoRound {
     await this.#removeGone(signal);
     const due = this.found.filter((stack) => this.#isDue(stack));
     const hasWork = due.length > 0;
-    // Report "pending" here only if no stack waits for approval. Otherwise, the report at the end
-    // is "pending", and GitLab refuses a second "pending" for a commit.
+    // Report "pending" only if no stack waits for approval. If one does, the round's final status
+    // will be "pending", and GitLab rejects a second "pending" for the same commit.
     if (hasWork && this.#told === "" && due.every(({ name }) => this.#mayChange(name))) {
       await this.#report({ state: "pending", text: "the stacks are being deployed" });
     }
@@ -111,7 +111,9 @@ export class RepoRound {
   }
 
   /**
-   * @throws the first failure to record a result, after all deployments that have begun have ended
+   * Deploys the stacks in `due`.
+   * @throws the first error from storing a result, but only after all started deployments have
+   * ended
    */
   async #deployAll(due: FoundStack[], signal: AbortSignal): Promise<void> {
     const failures: unknown[] = [];
@@ -196,7 +198,7 @@ export class RepoRound {
     }
     const owner = this.#takenBy(Name);
     if (owner !== undefined) {
-      // Repeat the check: the stack may be moving from the other repository to this one.
+      // Retry at the next check: the stack may be moving from the other repository to this one.
       this.hasToRepeat = true;
       return { ...here, Problem: owner };
     }
@@ -225,7 +227,7 @@ export class RepoRound {
       if (signal.aborted) return { ...here, ...now, ...last };
       if (!passes(error)) return { ...tried, ...now, Problem };
       this.hasToRepeat = true;
-      // Without a recorded commit, the stack is due again at the next check.
+      // Do not record the commit, so that the next check deploys the stack again.
       return { ...here, ...now, Problem };
     }
   }
@@ -245,7 +247,7 @@ export class RepoRound {
     return other && `the stack ${name} comes from the repo ${other.Spec.Name} already`;
   }
 
-  /** Removes stacks that have left the repository, or records why they still run. */
+  /** Removes stacks that were deleted from the repository, or records why they still run. */
   async #removeGone(signal: AbortSignal): Promise<void> {
     const { store, tools, leading } = this.#options;
     const { ID: id, Spec } = this.#repo;

@@ -31,7 +31,7 @@ export interface CommitResult {
   readonly text: string;
 }
 
-/** The effects that the leader needs to deploy from Git. */
+/** The external operations that the leader needs to deploy from Git. */
 export interface RepoTools {
   /**
    * Returns the newest commit and, for a server that is reached over SSH, its host keys.
@@ -49,8 +49,8 @@ export interface RepoTools {
     signal: AbortSignal,
   ): Promise<FoundStacks>;
   /**
-   * Returns the changes that a deployment would make, as lines. With `builds`, each image that the
-   * deployment would build has a line, too.
+   * Describes the changes that a deployment would make, as lines of text. With `builds`, also lists
+   * the images that it would build.
    * @throws FleetError
    */
   plan(job: RepoJob, builds: boolean): Promise<readonly string[]>;
@@ -60,7 +60,7 @@ export interface RepoTools {
    * @throws FleetError if the stack was not deployed
    */
   deploy(job: RepoJob, enough: AbortSignal, changed: () => void): Promise<string | undefined>;
-  /** Removes a stack that has left the repository. @throws FleetError */
+  /** Removes a stack that was deleted from the repository. @throws FleetError */
   removeStack(job: Pick<RepoJob, "repo" | "commit" | "leading">, stack: string): Promise<void>;
   /** Reports the result of a commit to the repository's server. @throws FleetError */
   report(repo: Repo, access: RepoAccess, commit: string, result: CommitResult): Promise<void>;
@@ -93,6 +93,6 @@ const servicesOf = (store: MemoryStore, stack: string): Service[] =>
 export const isRunning = (store: MemoryStore, stack: string): boolean =>
   servicesOf(store, stack).length > 0;
 
-/** The name of a service of the stack that the repository has not deployed, if there is one. */
+/** The name of any service in the stack that was not deployed from `repo`; undefined if none. */
 export const foreignService = (store: MemoryStore, stack: string, repo: string) =>
   servicesOf(store, stack).find(({ Spec }) => Spec.Labels?.[REPO_LABEL] !== repo)?.Spec.Name;

@@ -61,8 +61,8 @@ export interface BackupRequest {
   readonly create?: boolean;
   readonly keep?: KeepRules;
   /**
-   * Whether `keep` counts only snapshots of this node's data, because other nodes have different
-   * data.
+   * Whether the `keep` rules apply only to snapshots of this node's data. Set when the volume has
+   * different data on other nodes.
    */
   readonly ownHistory?: boolean;
   readonly prune?: boolean;
@@ -75,7 +75,7 @@ export interface BackupRequest {
 const Saved = obj({ snapshot: str, bytes: uint, added: uint, pauseMs: uint });
 type Saved = Infer<typeof Saved>;
 
-/** Finds the machine in a message about a lock: `… locked by PID 12 on h1 by root …`. */
+/** Extracts the host name from a lock error: `… locked by PID 12 on h1 by root …`. */
 const LOCK_HOLDER = new RegExp(`^${LOCKED_WORDS}: .* on (\\S+) by `);
 
 const hostsOf = (view: View): string[] =>
@@ -158,8 +158,8 @@ export class VolumeBackups {
       this.#tidying?.abort();
       this.#do(name, Job!, control.signal).catch(async (error: unknown) => {
         noteFailure(this.#work.options, "the end of a backup was not stored", error);
-        // The job is still in the store. Without a pause, its next attempts could keep this process
-        // from all other work while the managers refuse changes.
+        // The job is still in the store, so it will run again. Pause first: while the managers
+        // refuse changes, immediate retries would starve the rest of this process.
         await sleep(this.#work.options.clock, RETRY_MS, signal).catch(() => {});
       }).finally(() => {
         this.#running.delete(id);
@@ -388,9 +388,9 @@ export class VolumeBackups {
   }
 
   /**
-   * Removes the lock that a killed run of restic has left in the repository. The machine of that
-   * run removes the lock, because no other machine can tell whether the run has ended. If that
-   * machine is gone, another node removes the lock once the lock is old.
+   * Removes the lock that a killed restic process has left in the repository. The request goes to
+   * the machine that ran the process, because only that machine can tell whether it has exited. If
+   * that machine is gone, another node removes the lock once it is old enough.
    */
   async #unlock(
     nodeId: string,
@@ -407,8 +407,8 @@ export class VolumeBackups {
   }
 
   /**
-   * Repeats `act` while it fails with `conflict`, because a container still uses the data. Gives up
-   * after `STOP_MS` and `moreMs`.
+   * Retries `act` while it fails with `conflict`, which means that a container still uses the data.
+   * Gives up after `STOP_MS + moreMs`.
    */
   async #whenUnused<T>(act: () => Promise<T>, signal: AbortSignal, moreMs: number): Promise<T> {
     const { clock } = this.#work.options;
@@ -424,8 +424,8 @@ export class VolumeBackups {
   }
 
   /**
-   * Waits until `tasks` tasks use the data again, as before the backup, or until the time limit.
-   * Tasks that do not start are no failure of the backup: their service reports them.
+   * Waits until the volume is used by as many tasks as before the backup (`tasks`), or until the
+   * timeout. If tasks fail to start, the backup still succeeds; their service reports the failure.
    */
   async #whenBack(name: string, nodeId: string, tasks: number, signal: AbortSignal): Promise<void> {
     const { clock, store } = this.#work.options;

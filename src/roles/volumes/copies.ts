@@ -7,7 +7,7 @@ import { timeText } from "../../model/meta.ts";
 import type { VolumeWork } from "./work.ts";
 
 const LOOK_EVERY_MS = 5_000;
-/** No copy begins while this many copies, take-overs and removals run. */
+/** No new copy starts while this many operations (copies, takeovers and removals) are running. */
 const MAX_COPYING = 2;
 /**
  * Pause after a failed copy. The pause doubles with each failure, up to a minute or the volume's
@@ -16,7 +16,7 @@ const MAX_COPYING = 2;
 const FIRST_RETRY_MS = 10_000;
 const RETRY_MS = 60_000;
 const MAX_FAILURES = 1_000;
-/** If a pass took longer than this, another pass follows before containers are frozen. */
+/** If a copy pass takes longer than this, another pass runs before the containers are frozen. */
 const LONG_MS = 3_000;
 const TAKE_OVER_TIMEOUT_MS = 10 * 60_000;
 

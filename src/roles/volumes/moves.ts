@@ -8,8 +8,8 @@ import { noteFailure } from "./work.ts";
 import type { Transferred, VolumeWork } from "./work.ts";
 
 /**
- * Limit for the passes that copy the data while tasks use it. A pass shorter than `SHORT_PASS_MS`
- * is the last one, because little is then left to copy after the tasks have stopped.
+ * Maximum number of copy passes while the tasks are still running. The passes end early if one
+ * takes less than `SHORT_PASS_MS`, because little then remains to copy once the tasks stop.
  */
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 3_000;
@@ -21,8 +21,7 @@ const PROGRESS_MS = 2_000;
 const STOP_MS = 60_000;
 const STOP_LOOK_MS = 100;
 /**
- * Limits for the images that the target pulls before the tasks stop, and for the total time of
- * these pulls.
+ * Before the tasks stop, the target pulls their images: at most this many, within this total time.
  */
 const MAX_IMAGES = 10;
 const IMAGE_TIMEOUT_MS = 10 * 60_000;
@@ -36,13 +35,13 @@ interface Running {
   /** Aborted only when this manager no longer leads. */
   readonly group: AbortSignal;
   /**
-   * Must be called before the end of the move is stored. Otherwise, this change of the store would
-   * abort `signal`.
+   * Call this before storing that the move has ended. Otherwise that write to the store would look
+   * like a cancellation and abort `signal`.
    */
   readonly over: () => void;
 }
 
-/** Does the moves that the store lists. A new leader continues unfinished moves. */
+/** Carries out the volume moves in the store. A new leader resumes unfinished moves. */
 export class VolumeMoves {
   readonly #work: VolumeWork;
   /** Aborts a running move, by the move's id. */
@@ -82,7 +81,7 @@ export class VolumeMoves {
         .catch((error: unknown) => this.#giveUp(id, error, running.signal))
         .catch((error: unknown) => {
           noteFailure(this.#work.options, "the end of a move was not stored", error);
-          // The move is still in the store, and its tasks may be stopped.
+          // Retry soon: the move is still in the store, and may be keeping its tasks stopped.
           this.#work.options.clock.after(RETRY_MS, () => this.#look(group));
         })
         .finally(() => this.#running.delete(id));
@@ -100,8 +99,8 @@ export class VolumeMoves {
     const { ID: id, From: from, To: to } = move;
     let sent = 0;
     /**
-     * Volumes that no task used after the copy, with their labels. They are not copied again if a
-     * comparison finds no difference.
+     * The labels of the volumes that were not in use when their copy finished. These volumes skip
+     * the final pass if a comparison finds no difference.
      */
     const whole = new Map<string, Transferred["labels"]>();
     if (move.Phase === "copy") {
@@ -212,8 +211,8 @@ export class VolumeMoves {
   }
 
   /**
-   * Whether the source has only old data: since this move, the volume has not been moved again, and
-   * no task or job has used it on the source.
+   * Whether the data on the source is obsolete: since this move, the volume has not been moved
+   * again, and no task or job has used it on the source.
    */
   #isOld(name: string, { ID: id, From: from }: VolumeMove): boolean {
     const volume = this.#work.options.store.get("volume", name);
@@ -259,8 +258,8 @@ export class VolumeMoves {
   }
 
   /**
-   * Repeats `act` while it fails with `conflict`, because a container still uses the data. Gives up
-   * at `giveUpMs`.
+   * Retries `act` while it fails with `conflict`, which means that a container still uses the data.
+   * Gives up at `giveUpMs`.
    */
   async #whenUnused<T>(signal: AbortSignal, giveUpMs: number, act: () => Promise<T>): Promise<T> {
     const { clock } = this.#work.options;

@@ -9,8 +9,8 @@ import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
 /**
- * How often the leader asks every node for its volumes, which can be created and removed without
- * fleet.
+ * How often the leader polls every node for its volumes. Polling is needed because volumes can be
+ * created and removed outside fleet.
  */
 const ASK_EVERY_MS = 60_000;
 const ASK_TIMEOUT_MS = 15_000;
@@ -93,8 +93,8 @@ export class VolumeReports {
   }
 
   /**
-   * Volumes that still count as present on the node if its answer does not list them: their data
-   * arrived after the request, or restored data is taking its place.
+   * Volumes to treat as present on the node even if its response omits them: their data arrived
+   * after the request was sent, or is being replaced by a restore.
    */
   #changing(nodeId: string, asked: number): string[] {
     return [...this.#work.options.store.all("volume")].filter(({ Places, Version, Job }) =>

@@ -10,8 +10,8 @@ import { timeMs } from "../../model/meta.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 
 /**
- * How long a node may send nothing while it works on a volume. The first limit is for nodes that
- * receive data: they report their progress every second.
+ * Inactivity timeouts for a node that works on a volume. The shorter one applies to a node that is
+ * receiving data, because such a node reports its progress every second.
  */
 const FETCH_SILENCE_MS = 90_000;
 const SILENCE_MS = 15 * 60_000;
@@ -82,9 +82,9 @@ export class VolumeWork {
   }
 
   /**
-   * When the tasks that use the volume began to stop for a move or a job. They stop when the store
-   * has the phase `switch` or `stop`, and this phase is the last change of the volume. A new leader
-   * reads the same time.
+   * When the volume's tasks began to stop for a move or a job. The tasks stop when the phase
+   * becomes `switch` or `stop`. That is the volume's most recent update, so its `UpdatedAt` gives
+   * the time, even after a change of leader.
    */
   pauseBeganMs(name: string): number {
     const { store, clock } = this.options;
@@ -114,9 +114,9 @@ export class VolumeWork {
     const volume = this.options.store.get("volume", name);
     const copy = volume?.Copies?.find(({ NodeID }) => NodeID === to);
     const continues = copy?.From === from;
-    // `spare` lets the target delete its old copy of other data. This is safe if the node that the
-    // copy was made from is ready and still has the data. After a reset of the volume, `From` is
-    // the target itself and says nothing about that node.
+    // The target may already hold a copy made from a third node. `spare` lets the target delete
+    // that copy, which is safe if the third node is ready and still has the data. After a reset of
+    // the volume, `From` names the target itself, so the copy's origin is unknown and it is kept.
     const spare = copy !== undefined && !continues && copy.From !== to &&
       this.options.store.get("node", copy.From)?.Status.State === "ready" &&
       volume!.Places.some(({ NodeID }) => NodeID === copy.From);
@@ -164,7 +164,7 @@ const Offer = obj({
 /** The answer of the receiving node. */
 const Fetched = obj({ Bytes: int });
 
-/** Logs a failure that the next attempt may overcome. */
+/** Logs a failure at debug level, because a retry may succeed. */
 export function noteFailure({ logger }: LeaderVolumesOptions, what: string, error: unknown): void {
   logger.log("debug", what, { error: messageOf(error) });
 }

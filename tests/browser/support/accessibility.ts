@@ -3,8 +3,8 @@ import type { Page } from "playwright-core";
 
 /** Finds the serious and critical accessibility problems of a page with axe-core. */
 export async function violations(page: Page): Promise<readonly string[]> {
-  // Load axe-core through the browser's debugger, because the page's own policy forbids foreign
-  // scripts.
+  // Inject axe-core through the browser's debugger, because the page's Content Security Policy
+  // blocks third-party scripts.
   await page.evaluate(axe.source);
   return await page.evaluate(async () => {
     const { axe } = globalThis as unknown as {

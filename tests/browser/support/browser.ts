@@ -37,8 +37,8 @@ export async function launchBrowser(namespace?: string): Promise<Browser> {
 }
 
 /**
- * Opens a page of `server` and collects forbidden events: script errors, violations of the page's
- * policy, and requests to other servers.
+ * Opens a page of `server` and records events that must not occur: script errors, Content Security
+ * Policy violations, and requests to other servers.
  */
 export async function newPage(
   context: BrowserContext,

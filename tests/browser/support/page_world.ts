@@ -33,8 +33,8 @@ export interface WorldOptions {
 }
 
 /**
- * Returns the status of a service's task in a slot. With `waits`, the task gets no node. Without a
- * behaviour, all tasks of a service run.
+ * Returns the status that a service's task in the given slot should have. With `waits`, the task is
+ * not assigned to a node. If a service has no `Behaviour`, all of its tasks run.
  */
 export type Behaviour = (slot: number) => Partial<TaskStatus> & { readonly waits?: boolean };
 
@@ -229,7 +229,7 @@ export async function openPage(page: Page, world: PageWorld, hash = "#/"): Promi
   await page.waitForSelector("main h1");
 }
 
-/** Figures of a day with a load that rises and falls. */
+/** One day of sample metrics, with a load that rises and falls. */
 function aDay(): DayFigures {
   const wave = (max: number) =>
     Array.from({ length: DAY_STEPS }, (_, i) => i < 20 ? -1 : max * (1 + Math.sin(i / 25)) / 2);
