@@ -4,7 +4,7 @@ import type { DiffLine } from "./line_diff.ts";
  * A text file of test cases:
  *
  *     == a title
- *     @ docker service create …      a preparation, whose output is not compared
+ *     @ docker service create …      a setup step, whose output is not compared
  *     WAIT running 2 web             waits until web has 2 running tasks
  *     $ docker service ls            a command, then the outputs of Docker Swarm and fleet:
  *       a line in both outputs
@@ -72,7 +72,7 @@ function kindOf(line: string): Step["kind"] | undefined {
   return (["prepare", "shell", "wait"] as const).find((kind) => line.startsWith(PREFIX[kind]));
 }
 
-/** Adds the reason to the differences at the end of the list that have none yet. */
+/** Sets `reason` on the trailing differences in `expected` that have no reason yet. */
 function explain(expected: ExpectedLine[], reason: string): void {
   for (let i = expected.length - 1; i >= 0; i--) {
     const line = expected[i]!;
@@ -106,8 +106,8 @@ const PREFIX = { prepare: "@ ", shell: "$ ", http: "", wait: "WAIT " } as const;
 const SIGN = { both: " ", docker: "-", fleet: "+" } as const;
 
 /**
- * Turns an observed comparison into an expected one. A difference that `before` contains keeps its
- * reason, and a new one gets the placeholder.
+ * Builds the expected lines from an observed diff. A difference that is already in `before` keeps
+ * its reason; a new difference gets the {@link UNEXPLAINED} placeholder.
  */
 export function expectationOf(
   seen: readonly DiffLine[],

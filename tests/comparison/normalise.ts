@@ -35,7 +35,9 @@ export function normalise(text: string, { name, address }: Local): string {
   return result;
 }
 
-/** The lines of a program's output, without empty lines. One space separates the columns. */
+/**
+ * The lines of a program's output, without empty lines. Column padding is collapsed to one space.
+ */
 export function outputLines(text: string, local: Local): string[] {
   return normalise(text, local).split("\n")
     .map((line) => line.replace(/(?<=\S)[ \t]+/g, " ").trimEnd())
@@ -87,7 +89,7 @@ function flatten(value: unknown, path: string, lines: string[], local: Local): v
   lines.push(`${path || "."} = ${shown}`);
 }
 
-/** Docker sorts lists by random ids. Sorted by name, the lists of both clusters can be compared. */
+/** Sorts by name to make the two clusters' lists comparable; Docker orders them by random ids. */
 function byName(a: unknown, b: unknown): number {
   const [x, y] = [nameOf(a), nameOf(b)];
   return x < y ? -1 : x > y ? 1 : 0;

@@ -108,8 +108,8 @@ export class Target {
   }
 
   /**
-   * `STATE COUNT SERVICE` waits until exactly COUNT of the service's tasks are in the state. `gone
-   * SERVICE` waits until the service has neither tasks nor running containers.
+   * Runs a WAIT step. `STATE COUNT SERVICE` waits until exactly COUNT of the service's tasks are in
+   * that state. `gone SERVICE` waits until the service has neither tasks nor running containers.
    */
   async #wait(text: string): Promise<void> {
     const [state = "", count = "", service = count] = text.split(" ");
@@ -146,8 +146,9 @@ export class Target {
   }
 
   /**
-   * Replaces `${self}` by the node's id. `${id PATH}`, `${version PATH}` and `${spec PATH
-   * {"changed":…}}` become the id, the version and the changed spec of the object at this API path.
+   * Expands the placeholders in a step. `${self}` is the node's id. `${id PATH}` and
+   * `${version PATH}` are the id and version of the object at that API path.
+   * `${spec PATH {"changed":…}}` is the object's spec with the given changes applied.
    */
   async #fill(text: string): Promise<string> {
     let filled = text;

@@ -15,7 +15,7 @@ import { until } from "../support/until.ts";
 /** An engine that has the image `busybox` and no access to a registry. */
 export interface EngineUnderTest {
   readonly api: EngineApi;
-  /** A folder in memory that the engine sees under the same path. */
+  /** A RAM-backed folder that has the same path for the engine and for the test. */
   readonly filesFolder: string;
 }
 
@@ -218,7 +218,7 @@ export class ExecutorContract {
       const first = drive(this.#task("adopts"));
       await first.to("running");
       const before = await inspect(first.task);
-      // A second executor stands for a restarted agent. The stored state of the task is still
+      // A second executor simulates a restarted agent. The stored state of the task is still
       // "assigned", but the engine already runs the container.
       await this.#with(async ({ drive: driveAgain }) => {
         const second = driveAgain(first.task);

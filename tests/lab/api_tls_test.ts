@@ -1,5 +1,5 @@
 /**
- * The API on TCP: clients with a certificate can do everything, and clients without one nothing.
+ * Tests the API over TCP: clients with a certificate have full access, and all others have none.
  */
 import assert from "node:assert/strict";
 import { issue, makeCa } from "../../src/adapters/rpc/test_support.ts";
@@ -153,7 +153,8 @@ Deno.test("the API on TCP serves only clients with a valid certificate", async (
           keyPem: await Deno.readTextFile(`${dataDir}/node.key`),
         });
         const asNode = await docker(node, ["info"]);
-        // Some clients send a certificate only if it is signed by a CA that the server lists.
+        // Accept either error: some clients withhold their certificate unless the server lists its
+        // CA.
         assert.match(
           asNode.stdout + asNode.stderr,
           /certificate is not valid here|a client certificate is necessary/,

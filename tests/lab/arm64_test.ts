@@ -1,10 +1,10 @@
-/** The release's arm64 build runs emulated, in one cluster with the x86-64 build. */
+/** Tests the release's arm64 build under emulation, in a mixed cluster with the x86-64 build. */
 import assert from "node:assert/strict";
 import { capture } from "../../src/adapters/lab_hosts/process.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { emulatedArm64 } from "./support/emulated_arm64.ts";
 
-/** Time limit in emulation, where an agent alone takes half a minute to start on a busy machine. */
+/** Timeout under emulation, where just starting an agent takes 30 s on a busy machine. */
 const EMULATED_MS = 300_000;
 
 Deno.test("the arm64 build starts, joins a cluster and runs a task", async () => {

@@ -99,7 +99,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
       const { clusterId } = JSON.parse(
         await Deno.readTextFile(`${h1.layout.dataDir}/node.json`),
       ) as { clusterId: string };
-      // The names are those of a real manager, but another cluster's CA has signed the certificate.
+      // The certificate's subject matches a real manager, but another cluster's CA signed it.
       const names = { cn: manager.nodeId, ou: "swarm-manager", o: clusterId };
       for (
         const credentials of [
@@ -250,7 +250,8 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         const caller = await attack.dial(h1, thief);
         type Row = { Description: { Hostname: string }; ReportedHostname?: string };
         const named = () => lab.get<Row>("h1", `/nodes/${node!.ID}`);
-        // Repeat the attempt, because the real agent soon reconnects and reports its own name.
+        // Retry, because the real agent soon reconnects and overwrites the forged name with its
+        // own.
         await until("the name was heard", async () => {
           const session = caller.open("dispatcher.session", {});
           await session.send({ type: "hello", description: { Hostname: "vault" } });
@@ -389,8 +390,8 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         return /warn +too many attempts to join; further ones are refused unread/.test(log) &&
           /warn +a node was refused from=/.test(log);
       });
-      // The limit counts attempts by address, so a machine with another address and a valid token
-      // can still join.
+      // Join attempts are rate-limited per address, so a machine with another address and a valid
+      // token can still join.
       await lab.fleet("h3", "leave");
       await until("h3 is down", async () => {
         const rows = await lab.fleet("h1", "node", "ls", "--format", "{{.Hostname}} {{.Status}}");
@@ -525,8 +526,8 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
       }
       const question = caller.open("tasks.ask", { taskId: "x", path: "json" });
       await assert.rejects(question[Symbol.asyncIterator]().next(), FleetError);
-      // The demoted manager claims to lead and to have joined at this log index: first at 0, then
-      // far beyond the log's end.
+      // The demoted manager pretends to be the leader, with a forged join index: first 0, then an
+      // index far beyond the end of the log.
       const members = async () =>
         (await lab.get<{ ID: string; ManagerStatus?: object }[]>("h1", "/nodes"))
           .map(({ ID, ManagerStatus }) => [ID, ManagerStatus]);

@@ -1,6 +1,6 @@
 /**
- * Autolock: without the unlock key, a manager's disk reveals nothing, and fleet's commands say what
- * to do.
+ * Tests autolock: a manager's disk reveals nothing without the unlock key, and fleet's commands
+ * tell the user how to proceed.
  */
 import assert from "node:assert/strict";
 import { capture } from "../../src/adapters/lab_hosts/process.ts";
@@ -50,7 +50,7 @@ Deno.test("with autolock, a restarted manager stays locked until it gets its unl
       const token = (await lab.fleet("h1", ...create)).trim();
       await lab.fleet("h2", "join", "--token", token, `${h1!.address}:2377`);
       const labels = ["node", "inspect", "h2", "--format", "{{.Spec.Labels.zone}}"];
-      // Wait, because the managers learn a node's name only in its first session.
+      // Poll, because the managers do not know the node by name until it opens its first session.
       await until(
         "the node has the token's label",
         async () => (await lab.fleet("h1", ...labels)).trim() === "b",
@@ -120,8 +120,8 @@ Deno.test("with autolock, a restarted manager stays locked until it gets its unl
       async () => {
         const rotated = keyOf(await lab.fleet("h1", "unlock-key", "--rotate"));
         assert.notEqual(rotated, key);
-        // A new unlock key also replaces the key that encrypts each manager's databases, while they
-        // are in use.
+        // Rotating the unlock key also rotates each manager's database encryption key, while the
+        // databases are in use.
         for (const host of ["h1", "h2"]) {
           await until(
             `the data key of ${host} is another one`,

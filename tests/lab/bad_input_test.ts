@@ -47,7 +47,7 @@ Deno.test("bad input gets one clear sentence and loses nothing", async (t) => {
           /:0949 /.test((await host.exec(["cat", "/proc/net/tcp", "/proc/net/tcp6"])).stdout),
       );
       await refused(/2377.*(in use|taken)/, "h1", "init", "--advertise-addr", host.address);
-      // Connect once: `nc` ends after its first connection.
+      // Stop the listening `nc` by connecting to it: it exits after its first connection.
       await host.exec(["busybox", "nc", "127.0.0.1", "2377"], { stdin: "" });
       await listener;
     });
@@ -293,7 +293,7 @@ Deno.test("bad input gets one clear sentence and loses nothing", async (t) => {
           );
           return code !== 0 && /no space left/.test(stderr);
         });
-        // Without disk space, a forced new cluster is refused, and the old cluster stays in place.
+        // On a full disk, `--force-new-cluster` is refused and leaves the old cluster intact.
         await until("a forced new cluster is refused", async () => {
           await second.exec(["dd", "if=/dev/zero", `of=${folder}/more`, "bs=4096"]);
           const { code, stderr } = await lab.try("h2", "init", "--force-new-cluster", "--yes");

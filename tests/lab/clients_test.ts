@@ -1,6 +1,7 @@
 /**
- * Programs for Docker Swarm on fleet's socket. docker-py, dockerode, Prometheus and docker-compose
- * really run; for Traefik, Portainer and Swarmpit, the test sends their requests.
+ * Tests third-party Docker Swarm clients against fleet's socket. The test runs the real docker-py,
+ * dockerode, Prometheus and docker-compose. For Traefik, Portainer and Swarmpit, it only replays
+ * their requests.
  */
 import assert from "node:assert/strict";
 import { capture } from "../../src/adapters/lab_hosts/process.ts";

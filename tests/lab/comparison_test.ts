@@ -6,11 +6,11 @@ import { diffLines } from "../comparison/line_diff.ts";
 import { Target } from "../comparison/target.ts";
 
 const FOLDER = new URL("../comparison/cases/", import.meta.url);
-/** The test fails if all files together compare fewer steps. */
+/** Minimum number of compared steps across all case files; the test fails below it. */
 const FEWEST = 150;
-/** A failure shows this many problems of a file, and counts the others. */
+/** Maximum number of problems that a failure lists per file; the rest are only counted. */
 const MOST_NAMED = 8;
-/** Beginning of the reason for a difference that does not occur in every run. */
+/** Prefix of a reason that marks its difference as intermittent. */
 const MAYBE = "maybe: ";
 /** Writes the observed outputs into the case files, for you to review and explain. */
 const REWRITE = Deno.env.get("REWRITE_COMPARISON") !== undefined;
@@ -20,7 +20,7 @@ const ONLY = Deno.env.get("COMPARISON_ONLY");
 
 /**
  * Runs each step of the case files against Docker Swarm on one host and fleet on another. The test
- * fails if a file lacks a difference or its reason, or still lists a difference that no longer
+ * fails on a difference that is unlisted or unexplained, and on a listed difference that no longer
  * occurs.
  */
 Deno.test("the stock client and plain requests get the same from fleet as from Docker Swarm", async (t) => {

@@ -36,7 +36,7 @@ const confirm = async (page: Page) => {
   await page.waitForSelector("dialog[open]", { state: "detached" });
 };
 
-/** Submits the dialog and returns the password or token that it then shows once. */
+/** Submits the dialog and returns the resulting password or token, which is shown only once. */
 async function shownOnce(page: Page): Promise<string> {
   await page.click("dialog[open] .buttons button:last-child");
   const text = await page.textContent("dialog[open] .command code");
@@ -298,7 +298,7 @@ Deno.test("people log in at an OpenID Connect provider", async () => {
       `[role=alert]:has-text('Example no longer gives ${olga} a role here')`,
     );
     assert.equal(world.store.byName("user", olga)?.Spec.Disabled, true);
-    // A provider's answer is ignored if this browser has not begun the login.
+    // The provider's callback is ignored unless this browser started the login.
     await page.goto(`${world.url}/?code=x&state=y`);
     await page.waitForSelector("text=You are not logged in");
     assert.deepEqual(complaints, []);

@@ -23,8 +23,8 @@ const service = (Name: string, more: Record<string, unknown> = {}) => ({
 });
 
 /**
- * Causes a dead node, a paused update, three services that fit no node for the same reason, and a
- * crash loop.
+ * Causes a dead node, a paused update, three services that are unschedulable for the same reason,
+ * and a crash loop.
  */
 async function setFire(world: PageWorld): Promise<void> {
   for (const name of ["shop_web", "shop_api-gateway", "shop_database-primary"]) {
@@ -203,7 +203,7 @@ Deno.test("the dashboard stays usable during problems", async (t) => {
           }
         }
       }
-      // On a phone, the number of running tasks is inside the window.
+      // On a phone, the count of running tasks must fit within the viewport.
       const row = page.locator("tr", { hasText: "shop_database-primary" });
       const box = await row.locator(".bar-label").boundingBox();
       assert.ok(box && box.x + box.width <= 390, JSON.stringify(box));

@@ -312,7 +312,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         const deploy = ["stack", "deploy", "-d", "--resolve-image", "never", "-c"];
         await lab.fleet("h1", ...deploy, `${folder}/compose.yaml`, "shop");
         await Deno.remove(folder, { recursive: true });
-        // The cluster keeps the file that the command line deployed.
+        // The cluster also stores the compose file of a stack deployed from the command line.
         await open(page, "#/stack/shop");
         await page.waitForSelector("tr:has-text('shop_db'):has-text('1 of 1')");
         await page.waitForSelector("tr:has-text('1 (now)'):has-text('root (uid 0)')");
@@ -403,7 +403,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
           await page.setViewportSize({ width, height: 860 });
           for (const [name, hash] of Object.entries(pages)) {
             const since = await page.evaluate(async () => {
-              // Wait two frames, because the new window size moves everything in the next frame.
+              // Wait two frames, because the resize itself shifts the layout in the next frame.
               for (let i = 0; i < 2; i++) await new Promise((done) => requestAnimationFrame(done));
               return performance.now();
             });
@@ -534,8 +534,8 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         }
       });
 
-      // This limit only holds for a killed agent. A machine that loses power is reported as down
-      // after three missed heartbeats.
+      // The 2 s limit applies only to a killed agent. A machine that loses power is reported as
+      // down only after three missed heartbeats.
       await t.step("the page shows a killed agent within 2 s", async () => {
         await open(page, "#/");
         const times: number[] = [];
@@ -560,7 +560,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         }
         await page.waitForSelector("[data-link=live]");
         await boxes(page, "web").nth(4).waitFor();
-        // A restarted agent does not know earlier sessions.
+        // Restarting the agent invalidates its dashboard sessions.
         await h1.stop("agent");
         await h1.startAgent();
         await page.waitForSelector("text=Your session has ended");

@@ -1,12 +1,12 @@
 /**
- * Tests the short cut that moves packets between containers past the bridge, with a fake engine.
+ * Tests the fast path that lets packets between containers bypass the bridge. The engine is fake.
  */
 import assert from "node:assert/strict";
 import { inNetworkNamespace } from "./support/in_namespace.ts";
 
 /**
- * A program that runs in its own network namespace, which stands for the host. A second namespace
- * has the interfaces of both containers, a and b.
+ * A program that runs in its own network namespace, which simulates the host. A second namespace
+ * holds the interfaces of both containers, a and b.
  */
 const PROGRAM = `
 const { DirectHost } = await import(Deno.args[0]);

@@ -260,8 +260,8 @@ async function restartedAgent(host: LabHost): Promise<void> {
   assert.deepEqual(own, expected, "none restarted, none doubled");
 
   await second.stop();
-  // The third agent has lost its stored tasks. It finds their containers again, and removes those
-  // without an assigned task.
+  // The third agent starts without stored tasks. It rediscovers the existing containers and removes
+  // those whose task is no longer assigned.
   const third = await new Node(host).start();
   third.assign([tasks[1]!]);
   await third.reaches("adopted1", "running");

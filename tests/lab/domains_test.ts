@@ -35,10 +35,7 @@ class Browser {
     this.#roots = roots;
   }
 
-  /**
-   * Requests a URL from this node with curl, which trusts only the certificates in the file
-   * `roots`.
-   */
+  /** Requests a URL from `node` with curl, trusting only the certificates in the file `roots`. */
   async open(node: string, url: string, ...more: string[]) {
     const { hostname } = new URL(url);
     const { address } = this.#lab.host(node);

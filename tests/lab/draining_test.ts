@@ -46,8 +46,8 @@ Deno.test("tasks are drained before they are stopped", async (t) => {
             ...["curl", "-sS", "-m", "60", `http://${lab.host(name).address}:8080/cgi-bin/slow?8`],
           ]))
       );
-      // Each request runs `sleep 8` in a container, so as many `sleep` processes as requests mean
-      // that all requests have arrived.
+      // Each request runs `sleep 8` in a container. Count the `sleep` processes to tell when all
+      // requests have arrived.
       await until("all are under way", async () => {
         const found = await Promise.all(
           (await lab.containers("web")).map(({ host, id }) =>
@@ -70,8 +70,8 @@ Deno.test("tasks are drained before they are stopped", async (t) => {
       await lab.docker("h1", "service", "scale", "--detach", "web=1");
       await lab.converged("web", 1);
       const ms = performance.now() - began;
-      // The program ignores SIGTERM, and is killed after its grace period of 1 s. Waiting for
-      // connections would take 10 s more.
+      // The program ignores SIGTERM, and is killed after its grace period of 1 s. If fleet waited
+      // for connections to drain, this would take 10 s longer.
       assert(ms < 9_000, `${ms} ms`);
     });
 
@@ -108,8 +108,8 @@ Deno.test("tasks are drained before they are stopped", async (t) => {
     });
 
     await t.step("updates, scaling and draining a node fail no request", async () => {
-      // Limit the client ports, so that clients reuse a port within seconds, like many clients
-      // behind one address.
+      // Narrow the ephemeral port range, so that source ports are reused within seconds, as happens
+      // with many clients behind one address.
       for (const { name } of lab.lab.hosts) {
         const narrow = await lab.host(name).exec(["sh", "-c", `echo ${PORTS} >${PORT_RANGE}`]);
         assert.equal(narrow.code, 0, narrow.stderr);

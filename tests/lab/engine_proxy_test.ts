@@ -29,8 +29,8 @@ const makeProxy = () =>
   });
 
 /**
- * Calls `use` with a port of 127.0.0.1 that answers each connection with "hello", in place of the
- * kernel's mesh.
+ * Calls `use` with the port of a loopback server that answers each connection with "hello". The
+ * server stands in for the kernel's routing mesh.
  */
 async function withServer(use: (port: number) => Promise<void>): Promise<void> {
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });

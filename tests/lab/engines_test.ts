@@ -112,7 +112,7 @@ async function findByName(lab: FleetLab, { name }: LabHost): Promise<void> {
   await allAnswer(name, async () => (await inside(lab, "client", name, asks("web"))).stdout);
 }
 
-/** Checks that every host reaches each address of the task on this host. */
+/** Checks that the task on the given host is reachable at each of its addresses from every host. */
 async function severalNetworks(lab: FleetLab, { name }: LabHost): Promise<void> {
   interface Attached {
     readonly Status: { readonly ContainerStatus?: { readonly ContainerID?: string } };

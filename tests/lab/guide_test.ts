@@ -1,6 +1,6 @@
 /**
  * Runs the commands of the guide (README.md and docs/) on three hosts, page by page.
- * `guide_blocks.ts` describes the comments that say where a block runs.
+ * `guide_blocks.ts` documents the annotations that say where each code block runs.
  */
 import assert from "node:assert/strict";
 import { fromRoot } from "../../scripts/run.ts";
@@ -19,7 +19,7 @@ const COMPOSE = `services:
 `;
 /** Shell variables that a block passes on to later blocks of its page. */
 const KEPT = ["token", "manager"];
-/** Variables that select an agent. Only blocks on this machine (`here`) pass them on, too. */
+/** Variables that select an agent. They are passed on only by blocks that run locally (`here`). */
 const KEPT_HERE = ["DOCKER_HOST", "FLEET_HOST"];
 
 /** Replaces the guide's example values by values of this lab. */

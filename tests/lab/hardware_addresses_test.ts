@@ -1,4 +1,4 @@
-/** Corrects MAC addresses of containers on real devices, in a separate network namespace. */
+/** Tests that fleet corrects container MAC addresses, on real devices in a network namespace. */
 import assert from "node:assert/strict";
 import { inNetworkNamespace } from "./support/in_namespace.ts";
 
@@ -86,7 +86,8 @@ Deno.test("containers get the MAC addresses that other nodes expect", async () =
     second: right,
     // fleet does not inspect a corrected container again.
     looks: [],
-    // The bridge forgets the old address, because a container on another node may have it by now.
+    // The old address is removed from the bridge's forwarding table, because a container on another
+    // node may be using it by now.
     learned: [true, false],
   });
 });

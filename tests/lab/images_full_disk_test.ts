@@ -1,4 +1,4 @@
-/** Pushes and the cleanup of images while one of three nodes has no free byte on its disk. */
+/** Tests image pushes and image cleanup while the disk of one of three nodes is completely full. */
 import assert from "node:assert/strict";
 import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
 import type { ListedImage } from "../../src/model/image.ts";
@@ -12,7 +12,7 @@ tar -C "$d" -c . | docker import -c 'CMD ["/busybox", "sleep", "100000"]' - "$0"
 /** Shrinks the tmpfs at $0 to its contents and 4 MiB, and fills the rest. */
 const FILL = `mount -o "remount,size=$(($(df -k --output=used "$0" | tail -1) + 4096))k" "$0"
 ! dd if=/dev/zero of="$0/filler" bs=4096`;
-/** Dates all pulls in the agent's records in the folder $0 back to 1970. */
+/** Backdates all pull times to 1970 in the agent's records, which are in the folder $0. */
 const AGE = `sed -i -E 's/":[0-9]+/":1/g' "$0"/*.json`;
 
 async function shell(host: LabHost, script: string, ...args: string[]): Promise<void> {
@@ -43,7 +43,8 @@ Deno.test("a node with a full disk refuses images by name, and cleans up by itse
         ...["--stop-grace-period", "0s", "--constraint", "node.hostname==h3", `${APP}:${tag}`],
       );
 
-    // A node with an image of the repository is the first choice for further copies.
+    // Push from h3 first: new copies preferably go to a node that already stores an image of the
+    // same repository.
     await Promise.all([make(full, "first"), make(full, "refused"), make(manager, "next")]);
     await lab.docker("h3", "push", `${APP}:first`);
     await Promise.all(["unused", "by-hand", "previous", "current"].map(async (tag) => {
@@ -84,7 +85,7 @@ Deno.test("a node with a full disk refuses images by name, and cleans up by itse
     });
 
     await t.step("the node removes only the unused image, and starts a new task", async () => {
-      // The disk stays above this limit, so the cleanup considers every image.
+      // Disk usage stays above this threshold, so the cleanup considers every image.
       await lab.fleet("h1", "policy", "set", "--image-gc", "20%");
       await create("next");
       await lab.converged("next", 1, 60_000);

@@ -25,7 +25,7 @@ esac
 interface Site {
   readonly url: string;
   readonly folder: string;
-  /** By path, the number of bytes after which a download breaks off. */
+  /** Downloads to cut short: maps a path to the number of bytes sent before the download fails. */
   readonly broken: Map<string, number>;
 }
 
@@ -352,7 +352,7 @@ Deno.test("install.sh installs, upgrades and uninstalls fleet on a base system",
           await machine.run("mkdir -p /var/lib/fleet && echo keep > /var/lib/fleet/raft.db"),
         );
         for (const flags of ["--uninstall --dry-run", "--uninstall --purge --dry-run"]) {
-          // The lock file of an agent that has ended: no process has this id.
+          // A stale lock file: no process has this PID.
           const stale = "echo 4194305 >/var/lib/fleet/lock; ";
           const would = await machine.run(stale + paste(site, flags));
           assert.match(succeeded(would), /would run: rm -f .*\nNothing was changed\.\n$/s);

@@ -180,7 +180,9 @@ Deno.test("a cancelled or failed start leaves nothing behind", async () => {
   assert.deepEqual(await tracesOf("labstop"), []);
 });
 
-/** For each of these files, one round kills the creating process as soon as the file exists. */
+/**
+ * Kill points. Each round kills the process that creates the lab once one of these files appears.
+ */
 const MOMENTS = ["lab.json", "h1/boot.sh", "h2/daemon.json", "h1/dockerd.pid", "h2/docker.sock"];
 
 Deno.test("down removes everything of a lab whose creating process was killed, at any moment", async () => {

@@ -186,7 +186,7 @@ Deno.test("a demo that is interrupted leaves no lab", async () => {
     let said = "";
     for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
       said += text;
-      // Interrupt the demo when its cluster exists.
+      // Interrupt the demo once it has created its cluster.
       if (said.includes("$ fleet node ls") && Lab.exists(name)) child.kill("SIGINT");
     }
     const { code } = await child.status;

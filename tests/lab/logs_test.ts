@@ -124,7 +124,8 @@ Deno.test("one manager shows the logs of tasks on all nodes", async (t) => {
       const all = (least: number) =>
         until(`${least} ticks each`, () => Math.min(...ticks) >= least, 120_000);
       await all(6);
-      // All logs are open. Now each client must receive six lines more than any client has so far.
+      // All streams are open. Check that they stay live: every client must get six lines past the
+      // highest count so far.
       const sofar = Math.max(...ticks);
       await all(sofar + 6);
       assert.equal(open, FOLLOWERS);

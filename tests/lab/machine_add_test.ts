@@ -12,8 +12,8 @@ import { until } from "../support/until.ts";
 const NAME = "h2";
 
 /**
- * Calls `run` with a Debian machine that has an SSH server and a user ann with all rights, and with
- * the folder of ann's SSH key.
+ * Calls `run` with a Debian machine and the folder that holds the SSH key of its user ann. The
+ * machine runs an SSH server, and ann has full privileges.
  */
 async function withMachine(run: (machine: DebianMachine, folder: string) => Promise<void>) {
   const machine = await DebianMachine.create();

@@ -56,7 +56,7 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
      * matches `words`. Then h3 gets its original data back.
      */
     const spoiled = async (spoil: () => void | Promise<void>, words: RegExp) => {
-      // Kill the agent: after an orderly end, SQLite would remove its write-ahead log.
+      // Use SIGKILL, because SQLite would remove its write-ahead log on a clean shutdown.
       await third.stop("agent", "SIGKILL");
       await copy(dataDir, spare);
       await spoil();
@@ -142,8 +142,8 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
       await third.stop("agent");
       await copy(dataDir, spare);
       await copy(image, dataDir);
-      // This copy lacks no write. The managers only recognize it as old because h3 was started once
-      // more after the copy was made.
+      // This copy is not missing any writes. The managers can tell that it is stale only because h3
+      // was restarted after the copy was made.
       for (const host of ["h1", "h2"]) {
         await lab.host(host).stop("agent", "SIGKILL");
         await lab.host(host).startAgent();
@@ -166,7 +166,7 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
         third.signal("agent", "SIGCONT");
         await allBack(lab);
         for (let i = 0; i < 5; i++) assert.equal((await write(lab, "h1")).code, 0);
-        // Wait until h1 and h2 have stored which entries h3 has confirmed. This takes a few
+        // Wait until h1 and h2 have persisted which entries h3 has acknowledged. This takes a few
         // seconds.
         await until("it is remembered", async () => {
           return (await write(lab, "h1")).code === 0 && await remembers(lab);
@@ -250,7 +250,7 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
     );
   });
 
-  /** Whether h1 and h2 have stored that h3 confirmed entries beyond the end of its disk image. */
+  /** Whether h1 and h2 have recorded that h3 acknowledged entries newer than its disk image. */
   async function remembers(lab: FleetLab): Promise<boolean> {
     const id = (await lab.fleet("h1", "node", "inspect", "--format", "{{.ID}}", "h3")).trim();
     for (const host of ["h1", "h2"]) {

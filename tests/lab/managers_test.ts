@@ -109,8 +109,8 @@ Deno.test("several managers: no acknowledged change is lost", async (t) => {
 
     await t.step("a change that would lose the quorum is refused with the reason", async () => {
       await lab.host("h3").stop("agent", "SIGKILL");
-      // Ask both hosts: only the leader knows which managers are reachable, and the other managers
-      // ask the leader.
+      // Check on both live managers: only the leader tracks reachability, so a follower has to get
+      // it from the leader.
       for (const host of ["h1", "h2"]) {
         await until(
           `${host} misses one manager`,
@@ -142,7 +142,7 @@ Deno.test("several managers: no acknowledged change is lost", async (t) => {
       async () => {
         await lab.host("h2").stop("agent", "SIGKILL");
         await lab.host("h3").stop("agent", "SIGKILL");
-        // Try again: until the leader gives up the lead, it may refuse writes for another reason.
+        // Retry: until the leader steps down, it may refuse writes with a different error.
         await until("writes are refused with the reason", async () => {
           const refused = await write(lab, "h1", "lost");
           assert.notEqual(refused.code, 0);

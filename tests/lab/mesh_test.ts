@@ -87,7 +87,7 @@ Deno.test("published ports answer on every node", async (t) => {
           for (const line of stdout.trim().split("\n")) line === "200" ? good++ : bad++;
         }
       });
-      // The health check keeps requests from a new task until its server listens.
+      // The health check ensures that a new task gets no requests until its server is listening.
       await lab.docker(
         "h1",
         ...["service", "update", "--detach=false", "--quiet", "--no-resolve-image", "--force"],
@@ -210,8 +210,8 @@ networks:
         seen.delete("");
         return seen.size === 2;
       });
-      // The kernel assigns each client port to one task. Find a port for each task, to see that the
-      // removed task's port moves to the other task.
+      // The kernel pins each client source port to one task. Find a source port for each task, then
+      // check that the removed task's traffic fails over to the remaining task.
       const ports = new Map<string, number>();
       for (let port = 5001; port < 5020 && ports.size < 2; port++) {
         const task = await ask("h2", port);
@@ -313,8 +313,8 @@ networks:
           async () => await tasksAt(address) === 2,
         );
       }
-      // Send a datagram whose forged source is the published port itself. Two tasks could then
-      // answer each other for ever.
+      // Send a datagram whose forged source is the published port itself. If it got through, two
+      // tasks could reply to each other in an endless loop.
       const forged =
         `socket(S,10,3,17); setsockopt(S,41,7,pack("i",6)); bind(S,pack("S n N a16 N",10,0,0,Socket::inet_pton(10,"::1"),0)); send(S,pack("n4",53,53,9,0)."x",0,pack("S n N a16 N",10,0,0,Socket::inet_pton(10,"::1"),0)) or die $!`;
       const received = async () =>
@@ -345,7 +345,7 @@ networks:
           ];
           for (const [client, asked] of ways) {
             const host = asked === "127.0.0.1" ? name : "h1";
-            // A node's request to its own address also comes from this address.
+            // When a node connects to its own address, that address is also the source address.
             const seen = host === name && asked !== "127.0.0.1" ? asked : client;
             const url = `http://${asked!.includes(":") ? `[${asked}]` : asked}:8084/`;
             await until(`${host} at ${url} is seen as ${seen}`, async () => {

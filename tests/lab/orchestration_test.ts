@@ -48,7 +48,7 @@ Deno.test("images, placement, moves and jobs work on real engines", async (t) =>
         assert.deepEqual(await imagesOf(lab, "app"), { h2: `${image} first` });
         const second = await registry.push("app:1", "second");
         assert.notEqual(second, first);
-        // Update without a login: h3 pulls with the login from the service's creation.
+        // Update without credentials: h3 pulls with those given when the service was created.
         const move = [
           "--constraint-rm",
           "node.hostname==h2",

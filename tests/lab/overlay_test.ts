@@ -295,8 +295,8 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
       assert.match(await lab.docker("h3", "network", "ls"), / back +overlay +swarm/);
       const inspect = ["network", "inspect", "-f", "{{.Driver}} {{len .Containers}}", "back"];
       assert.match(await lab.docker("h3", ...inspect), /^overlay [1-9]/);
-      // The name server of `--dns` is only asked for names outside the cluster, so `web` is found
-      // although 192.0.2.53 never answers.
+      // The `--dns` server is used only for names outside the cluster, so `web` resolves even
+      // though 192.0.2.53 never answers.
       const own = ["run", "--rm", "--name", "guest", "--network", "back", "--dns", "192.0.2.53"];
       const look = ["sh", "-c", patiently("getent hosts web")];
       assert.match(await lab.docker("h3", ...own, NETWORK_IMAGE, ...look), /web/);
@@ -365,8 +365,8 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
 
     let wrong: string[] = [];
     /**
-     * Waits until the networks have the expected state. Ignores differences on the network `other`,
-     * where web is an alias of another service: the comparison does not know aliases.
+     * Waits until the networks have the expected state. Ignores the network `other`, because `web`
+     * is an alias of another service there and the comparison cannot handle aliases.
      */
     const asItShouldBe = () =>
       until(
@@ -406,8 +406,8 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
     });
 
     /**
-     * Replaces the veth pair of the container of `client` on a host, without telling fleet. Returns
-     * the container's address.
+     * Replaces the veth pair of the host's `client` container, without telling fleet. Returns the
+     * container's address.
      */
     const replug = async (host: string): Promise<string> => {
       const { id } = (await lab.containers("client")).find((found) => found.host === host)!;
@@ -426,8 +426,8 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
       (await inside(lab, "client", "h1", `ping -c1 -W1 ${address} >/dev/null`)).code === 0;
 
     await t.step("a task with a new veth pair is reached without an audit", async () => {
-      // fleet audits the kernel's state every 10 s, and has just done so. Within the limit of 6 s,
-      // the agent must notice the new veth pair without an audit.
+      // fleet audits the kernel's state every 10 s, and has just done so. A repair within 6 s
+      // therefore proves that the agent noticed the new veth pair without an audit.
       const from = performance.now();
       const address = await replug("h2");
       await until("the container answers", () => ping(address), 60_000, 50);
@@ -441,10 +441,10 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
         const before = await kernelState(lab, "h3");
         const [vip] = names(await insideMust(lab, "client", "h3", "getent hosts web"));
         await lab.host("h3").stop("agent", "SIGKILL");
-        // Only names need the agent. Addresses and load balancing work without it.
+        // Only name resolution needs the agent. Addresses and load balancing work without it.
         await insideMust(lab, "client", "h3", `curl -sS -m 5 http://${vip}/`);
-        // The rules that bypass the bridge expire when no agent renews them. Flush their lease to
-        // simulate this.
+        // The rules that bypass the bridge expire when no agent renews them. Simulate the expiry by
+        // flushing the nftables set `lease`.
         const expire = "nft list set netdev fleet lease && nft flush set netdev fleet lease";
         assert.equal((await lab.host("h3").exec(["sh", "-c", expire])).code, 0);
         const address = await replug("h3");

@@ -73,8 +73,8 @@ Deno.test("problems of a node with overlay networks are reported or avoided", as
     await t.step(
       "the kernel computes the checksums while a peer does not answer",
       async () => {
-        // Drop the probes to h2's name server. h1 then assumes that its network card damages
-        // packets.
+        // Drop h1's probes to h2's name server. h1 then suspects that its own network card corrupts
+        // packets, and turns off checksum offloading.
         await on("h2", "iptables -I INPUT -i fl-+ -p udp --dport 53 -j DROP");
         const spread = ["--mode", "global", "--network", "wide"];
         const vni = await network("wide");
@@ -113,8 +113,8 @@ Deno.test("problems of a node with overlay networks are reported or avoided", as
         const { stdout } = await lab.try("h1", "doctor");
         assert.match(stdout, new RegExp(`name server ${servers[1]}: network early uses ${early}`));
         assert.doesNotMatch(stdout, new RegExp(`name server ${servers[0]}`));
-        // Restart the agent, because it reports its name servers at once after a start, and
-        // otherwise only every 20 s.
+        // Restart the agent to make it report its name servers immediately, instead of at the next
+        // 20 s interval.
         const sessions = async () =>
           (await lab.host("h2").log("agent")).split("session with the managers").length;
         const before = await sessions();

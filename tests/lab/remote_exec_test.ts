@@ -120,7 +120,8 @@ Deno.test("exec, attach and cp reach containers of other nodes", async (t) => {
             }
           })();
           try {
-            // The client only receives new output, so write until it has received a line.
+            // The client misses any output from before it attached, so keep writing until it
+            // receives a line.
             await until(`${from} hears it`, async () => {
               await exec([id, "sh", "-c", `echo heard by ${from} > /proc/1/fd/1`]);
               return shown.includes(`heard by ${from}\n`);

@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { inNetworkNamespace } from "./support/in_namespace.ts";
 
 /**
- * Runs in its own network namespace. One process in a second namespace plays the containers `here`
- * and `changed`.
+ * A program that runs in its own network namespace. A single process in a second namespace
+ * simulates the containers `here` and `changed`.
  */
 const PROGRAM = `
 const { restoreBridge } = await import(Deno.args[0]);

@@ -122,8 +122,8 @@ async function rotations(t: Deno.TestContext, lab: FleetLab, folder: string): Pr
   await t.step(
     "a rotation survives a change of leader, and can be replaced",
     async () => {
-      // The rotation cannot end while h3 is frozen. The long heartbeat period keeps h3's tasks in
-      // place.
+      // The rotation cannot finish while h3 is frozen. Use a long heartbeat period, so that h3's
+      // tasks are not rescheduled meanwhile.
       await lab.fleet("h1", "update", "--dispatcher-heartbeat", "1m");
       lab.host("h3").signal("agent", "SIGSTOP");
       try {
@@ -188,7 +188,8 @@ async function rotations(t: Deno.TestContext, lab: FleetLab, folder: string): Pr
   );
 
   await t.step("an expired certificate with its right key: refused in the handshake", async () => {
-    // The same root has signed h3's present certificate and its expired one.
+    // Both of h3's certificates are signed by the same root, but only the unexpired one is
+    // accepted.
     (await attack.dial(lab.host("h1"), await attack.stolen(lab.host("h3")))).close();
     await assert.rejects(attack.dial(lab.host("h1"), expired!), /not by this machine's clock/);
   });
@@ -216,7 +217,7 @@ async function rotations(t: Deno.TestContext, lab: FleetLab, folder: string): Pr
     }
     const log = await Deno.readTextFile(`${folder}/external.log`);
     assert(log.split("signed certificate").length > HOSTS.length, log);
-    // The present root must sign the next root. Only cfssl has the present root's key, so this
+    // The current root must cross-sign the new root. Only cfssl has the current root's key, so this
     // rotation needs cfssl, too.
     await lab.fleet("h1", "ca", "--rotate", "-q");
     assert.equal((await swarm(lab)).RootRotationInProgress, false);

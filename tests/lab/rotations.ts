@@ -1,7 +1,7 @@
 /**
- * `deno task rotations`: changes the root CA of three managers and three workers while a service
- * runs. The first change takes place during steady writes. During each later change, the leader is
- * killed after a certain number of nodes has followed.
+ * `deno task rotations`: rotates the root CA of three managers and three workers while a service
+ * runs. The first rotation runs under a steady write load. In each later rotation, the leader is
+ * killed once a given number of nodes have switched to the new root.
  */
 import assert from "node:assert/strict";
 import { compile } from "../../scripts/compile.ts";
@@ -56,7 +56,8 @@ await withFleetLab("rotations", NODES, async (lab) => {
     const old = (await lab.get<Swarm>("h1", "/swarm")).TLSInfo.TrustRoot;
     const leader = await leaderOf(lab);
     const others = MANAGERS.filter((host) => host !== leader);
-    // Freeze the workers that must not follow before the leader is killed.
+    // Freeze some workers, so that they cannot switch to the new root until the leader has been
+    // killed.
     const frozen = WORKERS.slice(0, NODES - followed);
     for (const host of frozen) lab.host(host).signal("agent", "SIGSTOP");
     await lab.fleet(others[0]!, "ca", "--rotate", "--detach");

@@ -9,7 +9,7 @@ import { loadNetworkImage, NETWORK_IMAGE } from "./support/network_image.ts";
 const COOLDOWN_MS = 10_000;
 
 /**
- * A CGI script that uses CPU time for each answer. The health check requests a plain file instead.
+ * A CGI script that burns CPU on every request. The health check requests a static file instead.
  */
 const WORK =
   `i=0; while [ $i -lt 500 ]; do i=$((i+1)); done; printf "Content-Type: text/plain\\r\\n\\r\\nok\\n"`;

@@ -1,6 +1,6 @@
 /**
- * Compares the requests that Docker's client sends for compose files with recordings, which the
- * unit tests use. REWRITE=1 writes new recordings.
+ * Checks that Docker's client still sends the recorded requests for each compose file. The unit
+ * tests rely on these recordings. REWRITE=1 regenerates them.
  */
 import assert from "node:assert/strict";
 import { parse } from "yaml";

@@ -192,7 +192,7 @@ Deno.test("stacks are deployed, changed, rolled back and removed", async (t) => 
           assert.match(stderr, /shop_web: rolled back: /);
           assert.match(stderr, /\| no good/);
           await lab.converged("shop_web", 2);
-          // fleet deletes a config's old versions some seconds after no service needs them.
+          // fleet deletes a config's old versions a few seconds after they become unused.
           await until("the first version is gone", async () => {
             const list = await lab.fleet("h1", "config", "ls", "--format", "{{.Name}}");
             return !/\.v1$/m.test(list);

@@ -123,7 +123,7 @@ Deno.test("progress follows the terminal's size", async () => {
 
 Deno.test("Ctrl-C ends the wait, and undoes nothing", async () => {
   await using fake = agent(() => false);
-  // Use `exec`: a waiting shell would end with the same Ctrl-C and hide the command's exit code.
+  // Use `exec`: otherwise Ctrl-C would also kill the parent shell and hide the command's exit code.
   const terminal = on(`exec ${CREATE}`, fake);
   await terminal.says(/overall progress: 0 out of 2/);
   await terminal.type("\x03");

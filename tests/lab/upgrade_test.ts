@@ -51,9 +51,7 @@ Deno.test("an upgrade continues after a kill, and rolls back a build that does n
       await lab.converged("web", 3);
       const containers = async () => (await lab.containers("web")).map(({ id }) => id).sort();
       const before = await containers();
-      /**
-       * Returns the arguments of a command from the guide, with the folder of this test's releases.
-       */
+      /** Splits a command from the guide into arguments, and points it at this test's releases. */
       const words = (line: string) => [...line.split(" ").slice(1), "--from", releases];
       const all = words("fleet upgrade --all");
       const versions = async () => {
@@ -133,8 +131,8 @@ Deno.test("an upgrade continues after a kill, and rolls back a build that does n
       await t.step(
         "another command continues the upgrade, and containers keep running",
         async () => {
-          // If the killed command has already started the next node's upgrade, the new command is
-          // refused. Repeat the new command, as the error message advises.
+          // The killed command may already have started the next node's upgrade, in which case a
+          // rerun is refused. Keep retrying, as the error message advises.
           let said = "";
           await until("the upgrade is complete", async () => {
             const { code, stdout } = await lab.try("h2", ...all, "--yes");

@@ -16,7 +16,7 @@ Deno.test("every route is for the roles of the table, and all others are for adm
   let checked = 0;
   for (const { method, path } of routes) {
     if (method === "ALL" && path === "/networks/*") continue;
-    // Test a route with a choice of words, such as `:what{about|health}`, once with each word.
+    // If a route has alternatives, such as `:what{about|health}`, test each of them.
     const [, words = "x"] = /:\w+\{([\w|]+)\}/.exec(path) ?? [];
     for (const word of words.split("|")) {
       const target = path.replace(/:\w+\{[\w|]+\}/, word).replace(/:\w+(\{[^/]*\})?/g, "x1");
@@ -96,7 +96,7 @@ Deno.test("a maintainer restarts, stops, scales and rolls back, and changes noth
   ) {
     const change = (spec: ServiceSpec) => withContainer(spec, container);
     // With `resolveImage`, and for old clients, the manager adds a digest to the image. A
-    // maintainer's request may have this effect, but must not set an image or a digest itself.
+    // maintainer may trigger this, but must not set an image or a digest directly.
     const { status, text } = await update("maintainer", "web", change, "&resolveImage=true");
     assert.equal(status, 403);
     assert.match(text, /may only restart, scale and roll back web/);
@@ -194,8 +194,8 @@ Deno.test("services that reach into their hosts are for administrators, unless t
     );
     assert.equal(later, 403, what);
   }
-  // A deployer may scale a service that has access to its hosts, but not change its program: the
-  // new program would get this access.
+  // If a service has host access, a deployer may scale it but not change what it runs, because the
+  // new program would inherit that access.
   await root("POST", "/services/create", { ...specs[0]![1], Name: "shop_admin" });
   const image = (spec: ServiceSpec) => withContainer(spec, { Image: "evil" });
   assert.equal((await update("deployer", "shop_admin", image)).status, 403);
@@ -235,8 +235,8 @@ Deno.test("a deployer's services get no secrets, networks and volumes of other s
     await Promise.all([ids.blog, ids.free, ids.shared, ids.own].map((id) => status(using(id)))),
     [403, 403, 201, 201],
   );
-  // A deployer may update a service that has a forbidden secret from an administrator. The service
-  // keeps the secret.
+  // An administrator gives a service a secret that deployers may not use. A deployer can still
+  // update the service, and it keeps the secret.
   await root("POST", "/services/create", { ...using(ids.free), Name: "given" });
   const env = (spec: ServiceSpec) => withContainer(spec, { Env: ["B=1"] });
   assert.equal((await update("deployer", "given", env)).status, 200);
@@ -410,8 +410,8 @@ Deno.test("a deployer cannot take a part of another stack's domain", async () =>
   for (const free of ["shop.example.com", "shop.example.com/a", "x.login.b.example.com"]) {
     assert.equal(await create(free), 201, free);
   }
-  // A deployer may update a service that has another stack's domain from an administrator. The
-  // service keeps the domain.
+  // An administrator gives a service another stack's domain. A deployer can still update the
+  // service, and it keeps the domain.
   await root("POST", "/services/create", at("shop_x", "shop", "bank.example.com/shop"));
   const env = (spec: ServiceSpec) => withContainer(spec, { Env: ["B=1"] });
   assert.equal((await update("deployer", "shop_x", env)).status, 200);
@@ -529,8 +529,8 @@ Deno.test("a plan does not reveal whether a guess of another stack's secret is r
 });
 
 /**
- * Returns the deployer with a new id. Refusals are recorded only up to a limit for each id, and
- * other tests have already used the deployer's own id.
+ * Returns the deployer with a fresh id. Only a limited number of refusals is recorded per id, and
+ * other tests have already drawn on the quota of the deployer's real id.
  */
 const uncounted = (store: MemoryStore) => ({
   ...personOf(store.byName("user", "deployer")!),

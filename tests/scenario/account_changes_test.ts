@@ -1,4 +1,4 @@
-/** Tests changes of one account that happen at the same time. */
+/** Tests concurrent changes to the same account. */
 import assert from "node:assert/strict";
 import { world } from "./accounts_world.ts";
 

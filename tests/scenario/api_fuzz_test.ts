@@ -1,7 +1,7 @@
 /**
- * Sends almost correct requests to every endpoint of the cluster's part of Docker's API. Each
- * request must get an answer in time: in the form of Docker's API, or an error with a message. Only
- * accepted requests may change anything.
+ * Sends slightly malformed requests to every cluster endpoint of Docker's API. Each request must
+ * get a timely response: either one that matches Docker's schema, or an error with a message.
+ * Rejected requests must change nothing.
  */
 import assert from "node:assert/strict";
 import fc from "fast-check";
@@ -12,7 +12,7 @@ import { CLUSTER, FILE, filledCluster, NAMES, NETWORK, NODE, SERVICE } from "./f
 /** A fixed seed, so that every run sends the same requests. */
 const SEED = Number(Deno.env.get("FLEET_FUZZ_SEED") ?? 20261121);
 /**
- * Random requests to each endpoint. `deno task fuzz` sends 1,000 to each, which takes 10 s of
+ * Number of random requests per endpoint. `deno task fuzz` sends 1,000 to each, which takes 10 s of
  * processor time in total.
  */
 const RUNS = Number(Deno.env.get("FLEET_FUZZ_RUNS") ?? 100);
@@ -122,8 +122,8 @@ const mutation = fc.oneof(
 type Mutation = typeof mutation extends fc.Arbitrary<infer T> ? T : never;
 
 /**
- * Replaces a part of `value` with `other`, or removes the part. All numbers in `picks` except the
- * last lead to the part, one for each level.
+ * Replaces a part of `value` with `other`, or removes the part. `picks` is the path to that part:
+ * each number except the last selects a child, one level at a time.
  */
 function mutate(value: unknown, picks: readonly number[], other: unknown): unknown {
   const [pick = 0, ...rest] = picks;

@@ -18,7 +18,7 @@ const EVIL = [
   ...["__proto__", "constructor", "toString", "hasOwnProperty", "%ff%fe", "%", "%zz", "%u0041"],
   ...["*", "%27%22%3c%3e", "$(id)", "%60id%60", "-x", "%20", "%F0%9F%92%A9", "x".repeat(5_000)],
 ];
-/** The variable parts of a route's pattern; a part can list its possible words in braces. */
+/** Matches the parameters in a route pattern. A parameter can list its allowed values in braces. */
 const PARAMETER = /:\w+(?:\{[^}]*\})?|\*/g;
 /** A request that takes longer counts as hanging. */
 const LONGEST_MS = 20_000;
@@ -56,7 +56,7 @@ Deno.test("invalid path parameters are refused with a sentence in every route, a
   // fleet passes paths to the engine without decoding them, so control characters stay escaped.
   // deno-lint-ignore no-control-regex
   for (const target of asked) assert.doesNotMatch(target, /[\x00-\x20\x7f]/);
-  // No path may contain an escaped slash or dots: the engine would answer
+  // No path may contain an escaped slash or dots: the engine would treat
   // `/networks/..%2Fcontainers%2Fjson` as `/containers/json`.
   assert.deepEqual(asked.filter((target) => !isPlainPath(target.split("?", 1)[0]!)), []);
 });

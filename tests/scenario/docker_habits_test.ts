@@ -166,8 +166,8 @@ Deno.test("a network of this node and one of the cluster cannot have the same na
   assert.ok(!asked.some((target) => target.endsWith("/networks/create")));
   assert.equal(await create("own", "overlay"), 409);
   assert.equal(store.byName("network", "own"), undefined);
-  // The engine still has its part of a removed cluster network with the name `part`. A new cluster
-  // network may have this name nevertheless.
+  // The engine has a local network `part`, left over from a removed cluster network. A new cluster
+  // network can still reuse the name.
   assert.equal(await create("part", "overlay"), 201);
   await create("other", "bridge");
   assert.ok(asked.some((target) => target.endsWith("/networks/create")));

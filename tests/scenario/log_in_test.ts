@@ -26,8 +26,8 @@ async function world() {
     );
   const made = api({ leaderNow: () => clock.now(), backend: { exchange } });
   /**
-   * Creates the dashboard of one manager. With `lags`, the dashboard learns of no changes, as on a
-   * manager that has not applied them yet.
+   * Creates the dashboard of one manager. With `lags`, the dashboard gets no change notifications,
+   * as if its manager were lagging behind.
    */
   const manager = (lags = false) => {
     const watch = lags ? () => () => {} : made.backend.watch;
@@ -158,8 +158,8 @@ Deno.test("a login has the rights and the password that the account has at its e
   const { one, two, root, passwords } = await world();
   await root("POST", "/fleet/users/ann/update", { Role: "administrator" });
   const check = passwords.check.bind(passwords);
-  // Changes the account while its password is checked. The check takes long enough for an
-  // administrator to do this.
+  // Changes the account in the middle of the password check. A real check is slow enough for an
+  // administrator's change to race with it.
   const during = (path: string, body: unknown) => {
     passwords.check = async (...args) => {
       const isRight = await check(...args);
@@ -209,7 +209,7 @@ Deno.test("wrong names and passwords get the same answer, and their number is li
   const right = await one.open({ name: "ann", password: PASSWORD });
   assert.match(right.text, /too many wrong passwords for ann/);
   assert.equal(store.byName("user", "ann")!.Sessions.length, 0);
-  // A one-time link still works after too many wrong passwords.
+  // A one-time link still works while password logins are blocked after too many failures.
   const link = one.sessions.createLink("operator", "root");
   assert.equal((await one.open({ link })).status, 200);
   await root("POST", "/fleet/users", { Name: "sso", Password: "", SignOn: "x" });
@@ -292,8 +292,8 @@ Deno.test("on TCP, a certificate has its account's rights; without one, all of t
   await root("POST", "/fleet/users/ann/update", { Disabled: true });
   assert.match(await send("ann", "GET", "/info"), /ann is disabled/);
   assert.match(await send(undefined, "GET", "/info", Token), /ann is disabled/);
-  // While no manager can identify the client, reading and unlocking still work. Other requests are
-  // refused.
+  // If no manager is available to look up the client's account, only reads and unlock requests are
+  // allowed.
   backend.findPerson = () => Promise.reject(new FleetError("unavailable", "no manager answers"));
   assert.equal(await send("ann", "GET", "/info"), "served");
   assert.equal(await send("ops", "POST", "/swarm/unlock"), "served");
@@ -343,8 +343,8 @@ Deno.test("a long answer ends when its certificate loses its rights", async () =
   await root("POST", "/fleet/users/ann/update", { Disabled: true });
   await clock.advance(5_000);
   assert.equal(closed, 1);
-  // Without an account, the certificate CN=ops has all rights. The new account has only a viewer's
-  // rights, so the running request ends.
+  // The certificate CN=ops has all rights as long as no account `ops` exists. Creating that account
+  // makes it a viewer, which terminates the request in progress.
   await root("POST", "/fleet/users", { Name: "ops" });
   await clock.advance(5_000);
   assert.equal(closed, 2);

@@ -1,6 +1,6 @@
 /**
  * Tests `POST /networks/prune`. It deletes unused networks of the cluster and of the engine, but
- * not the engine's part of a cluster network.
+ * not an engine network that backs a cluster network.
  */
 import assert from "node:assert/strict";
 import { Transaction } from "../../src/core/store/transaction.ts";
@@ -67,8 +67,8 @@ Deno.test("networks with an unwanted label, and parts of cluster networks, are n
       : undefined;
   for (const worker of [false, true]) {
     const { app, asked } = api({ worker, networks, answer });
-    // fleet must not add its own `label!` filter to the client's: the engine would then keep only
-    // networks that have both labels. So fleet deletes the networks one by one.
+    // fleet deletes the networks one by one. It cannot just add a second `label!` filter to the
+    // client's, because the engine would then spare only networks that have both labels.
     const filters = encodeURIComponent('{"label!":["keep"],"until":["2026-02-01T00:00:00Z"]}');
     const response = await app(
       new Request(`http://fleet/v1.41/networks/prune?filters=${filters}`, { method: "POST" }),

@@ -57,8 +57,8 @@ Deno.test("after any events, task states only rise, no slot is filled twice, no 
             Status: { State: "ready" },
           }));
         }
-        // Remove all constraints and ports: some may be impossible, and the cluster would never
-        // converge.
+        // Remove all constraints and ports, because unsatisfiable ones would keep the cluster from
+        // converging.
         for (const { ID } of [...cluster.store.all("service")]) {
           cluster.updateService(ID, ({ EndpointSpec: _, ...spec }) => ({
             ...spec,

@@ -71,8 +71,8 @@ class World {
   }
 
   /**
-   * Returns the number of the service's running tasks on each node. Tasks that must stop do not
-   * count.
+   * Returns the number of the service's running tasks on each node. Excludes tasks that have been
+   * told to stop.
    */
   spread(service: string): Record<string, number> {
     const counts: Record<string, number> = {};

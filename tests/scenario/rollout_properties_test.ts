@@ -1,6 +1,6 @@
 /**
- * Checks in random rollouts that only as many tasks stop as the settings allow, and that the
- * services reach the desired state.
+ * Checks that random rollouts never stop more tasks than the settings allow, and that the services
+ * reach the desired state.
  */
 import assert from "node:assert/strict";
 import fc from "fast-check";

@@ -454,8 +454,8 @@ Deno.test("a slow reader makes the tasks' logs wait", async () => {
     for (const ID of ["t1", "t2", "t3"]) {
       task(ID, "running");
       logs.get(ID)!.read = async function* (query, signal) {
-        // Only requests with the tested value of `follow` get lines, and far more than the test
-        // reads.
+        // Produce far more lines than the test reads, but only for requests with the `follow` value
+        // under test.
         for (let n = 0; query.get("follow") !== `${follow}` ? n < 0 : n < 100_000; n++) {
           if (signal.aborted) return;
           const message = encoder.encode(`${stamp(n % 60)} ${"x".repeat(LINE - 40)}\n`);
@@ -477,8 +477,8 @@ Deno.test("a slow reader makes the tasks' logs wait", async () => {
     for (let i = 0; i < 8; i++) {
       read += (await reader.read()).value!.length;
       await turns();
-      // Each of the three tasks may keep a few batches in memory: one that is being sent, one that
-      // waits, and the buffer of its stream.
+      // For each of the three tasks, a few batches may be in memory: one in flight, one queued, and
+      // those in the stream's buffer.
       const waiting = made - read / LINE;
       assert(waiting <= 3 * 4 * PIECE, `${waiting} lines wait after ${i + 1} reads`);
     }

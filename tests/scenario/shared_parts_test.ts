@@ -1,4 +1,4 @@
-/** Tests that deployers, who may change some stacks, cannot change what serves all stacks. */
+/** Tests that deployers, who are limited to some stacks, cannot change what all stacks share. */
 import assert from "node:assert/strict";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";

@@ -65,8 +65,9 @@ Deno.test("an account is found by its subject, or by an address that the provide
 Deno.test("people cannot choose the name of an account that a rule creates", async () => {
   const { logIn } = await world();
   const groups = ["ops"];
-  // People can choose their user name at the provider. An account with the name `deploy-bot` would
-  // change the rights of the client certificate CN=deploy-bot.
+  // Users can choose their own name at the provider, so it must not become the account name
+  // unchanged. Otherwise, an account `deploy-bot` would change the rights of the client certificate
+  // CN=deploy-bot.
   const name = async (claims: Readonly<Record<string, unknown>>) =>
     (await logIn({ groups, ...claims })).Name;
   assert.equal(

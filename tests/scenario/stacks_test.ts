@@ -162,8 +162,8 @@ Deno.test("services that left the file stay, unless their removal is requested",
 Deno.test("a stack that another client deployed can be edited, too", async () => {
   const { ask, deploy, store } = cluster();
   await deploy(web("nginx:1", CONFIG("one")));
-  // Delete the kept compose files, to simulate a stack that Docker's client has deployed: that
-  // client keeps none.
+  // Delete the stored compose files to simulate a stack deployed by Docker's client, which does not
+  // store them.
   for (const { ID, Spec } of [...store.all("config")]) {
     if (Spec.Name!.includes(".compose.")) await ask("DELETE", `/configs/${ID}`);
   }

@@ -7,8 +7,8 @@ import type { Options } from "./options.ts";
 import type { VirtualTime } from "./virtual_time.ts";
 
 /**
- * Limit for the writes to one key; reads and failed writes do not count. The limit allows conflicts
- * between clients, and keeps the number of possible orders small enough to check them all.
+ * Maximum number of writes per key, excluding reads and failed writes. It is high enough to cause
+ * conflicts between clients, and low enough to check every possible ordering.
  */
 const OPERATIONS_PER_KEY = 24;
 /** Number of keys that clients use at the same time. */
@@ -38,7 +38,7 @@ export class Workload {
   #keys: Key[] = [];
   #nextKey = 0;
   #nextId = 1;
-  /** The next position in the common sequence of all calls and returns. */
+  /** The next sequence number in the global order of all calls and returns. */
   #sequence = 0;
   #stopped = false;
   /** The member that clients prefer, because it carried out their last operation. */
@@ -84,8 +84,8 @@ export class Workload {
     let over = false;
     const end = (outcome: Outcome, timedOut: boolean) => {
       if (over) {
-        // The client has stopped waiting and recorded an unknown outcome. If the member reports a
-        // failure now, the operation never happened.
+        // The client has already timed out and recorded an unknown outcome. A late failure from the
+        // member proves that the operation never took effect.
         if (!read && outcome.kind === "failed") this.#fail(id, call);
         return;
       }
@@ -123,7 +123,7 @@ export class Workload {
     }
   }
 
-  /** Removes an operation with an unknown outcome from the history, because it never happened. */
+  /** Removes a timed-out operation from the history, once it is known not to have taken effect. */
   #fail(id: number, call: number): void {
     const event = this.#open.get(call);
     if (event === undefined) return;

@@ -26,7 +26,7 @@ type Json = Readonly<Record<string, unknown>>;
 const OURS = /^\/(swarm|nodes|services|tasks|secrets|configs|networks)(\/|$)/;
 /** The engine's routes whose answers also describe the cluster. */
 const SHARED = ["/info", "/version", "/events"];
-/** Network routes of the engine alone, such as `prune`. */
+/** Network routes that concern only the local engine, such as `prune`. */
 const ENGINES_OWN = /^\/networks\/(\{id\}\/|prune)/;
 /** Schemas that are nested more deeply are refused. */
 const MAX_DEPTH = 40;
@@ -81,8 +81,8 @@ function shapeOf(schema: Json, depth: number): Shape {
   if (allOf) {
     const parts = (allOf as readonly Json[]).map((part) => shapeOf(part, depth + 1));
     if (parts.length === 1) return parts[0]!;
-    // A referenced part becomes a field named `&…`, which `fieldsOf` replaces by the fields of the
-    // definition.
+    // Store each reference to a definition as a placeholder field named `&…`. `fieldsOf` later
+    // expands it into the definition's fields.
     const fields: Record<string, Shape> = {};
     for (const [i, part] of parts.entries()) {
       if (typeof part === "object" && "fields" in part) Object.assign(fields, part.fields);
@@ -114,8 +114,8 @@ function referenced(value: unknown): string[] {
 }
 
 /**
- * The fields of a shape, including those of its combined definitions; undefined if it has no
- * fields.
+ * The fields of a shape, including those inherited from referenced definitions; undefined if it has
+ * no fields.
  */
 export function fieldsOf(
   shapes: Shapes,
@@ -135,8 +135,8 @@ export function fieldsOf(
 }
 
 /**
- * Returns a sentence for each difference between a value and a shape. A field that the shape lacks
- * is `extra`; a missing field is no difference.
+ * Returns a message for each mismatch between a value and a shape. A field that is not in the shape
+ * is reported as `extra`; missing fields are not reported.
  */
 export function faultsOf(shapes: Shapes, shape: Shape, value: unknown, path = "answer"): string[] {
   // Accept null for lists, maps and objects, because Go writes nil values as null.

@@ -40,7 +40,7 @@ export async function emulatedArm64(): Promise<EmulatedArm64> {
       `${runtime}/deno`,
       `exec qemu-aarch64-static -L ${LIBRARIES} ${folder}/deno "$@"`,
     );
-    // Write a new checksum, because agents check it and the runtime's `deno` is a script now.
+    // Update the checksum that agents verify, because `deno` has just been replaced by a script.
     await must(["sh", "-c", "cksum -- * | cksum >.complete"], { cwd: `${folder}/${runtime}` });
     return { binary, env, [Symbol.asyncDispose]: remove };
   } catch (error) {

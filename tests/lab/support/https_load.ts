@@ -24,15 +24,15 @@ export interface HttpsLoadResult {
   readonly failures: Readonly<Record<string, number>>;
   /** Number of WebSockets that ended although their tasks kept running. */
   readonly cut: number;
-  /** Time from the order to update the service until its first WebSocket ended, in ms. */
+  /** Time from the service update request until the first WebSocket closed, in ms. */
   readonly drainedMs: number;
 }
 
 /**
  * Sends HTTPS requests to a site through all nodes, until `requests` have succeeded. In the
  * meantime, the site's service is updated and scaled, a node is drained, a certificate is renewed
- * and a domain is added. WebSockets to a second service stay open until the second service is
- * updated at the end. `drain` is how long its tasks may take to finish their connections.
+ * and a domain is added. A second service holds WebSockets open until it is updated at the end.
+ * `drain` is how long that service's tasks may take to drain their connections.
  */
 export async function httpsLoad(
   lab: FleetLab,

@@ -44,7 +44,7 @@ export async function insideMust(lab: FleetLab, service: string, host: string, s
 
 /**
  * A shell command that repeats `command` until it succeeds, at most 300 times. A new container
- * cannot resolve names and reach other nodes at once.
+ * needs a moment before it can resolve names and reach other nodes.
  */
 export const patiently = (command: string) =>
   `i=0; until ${command}; do i=$((i+1)); [ $i -lt 300 ] || exit 1; sleep 0.1; done`;

@@ -1,6 +1,7 @@
 /**
- * Requests that programs for Docker Swarm send to a manager, and the fields that they read in the
- * answers. Taken from their public sources, because Debian has no packages of these programs.
+ * A request that a third-party Swarm client sends to a manager, and the response fields that it
+ * reads. Taken from the clients' public source code, because Debian has no packages of these
+ * programs.
  */
 
 export interface Query {
@@ -136,8 +137,8 @@ const ENGINE_VERSION = `
   Components[].Name string`;
 
 /**
- * Turns the fields of a list into those of one object, without the fields that only some members
- * have.
+ * Converts the expected fields of a list response to those of a single object. Drops the fields
+ * that only some list items have.
  */
 const single = (fields: string) =>
   fields.replace(/^ *\[\]\./gm, "").replace(/^ *\[\?\]\..*$/gm, "");
@@ -315,7 +316,7 @@ function look(value: unknown, path: readonly string[], kind: string): string | u
 }
 
 /**
- * The type of a value, in the words of `fields`. An address must have a prefix length, because Go's
+ * The type of a value, named as in `fields`. An address must have a prefix length, because Go's
  * clients refuse the whole answer if one address is invalid.
  */
 function kindOf(value: unknown, wanted: string): string {

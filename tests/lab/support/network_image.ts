@@ -7,7 +7,7 @@ export const NETWORK_IMAGE = "nettools:1";
  * other programs from busybox.
  */
 const PROGRAMS = ["curl", "getent", "perl"];
-/** Libraries that the C library loads at run time, so that `ldd` does not list them. */
+/** Libraries that the C library loads at run time, which is why `ldd` does not list them. */
 const NAME_SERVICES = ["libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2"];
 
 const script = (programs: readonly string[]) =>

@@ -75,8 +75,8 @@ export async function stopsAndStarts(lab: FleetLab, hosts: readonly string[]): P
     await insideMust(lab, "client", "h2", "ping -c1 -W2 mine");
     await lab.docker("h3", "exec", "mine", "sh", "-c", patiently("getent hosts web"));
 
-    // While `mine` is stopped, `thief` takes its address. Start `mine` through the engine, and not
-    // through fleet: the agent must notice the start and give `mine` a new address.
+    // While `mine` is stopped, `thief` takes its address. Start `mine` directly through the engine,
+    // bypassing fleet. The agent must notice the start and give `mine` a new address.
     await lab.docker("h1", "rm", "-f", "thief");
     await lab.docker("h3", "kill", "mine");
     await heard("no name", undefined);

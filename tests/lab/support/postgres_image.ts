@@ -7,8 +7,8 @@ const CACHE = "dist/cache";
 
 /**
  * Writes an image archive with Debian's PostgreSQL, without installing PostgreSQL here. Downloads
- * and unpacks the packages and those dependencies that this machine lacks, and adds the libraries
- * that the programs load.
+ * and unpacks the packages, plus any dependencies missing on this machine. Then adds the required
+ * shared libraries.
  */
 const SCRIPT = `set -e
 work=$(mktemp -d)

@@ -22,7 +22,7 @@ export async function getIn(host: LabHost, url: string): Promise<unknown> {
 
 /**
  * Runs Prometheus on the host, at 127.0.0.1:9090, until `body` ends. It uses this repository's
- * alert rules, and scrapes the address `metrics` and the nodes and tasks that it finds through
+ * alert rules. It scrapes the address `metrics`, plus the nodes and tasks discovered through
  * fleet's API.
  */
 export async function withPrometheus(

@@ -7,7 +7,7 @@ import type { RaftStatus } from "../../../src/core/raft/status.ts";
 const decoder = new TextDecoder();
 
 /**
- * Writes an entry as index and term, such as `5/2`. Its text follows after `=`, or its membership
+ * Formats an entry as index/term, such as `5/2`, followed by `=` and its text, or by its membership
  * change in parentheses.
  */
 export function formatEntry(entry: Entry): string {
@@ -59,10 +59,7 @@ function details(m: Message): string[] {
   }
 }
 
-/**
- * Formats a `Ready` of the Raft core, one line for each piece of work, in the order in which a
- * member does it.
- */
+/** Formats a `Ready` of the Raft core, with one line per action, in execution order. */
 export function formatReady(id: string, ready: Ready): string[] {
   const lines: string[] = [];
   const { softState, hardState, snapshot } = ready;

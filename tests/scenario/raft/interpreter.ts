@@ -6,7 +6,7 @@ import type { ConfChange, Entry } from "../../../src/core/raft/types.ts";
 import { formatConf, formatEntry, formatMessage, formatReady, formatStatus } from "./format.ts";
 
 interface Arguments {
-  /** Arguments without `=`; those with `=` are in `named`. */
+  /** Positional arguments. Arguments of the form `key=value` are in `named`. */
   readonly words: readonly string[];
   readonly named: ReadonlyMap<string, string>;
 }
@@ -214,7 +214,7 @@ export class Interpreter {
     });
   }
 
-  /** `send vote from=2 to=1 term=5 last=4/3` delivers a message that no member has sent. */
+  /** `send vote from=2 to=1 term=5 last=4/3` injects a fabricated message. */
   #send([type = ""]: readonly string[], named: ReadonlyMap<string, string>): string[] {
     const pair = (key: string) => (named.get(key) ?? "0/0").split("/").map(Number);
     const number = (key: string) => Number(named.get(key) ?? 0);

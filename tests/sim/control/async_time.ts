@@ -5,9 +5,9 @@ import { VirtualTime } from "../virtual_time.ts";
 const EPOCH_MS = Date.UTC(2026, 0, 1);
 
 /**
- * Virtual time for code that waits with promises. After the events of a millisecond, the clock
- * waits until all code that can continue has done so. Events are due only at whole milliseconds, so
- * that many events share one such wait.
+ * Virtual time for async code. After running the events of each millisecond, the clock waits for
+ * all pending promise callbacks to run. Event times are whole milliseconds, so that many events
+ * share one wait.
  */
 export class AsyncTime extends VirtualTime {
   override now(): number {

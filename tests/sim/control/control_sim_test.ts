@@ -53,8 +53,8 @@ Deno.test("control plane: an agent that returns just as its node is given up bec
   });
   await time.pass(1_000);
   await found;
-  // Keep the log busy with one write after the other. Every other change must then wait for the
-  // next entry, and the store can change before this entry is committed.
+  // Keep the log busy with back-to-back writes. Any other change then has to wait for the next log
+  // entry, which gives the store time to change before that entry is committed.
   let busy = true;
   const traffic = async () => {
     while (busy) {

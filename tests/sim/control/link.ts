@@ -3,7 +3,7 @@ import { FleetError } from "../../../src/base/errors.ts";
 import type { Random } from "../../../src/base/random.ts";
 import type { Peer, RpcStream } from "../../../src/model/rpc.ts";
 
-/** Both ends close the connection after a message has waited for this long. */
+/** Both ends close the connection if a message remains undelivered for this long. */
 const SILENCE_MS = 10_000;
 /** The longest delay of a message while the machines can reach each other. */
 const MAX_DELAY_MS = 20;

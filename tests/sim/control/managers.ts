@@ -27,8 +27,8 @@ const MAX_COMMIT_MS = 15;
 
 /**
  * Managers with real stores, writers, control loops and dispatchers. The Raft log is simulated,
- * with Raft's guarantees; the simulation in `tests/sim` covers the Raft core. When a leader loses
- * the lead, its open proposals may or may not be committed, and no member learns which.
+ * with Raft's guarantees; the simulation in `tests/sim` covers the Raft core. When a leader steps
+ * down, its pending proposals may or may not be committed, and no member is told the outcome.
  */
 export class Managers {
   readonly #clock: Clock;
@@ -83,8 +83,7 @@ export class Managers {
   }
 
   /**
-   * Ends the lead of the current leader, by a crash if `crashed` is set, and makes another member
-   * the leader.
+   * Deposes the current leader and elects another member. With `crashed`, the old leader crashes.
    */
   async elect(crashed: boolean): Promise<void> {
     const old = this.leader;
@@ -213,7 +212,7 @@ class Member implements Proposer {
     });
   }
 
-  /** Ends the lead of this manager. With `crashed`, the manager also loses its store. */
+  /** Makes this manager step down as leader. With `crashed`, it also loses its store. */
   async lose(crashed: boolean): Promise<void> {
     const group = this.#group;
     if (!group) return;
@@ -222,8 +221,7 @@ class Member implements Proposer {
     this.#term++;
     const waiting = this.#waiting;
     this.#waiting = [];
-    // The new leader's log can contain some of the entries that are not committed yet, but never an
-    // entry without all earlier ones.
+    // Any prefix of the uncommitted entries may survive in the new leader's log.
     const survive = Math.floor(this.#all.random.float() * (waiting.length + 1));
     for (const { data } of waiting.slice(0, survive)) this.#all.append(data);
     for (const { reject } of waiting) {

@@ -20,7 +20,7 @@ const MAX_STOP_MS = 3_000;
 /** The longest life of a crashing program, and the longest run of a job. */
 const MAX_LIFE_MS = 5_000;
 
-/** Whether programs fail. Programs with the images `bad` and `crash` fail until `calm` is set. */
+/** Controls program failures. The images `bad` and `crash` fail until `calm` is set. */
 export interface Weather {
   calm: boolean;
   /** For benchmarks: preparing, starting and stopping programs takes no time. */

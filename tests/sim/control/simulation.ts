@@ -18,11 +18,11 @@ import { change, drawService, heal } from "./workload.ts";
 const HEAL_WITHIN_MS = 20 * 60_000;
 const LOOK_EVERY_MS = 1_000;
 /**
- * Limit for attempts at one change, while there is no leader or the object has changed meanwhile.
+ * Maximum attempts per change. A change is retried if there is no leader or on a version conflict.
  */
 const MAX_ATTEMPTS = 50;
 const MAX_DEVIATIONS_TOLD = 5;
-/** Limit for machines that stay dead after the faults. */
+/** Maximum number of machines that stay dead after the faults end. */
 const MAX_DEAD = 3;
 /** Work that waits for longer than this counts as stuck. */
 const LONGEST_WAIT_MS = 120_000;
@@ -153,8 +153,8 @@ class Run {
   }
 
   /**
-   * Repeats a request like a client, while there is no leader or the object has changed. Any other
-   * refusal is final.
+   * Retries a request, as a client would, if there is no leader or on a version conflict. Any other
+   * error is not retried.
    */
   async #ask(run: () => Promise<unknown>): Promise<void> {
     for (let i = 0; i < MAX_ATTEMPTS; i++) {
@@ -194,7 +194,7 @@ class Run {
   }
 
   #after(ms: number, run: () => void): void {
-    // After the period of faults, `run` is not needed, because `#untilAsWanted` repairs everything.
+    // Skip `run` once the fault period is over, because `#untilAsWanted` then repairs everything.
     this.#time.after(ms, () => this.#storm && run());
   }
 
@@ -291,8 +291,8 @@ class Run {
   }
 
   /**
-   * Differences between the services and their tasks in the store, and between these tasks and the
-   * programs on the machines.
+   * Lists mismatches at two levels: services against their tasks in the store, and those tasks
+   * against the programs running on the machines.
    */
   #wrong(): string[] {
     const { truth } = this.#managers;

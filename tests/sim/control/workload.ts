@@ -65,7 +65,7 @@ function drawMode(random: SeededRandom, nodes: number): NonNullable<ServiceSpec[
 
 /**
  * Asks the managers for one random change.
- * @throws FleetError when the managers refuse the change, which is no failure of the simulation
+ * @throws FleetError when the managers refuse the change, which does not fail the simulation
  */
 export async function change(
   managers: Managers,
