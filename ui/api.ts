@@ -28,9 +28,10 @@ export class ApiFailure extends Error {
 }
 
 /**
- * Storage key of the session's secret. Each request of a session needs the secret and the cookie:
- * browsers send the cookie to every port of the agent's host, but only pages of the same origin can
- * read the secret. All tabs share the session, and a reloaded page can continue it.
+ * Storage key of the session's secret, which each request needs in addition to the cookie. The
+ * cookie alone is not enough: browsers send it to every port of the agent's host, whereas only
+ * same-origin pages can read the secret. The stored secret is shared by all tabs and survives a
+ * reload.
  */
 const SECRET = "session";
 
@@ -85,7 +86,7 @@ const covers = (stack: string): boolean => {
 export function hasLink(): boolean {
   return LINK.test(location.hash);
 }
-/** A link can end with the page to open. */
+/** Matches a log-in link. The optional suffix is the page to open after logging in. */
 const LINK = /^#link=([\w-]+)(\/.*)?$/;
 
 /**
@@ -101,7 +102,7 @@ export async function openSession(): Promise<Session | undefined> {
   try {
     return await openLink(link);
   } catch (error) {
-    // Another tab may have used the link: then this browser has a session already.
+    // Another tab may have used the link, in which case this browser already has a session.
     const stored = isLoggedOut(error) ? await storedSession() : undefined;
     if (stored) return stored;
     throw error;
@@ -161,14 +162,14 @@ export async function closeSession(): Promise<void> {
 }
 
 /**
- * Whether the agent refused a session or a log-in link. Only for requests that every session may
- * send, because for others status 403 can also mean a missing right.
+ * Whether the agent refused a session or a log-in link. Use this only for requests that every
+ * session may send. For other requests, a 403 can also mean insufficient permissions.
  */
 export function isLoggedOut(error: unknown): boolean {
   return error instanceof ApiFailure && (error.status === 401 || error.status === 403);
 }
 
-/** The header that proves that this page sends the request. */
+/** The CSRF header, which proves that the request comes from this page. */
 function proof(): Record<string, string> {
   const secret = localStorage.getItem(SECRET);
   return secret === null ? {} : { "x-fleet-csrf": secret };

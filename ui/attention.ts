@@ -12,7 +12,7 @@ import type { Role } from "../src/model/roles.ts";
 /** A task counts as recovered when it has run this long after a failure. */
 const STEADY_MS = 10_000;
 /**
- * A task that has just started counts as recovered if its slot's last failure is older than this.
+ * If a slot's last failure is older than this, its new task counts as recovered as soon as it runs.
  */
 const SERIES_MS = 120_000;
 /** Ids in error messages, which differ from task to task even if the cause is the same. */
@@ -97,10 +97,10 @@ export function needsAttention(state: ClusterState, now: number): readonly Probl
 }
 
 function joined(a: Problem, b: Problem): Problem {
-  // Volumes share a page, and so do domains: only the name tells them apart.
+  // Deduplicate by page and name, because all volumes link to one page, and so do all domains.
   const known = new Set(a.places.map(keyOfPlace));
   const places = [...a.places, ...b.places.filter((place) => !known.has(keyOfPlace(place)))];
-  // Keep only the actions that both problems have. The others are for a single object.
+  // Keep only the actions common to both problems. Any other action applies to just one object.
   const shared = new Set(b.actions.map(({ page }) => page));
   const actions = a.actions.filter(({ page }) => shared.has(page));
   return { ...a, places, actions, tasks: a.tasks + b.tasks, logOf: a.logOf || b.logOf };
@@ -328,7 +328,7 @@ function change({ id, stack }: ServiceRow): Action {
   return { label: "Change…", page: `#/service/${id}/change`, role: "deployer", stack };
 }
 
-/** For each slot that does not work now, the task that shows the reason. */
+/** For each unhealthy slot, the task that shows what is wrong. */
 function troubles(
   service: ServiceRow,
   tasks: readonly TaskRow[],
@@ -368,8 +368,8 @@ function troubles(
     const reason = pending ?? failed;
     if (reason) found.push(reason);
   }
-  // Add slots whose failed task was not replaced, but only as many as the service lacks. Any
-  // further slots remain from before the service was scaled down.
+  // Also report failed tasks that were not replaced, but no more than the number of missing
+  // replicas. Any others are leftovers from before a scale-down.
   const missing = service.mode === "replicated" ? Math.max(0, service.replicas - alive) : Infinity;
   return service.mode === "replicated" && service.replicas === 0
     ? []

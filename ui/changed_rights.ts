@@ -9,7 +9,8 @@ export function changedRights(
   { Role, Stacks, SignOn, Disabled }: Required<UserChange>,
 ): UserChange {
   return {
-    // A new role always comes with its stacks: a maintainer without stacks may change all of them.
+    // Always send the stacks with a new role, because a maintainer without a stack list may change
+    // every stack.
     ...(Role === user.Role ? {} : { Role, Stacks }),
     ...(Stacks.join() === (user.Stacks ?? []).join() ? {} : { Stacks }),
     ...(SignOn === (user.SignOn ?? "") ? {} : { SignOn }),

@@ -1,4 +1,4 @@
-/** A value on an axis; `at` is its position as a share of the axis's length. */
+/** A tick mark on an axis; `at` is its position as a fraction of the axis's length. */
 export interface Mark {
   readonly at: number;
   readonly value: number;
@@ -13,15 +13,12 @@ const STEPS = [
 ];
 
 /**
- * How values are counted: `whole` numbers, `bytes` in units of 1,024, or `parts` for billionths of
- * a CPU.
+ * The unit of an axis: `whole` numbers, `bytes` (scaled by 1,024), or `parts` (billionths of a
+ * CPU).
  */
 export type Counting = "whole" | "bytes" | "parts";
 
-/**
- * Minimum for the value at the top of an axis. With a lower top, several marks would have the same
- * label.
- */
+/** The smallest allowed axis maximum. Below it, several tick marks would get the same label. */
 const LEAST_TOP: Readonly<Record<Counting, number>> = { whole: 1, bytes: 5, parts: 1e7 };
 
 /** The value at the top of an axis, a little above the highest value of the lines. */
@@ -67,8 +64,8 @@ export function timeLabel(seconds: number): string {
 }
 
 /**
- * A point of a line. Both coordinates are shares between 0 and 1, and `y` is null where there is no
- * value.
+ * A point of a line. Both coordinates are fractions between 0 and 1, and `y` is null where there is
+ * no value.
  */
 export type Point = readonly [x: number, y: number | null];
 

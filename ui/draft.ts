@@ -10,8 +10,8 @@ type Storage = Pick<globalThis.Storage, "getItem" | "setItem" | "removeItem">;
 const versionKey = (key: string) => `${key} after`;
 
 /**
- * Returns the stored draft, if there is one. `newest`, the stack's newest version, replaces a
- * missing version in the draft.
+ * Returns the stored draft, if there is one. If it was stored without a version, its version
+ * defaults to `newest`, the stack's newest version.
  */
 export function readDraft(storage: Storage, key: string, newest: number): Draft | undefined {
   const text = storage.getItem(key);

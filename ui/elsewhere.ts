@@ -7,14 +7,14 @@ export interface Elsewhere {
 }
 
 /**
- * Links are valid for 5 min and renewed every minute. The page does not move to another manager
- * with links that are older than `USABLE_MS`.
+ * Log-in links are valid for 5 min and renewed every minute. Links older than `USABLE_MS` are not
+ * used for failover.
  */
 const RENEW_MS = 60_000;
 const USABLE_MS = 4 * 60_000;
 /**
- * How long the page waits for its own manager, for example during an upgrade, before each attempt
- * to move to another manager.
+ * Delay before each attempt to fail over to another manager. It gives the page's own manager time
+ * to return, for example after an upgrade.
  */
 export const MOVE_AFTER_MS = 10_000;
 const TIMEOUT_MS = 3_000;
@@ -53,8 +53,8 @@ export function keepLinks(): () => void {
 
 /**
  * Opens this page on another manager that answers. Returns false if there is none, or if the links
- * are too old. After a silence, the page stays if its own manager answers again: the silence can
- * come from the browser's own network.
+ * are too old. For `"silence"`, first probes the current manager and stays if it responds, because
+ * the browser's own network may have been at fault.
  */
 export async function moveOn(after: "silence" | "refusal"): Promise<boolean> {
   if (Date.now() - knownSince > USABLE_MS) return false;
@@ -84,8 +84,8 @@ export async function logInAgain(): Promise<boolean> {
 }
 
 /**
- * Whether a manager answers at the URL. Any answer counts, because browsers do not let the page
- * read an answer from another address.
+ * Whether a manager answers at the URL. The status is not checked, because the page cannot read
+ * cross-origin responses.
  */
 function answers(url: string): Promise<boolean> {
   return fetch(new URL("/alive", url), {

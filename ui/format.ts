@@ -1,5 +1,5 @@
 /**
- * The time since `ms`, in milliseconds since 1970: `3 s`, `5 min`, `2 h`, `4 d`, or `never` for 0.
+ * Formats the age of a timestamp (ms since 1970) as `3 s`, `5 min`, `2 h` or `4 d`; `never` for 0.
  */
 export function ago(ms: number, now = Date.now()): string {
   if (ms === 0) return "never";
@@ -25,7 +25,7 @@ export function bytes(n: number): string {
 
 export function cpus(nano: number): string {
   const value = nano / 1e9;
-  // Below 0.1 CPU, show thousandths, because idle programs use only a few of them.
+  // Below 0.1 CPU, show three decimals, because idle programs use only a few thousandths of a CPU.
   const text = value < 0.1 ? String(Number(value.toFixed(3))) : value.toFixed(2);
   return `${Number.isInteger(value) ? value : text} CPU`;
 }

@@ -27,9 +27,9 @@ export function showPage(hash: string): void {
 }
 
 /**
- * Returns to the page under a closed dialog, unless another page is open already. The user can open
- * another page before the browser reports that the dialog was closed, and a dialog that removes an
- * object opens another page itself.
+ * Returns to the page behind a closed dialog, unless the app has already navigated elsewhere. That
+ * happens if the user navigates before the close event fires, or if the dialog itself navigates
+ * after removing an object.
  */
 export function backTo(page: string): void {
   if (location.hash.startsWith(page)) showPage(page);
@@ -72,8 +72,8 @@ export function useRoute(): readonly string[] {
 }
 
 /**
- * Loads a value whenever `key` changes. With `everyMs`, also loads it again that long after each
- * answer. Returns the previous value until the new value has arrived.
+ * Loads a value whenever `key` changes. With `everyMs`, also polls, waiting that long after each
+ * response. Returns the previous value until the new one has arrived.
  */
 export function useLoaded<T>(
   key: unknown,

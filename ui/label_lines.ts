@@ -23,7 +23,7 @@ export function mergedLabels(
   opened: Readonly<Record<string, string>>,
   typed: Readonly<Record<string, string>>,
 ): Record<string, string> {
-  // Ignore spaces at the end of a value: the form removes them, not the user.
+  // The form trims trailing spaces from values. Do not mistake that for a change by the user.
   const changed = Object.entries(typed).filter(([key, value]) => opened[key]?.trimEnd() !== value);
   const rest = Object.entries(newest).filter(([key]) => key in typed || !(key in opened));
   return Object.fromEntries([...rest, ...changed]);

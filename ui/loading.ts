@@ -5,21 +5,20 @@ export type Loaded<T> =
   | { readonly kind: "failed"; readonly message: string }
   | { readonly kind: "there"; readonly value: T };
 
-/** Time until a value is requested again when the agent or a node was not reached. */
+/** Retry delay when the agent or a node is unreachable. */
 const RETRY_MS = 3_000;
 /**
- * Time limit for each request of a value that is loaded regularly, longer than the agent waits for
- * nodes. Without a limit, the page would wait for ever after a phone has changed its network,
- * because the old connection never answers.
+ * Timeout for each polling request; longer than the agent's own timeout for nodes. Without it, a
+ * request would hang forever on the dead connection after a phone switches networks.
  */
 const PATIENCE_MS = 30_000;
 /** The status with which the agent answers if it could not reach a node or the managers. */
 const UNAVAILABLE = 503;
 
 /**
- * Loads a value, and passes it to `set`. With `everyMs`, loads it again that long after each
- * answer: an answer can take longer than `everyMs`, because a list of volumes waits for nodes that
- * do not answer. The returned function stops the loading.
+ * Loads a value and passes it to `set`. With `everyMs`, keeps polling. The delay starts after each
+ * response, because a request can take longer than `everyMs`: listing volumes, for example, waits
+ * for unresponsive nodes. The returned function stops the loading.
  */
 export function keepLoading<T>(
   load: (signal: AbortSignal) => Promise<T>,

@@ -30,7 +30,7 @@ function begin(everyMs?: number) {
 
 Deno.test("a value that is loaded again and again may take longer than the time between", async () => {
   const { asked, timers, page, withTimers, stop } = begin(5_000);
-  // Nothing may end the request or replace it before it is answered.
+  // A pending request must be neither aborted nor replaced.
   assert.deepEqual([asked.length, timers.length, asked[0]!.signal.aborted], [1, 0, false]);
   await withTimers(() => asked[0]!.resolve("volumes"));
   assert.deepEqual(page.state, { kind: "there", value: "volumes" });

@@ -1,8 +1,8 @@
 import type { LogLine } from "./log_frames.ts";
 
 /**
- * After a lost connection, a log is read again from this long before its newest line, because lines
- * of other nodes can arrive late and clocks differ.
+ * After a reconnect, the log resumes this long before its newest line. The overlap allows for clock
+ * skew and for lines that arrive late from other nodes.
  */
 const OVERLAP_MS = 30_000;
 
@@ -18,7 +18,7 @@ export function resumeSince(lines: readonly LogLine[]): string | undefined {
 }
 
 /**
- * The value of `since` that requests an event again, with all other events of the same millisecond.
+ * The `since` value that resumes at the given event, including all events of the same millisecond.
  */
 export function sinceEvent(timeNano: number): string {
   // Round down, because a later time would leave out events of this millisecond.
@@ -26,8 +26,8 @@ export function sinceEvent(timeNano: number): string {
 }
 
 /**
- * Returns a function that tells whether a line is missing in `held`. Lines without a time always
- * count as missing.
+ * Returns a predicate for lines that are not in `held` yet. Lines without a timestamp are always
+ * treated as new.
  */
 export function isNew(held: readonly LogLine[]): (line: LogLine) => boolean {
   const known = new Set(held.map(identity));

@@ -38,7 +38,7 @@ const PAGES = [
   ["people", "People"],
 ] as const;
 
-/** The menu entry of each subpage. */
+/** Maps each subpage to the menu entry that it belongs to. */
 const BELONGS: Readonly<Record<string, string>> = {
   service: "services",
   stack: "stacks",
@@ -68,7 +68,9 @@ function Banner() {
   return null;
 }
 
-/** Moves the page to another manager if its own manager does not answer or cannot serve it. */
+/**
+ * Fails over to another manager's dashboard if the current manager is silent or cannot serve it.
+ */
 function useAnotherManager(kind: string): void {
   useEffect(keepLinks, []);
   useEffect(() => {
@@ -91,9 +93,9 @@ function Shell() {
   useAnotherManager(link.kind);
   useEffect(() => {
     if (link.kind !== "live") return;
-    // Load the code of all pages now, so that they open at once, even if the agent no longer
-    // answers. Also load the log-in form: an upgrade ends the session, and the new agent does not
-    // have the form of this page's version.
+    // Preload all pages, so that they open instantly, even if the agent goes down. Preload the
+    // log-in form too: an upgrade ends the session, and the upgraded agent no longer serves this
+    // version's form.
     preload(loadPages).catch(() => {});
     loadLogIn().catch(() => {});
   }, [link.kind]);
@@ -243,7 +245,7 @@ async function open(): Promise<void> {
     // Reload after an upgrade, because the agent no longer has the code that this page loads on
     // demand.
     if (session && session.version !== firstVersion) return location.reload();
-    // The key gives each session a new page, without the state of the previous session.
+    // The key forces a remount for each session, which discards the previous session's state.
     const page = session
       ? <Shell key={session.csrf} />
       : <LoggedOut message="You are not logged in." />;

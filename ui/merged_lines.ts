@@ -1,8 +1,8 @@
 const nameIn = (line: string) => line.split("=", 1)[0]!.trim();
 
 /**
- * Applies the user's changes to the `newest` text of a list with one entry per line. The changes
- * are the differences between the `opened` text, which the user began with, and the `typed` text.
+ * Three-way merge of a list with one entry per line. Takes the user's edits, from the `opened` text
+ * to the `typed` text, and applies them to the `newest` text.
  */
 export function mergedLines(newest: string, opened: string, typed: string): string {
   if (newest === opened) return typed;

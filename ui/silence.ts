@@ -1,6 +1,7 @@
 /**
- * Calls `onSilent` once `heard` was not called for `maxMs`. `heard` only notes the time: it can be
- * called dozens of times per second, and setting a timer costs more than reading most messages.
+ * A watchdog that calls `onSilent` when `maxMs` pass without a call to `heard`. `heard` only
+ * records the time, because it can be called dozens of times per second, and resetting a timer
+ * costs more than parsing a typical message.
  */
 export class SilenceTimer {
   #heardAt = performance.now();

@@ -22,8 +22,8 @@ export interface SpecFields {
 
 const TMPFS = "tmpfs";
 /**
- * Labels that the form's text field for labels does not show: those with their own fields, those
- * that clients set for themselves, and those with several lines.
+ * Whether a label is hidden from the form's labels field: it has a field of its own, is internal to
+ * a client, or spans several lines.
  */
 const isOwn = ([name, value]: readonly [string, string]) =>
   name === SCHEDULE_LABEL || name.startsWith("com.docker.") || !isLine(value);
@@ -45,8 +45,8 @@ export function fieldsOf(spec: ServiceSpec): SpecFields {
 }
 
 /**
- * The spec with the changed fields. Everything else stays, including options that the text of an
- * unchanged line does not show. @throws Error that quotes the malformed text
+ * The spec with the changed fields. Everything else is preserved, including the hidden options of
+ * unchanged list entries. @throws Error that quotes the malformed text
  */
 export function withFields(spec: ServiceSpec, fields: SpecFields): ServiceSpec {
   const before = fieldsOf(spec);
@@ -114,8 +114,8 @@ function changedLabels(spec: ServiceSpec, fields: SpecFields): Record<string, st
 }
 
 /**
- * Parses a list with one entry per line. Entries whose lines are unchanged keep their options that
- * the lines do not show.
+ * Parses a list with one entry per line. An unchanged line reuses its existing entry, which
+ * preserves any options that the text does not show.
  */
 function kept<T>(
   text: string,
@@ -223,7 +223,7 @@ function quantity(text: string, parse: (text: string) => number): number {
   return text.trim() === "" ? 0 : parse(text.trim());
 }
 
-/** A size that `parseBytes` reads back unchanged. */
+/** Formats a size so that it round-trips through `parseBytes`. */
 function sizeText(bytes: number): string {
   for (const [unit, size] of [["g", 2 ** 30], ["m", 2 ** 20], ["k", 2 ** 10]] as const) {
     if (bytes % size === 0) return `${bytes / size}${unit}`;

@@ -28,15 +28,12 @@ interface Snapshot {
  */
 const SILENCE_MS = 8_000;
 /**
- * Minimum time between two drawings, because people cannot follow faster changes. A single change
- * is drawn at once.
+ * Minimum time between redraws, because people cannot follow faster updates. An isolated change is
+ * drawn immediately.
  */
 const DRAW_MS = 120;
 const HIDDEN_DRAW_MS = 1_000;
-/**
- * Pause before the page connects again. After each failed attempt to load a snapshot, it grows, up
- * to `MAX_RETRY_MS`.
- */
+/** Initial reconnect delay. It backs off up to `MAX_RETRY_MS` while loading a snapshot fails. */
 const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 10_000;
 const TABLES: readonly RowTable[] = [
@@ -54,7 +51,7 @@ const TABLES: readonly RowTable[] = [
 type Tables = { [T in RowTable]: Map<string, Rows[T]> };
 
 /**
- * The page's copy of the cluster's state. Several changes can share one drawing. Arrays without
+ * The page's copy of the cluster's state. Changes are batched into one redraw. Arrays without
  * changes keep their identity, so that only changed parts are drawn again.
  */
 export class Store {
@@ -94,9 +91,7 @@ export class Store {
     return () => this.#listeners.delete(listener);
   }
 
-  /**
-   * Requests the first snapshot before it is known whether the browser's session is still valid.
-   */
+  /** Prefetches the first snapshot, without waiting for the session check. */
   loadAhead(): void {
     this.#ahead = getJson<Snapshot>("/live/snapshot");
     // Ignore the error here: the next request shows it.

@@ -11,7 +11,7 @@ const SILENCE_MS = 12_000;
  * WebSocket hanging.
  */
 const OPEN_MS = 4_000;
-/** Pause before a stream is continued. After each failed attempt it grows, up to `MAX_RETRY_MS`. */
+/** Initial delay before a stream reconnects. It backs off up to `MAX_RETRY_MS`. */
 const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 5_000;
 
@@ -80,9 +80,9 @@ export type Following =
   | { readonly kind: "failed"; readonly message: string };
 
 /**
- * Calls `read`, and calls it again after a lost connection or an answer with status 500 or higher.
- * Ends when the stream ends by itself, the agent refuses it, or the returned function is called.
- * `read` calls `heard` as soon as the agent has answered.
+ * Calls `read`, and retries after a lost connection or a 5xx response. Stops when the stream ends
+ * normally, the agent refuses it, or the returned function is called. `read` must call `heard` as
+ * soon as the agent has responded.
  */
 export function keepReading(
   read: (signal: AbortSignal, heard: () => void) => Promise<void>,

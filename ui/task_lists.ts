@@ -18,8 +18,8 @@ export class TaskLists {
   }
 
   apply(changes: readonly TaskChange[]): void {
-    // Replace a task that keeps its place without sorting its lists again. Most changes are of this
-    // kind.
+    // Fast path for the most common change: if a task keeps its position, replace it in place
+    // without sorting again.
     const isInPlace = ([last, now]: TaskChange) =>
       last !== undefined && now !== undefined && last.node === now.node &&
       last.service === now.service && byPlace(last, now) === 0;

@@ -46,8 +46,8 @@ export function Events() {
       JSON.stringify({ scope: ["swarm"], ...(type ? { type: [type] } : {}) }),
     );
     const stop = keepReading(async (signal, heard) => {
-      // After a lost connection, request the newest known events again, because missed events can
-      // have the same time.
+      // After a reconnect, resume at the newest known timestamp, not after it, because missed
+      // events can share that timestamp.
       const since = sinceEvent(newestNs);
       const response = await getStream(`/api/events?since=${since}&filters=${filters}`, signal);
       heard();
@@ -58,8 +58,8 @@ export function Events() {
         waiting.push(event);
         timer ??= setTimeout(draw, DRAW_MS);
       }
-      // Throw, so that the page connects again: the stream only ends if it was cut, for example by
-      // a restart of the engine.
+      // Throw to trigger a reconnect. This stream ends only when it is interrupted, for example by
+      // an engine restart.
       throw new Error("the stream of events has ended");
     }, setFollowing);
     return () => {

@@ -110,7 +110,7 @@ function FileTable({ kind, store, children }: { kind: Kind; store: Store; childr
   );
 }
 
-/** Whether the file is an old version, which the managers remove by themselves. */
+/** Whether the file is a superseded version, which the managers remove automatically. */
 function isOld({ labels }: FileRow): boolean {
   return SUPERSEDED_LABEL in labels;
 }

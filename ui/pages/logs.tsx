@@ -10,19 +10,19 @@ import { nodeLabel } from "../parts/task_table.tsx";
 import { getStream, keepReading } from "../streams.ts";
 import type { Following } from "../streams.ts";
 
-/** Limit for the lines that the page keeps. */
+/** Maximum number of lines that the page keeps. */
 const MAX_LINES = 5_000;
-/** Lines that are requested, and drawn, at first. */
+/** Number of lines that are initially requested and drawn. */
 const FIRST_LINES = 500;
-/** Limit for the tasks that the user can choose from. */
+/** Maximum number of tasks that the user can choose from. */
 const MAX_TASKS = 200;
 /** How long lines are collected before they are drawn together. */
 const DRAW_MS = 100;
-/** If the user chooses only the end of a range, the range begins this long before its end. */
+/** Length of the time range when the user chooses only its end. */
 const DAY_MS = 86_400_000;
 /** How long older lines may take to arrive after the page has requested them. */
 const SETTLE_MS = 1_500;
-/** The view follows new lines while the last line is at most this far below the visible part. */
+/** The view auto-scrolls as long as it is within this many pixels of the bottom. */
 const AT_END_PX = 24;
 
 interface Held {
@@ -86,8 +86,8 @@ function LogView(
   const [room, setRoom] = useState(FIRST_LINES);
   const box = useRef<HTMLDivElement>(null);
   /**
-   * The height from the first visible line to the end of the log, measured before older lines are
-   * added above; undefined otherwise.
+   * Distance from the top of the viewport to the end of the log. Set only while older lines are
+   * being prepended, to preserve the scroll position.
    */
   const below = useRef<number | undefined>(undefined);
   const newest = useRef(held);
@@ -105,13 +105,13 @@ function LogView(
     );
   }, [lines, text, task]);
   const drawn = found.slice(-room);
-  /** Set when the view must scroll to its end from any position. */
+  /** Forces a scroll to the bottom, regardless of the current position. */
   const jump = useRef(true);
   const isAtEnd = () => {
     const { scrollHeight = 0, scrollTop = 0, clientHeight = 0 } = box.current ?? {};
     return scrollHeight - scrollTop - clientHeight < AT_END_PX;
   };
-  // Measure before drawing, because the browser reports late that the user has scrolled back.
+  // Read the scroll position before drawing, because the scroll event may not have fired yet.
   const wasAtEnd = isAtEnd();
   useLayoutEffect(() => {
     const element = box.current;
@@ -141,8 +141,8 @@ function LogView(
       setTail(MAX_LINES);
       setFrozen(undefined);
     }
-    // The first visible line keeps its place while older lines arrive above it. Then this timer
-    // pauses the view.
+    // The scroll position is held while older lines are prepended. Once they have had time to
+    // arrive, release it and pause the view.
     setTimeout(() => {
       setFrozen((now) => now ?? newest.current.lines);
       below.current = undefined;
@@ -262,8 +262,8 @@ function secondsOf(localTime: string): string | undefined {
 }
 
 /**
- * The start of a range for which the user chose only an end: one day before the end, or before now
- * if the end is in the future. Undefined if the field is empty.
+ * The default start of a range that has only an end: one day before that end, or one day ago if the
+ * end is in the future. Undefined if the field is empty.
  */
 function dayBefore(localTime: string): string | undefined {
   const ms = Math.min(Date.now(), Date.parse(localTime)) - DAY_MS;
@@ -327,7 +327,7 @@ function follow(
     for await (const lines of readLogLines(response)) {
       const fresh = lines.filter(wanted);
       if (fresh.length === 0) continue;
-      // Keep only the newest lines, because very many can wait while the page is in the background.
+      // Cap the buffer, because lines can pile up while the tab is in the background.
       waiting = [...waiting, ...fresh.map((line) => ({ ...line, key: key++ }))].slice(-MAX_LINES);
       timer ??= setTimeout(draw, DRAW_MS);
     }

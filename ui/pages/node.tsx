@@ -32,7 +32,8 @@ const HEALTH_PERIOD_MS = 10_000;
 
 /**
  * The resources that a node's tasks use, as its engine measures them: `cpus` in billionths of a
- * CPU, and `memory` in bytes. Of the running `tasks`, `asked` were measured.
+ * CPU, and `memory` in bytes. `tasks` is the number of running tasks, and `asked` is how many of
+ * them were measured.
  */
 interface Usage {
   readonly tasks: number;
@@ -188,8 +189,8 @@ function Ask({ id, action, children }: { id: string; action: NodeAction; childre
 }
 
 /**
- * Facts about the machine, most of them from the node's own answer. Until the node answers, dashes
- * fill their places, so that the page does not move.
+ * Facts about the machine, most of them from the node's own answer. Dashes are shown until the node
+ * answers, to avoid layout shift.
  */
 function machineFacts(node: NodeRow, health: Loaded<Health>) {
   const said = health.kind === "there" ? health.value : undefined;

@@ -24,7 +24,9 @@ const WHAT: Readonly<Record<Role, string>> = {
   administrator: "may do everything",
 };
 
-/** The accounts of all people; `asked` is the open dialog, about the person `id`. */
+/**
+ * The page of all accounts. `asked` names the open dialog, and `id` the person that it applies to.
+ */
 export function People({ asked, id }: { asked: string; id: string }) {
   const [changes, setChanges] = useState(0);
   // Load the data again for each dialog, because it may have changed.
@@ -67,8 +69,8 @@ export function People({ asked, id }: { asked: string; id: string }) {
 }
 
 /**
- * Key of the form for a person's rights. If the rights have changed in a newly loaded list, the
- * form starts again with them.
+ * Component key for the form that edits a person's rights. It resets the form when a reload shows
+ * that the rights have changed.
  */
 const rightsOf = ({ ID, Role, Stacks, SignOn, Disabled }: ShownUser) =>
   JSON.stringify([ID, Role, Stacks, SignOn, Disabled]);

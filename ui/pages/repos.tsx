@@ -9,8 +9,8 @@ const PAGE = "#/stacks";
 const close = () => backTo(PAGE);
 
 /**
- * Git repositories that stacks follow. `asked` is the open dialog, `approve` or `sync`, for the
- * repository `name`.
+ * The Git repositories that stacks are deployed from. `asked` names the open dialog (`approve` or
+ * `sync`), and `name` the repository that it applies to.
  */
 export function Repos({ asked, name }: { asked: string; name: string }) {
   const rows = useStore().list("repo");

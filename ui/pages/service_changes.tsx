@@ -234,8 +234,8 @@ interface Typed {
 
 function Change(props: Props) {
   const { service, full, running, onClose } = props;
-  // Keep only the typed values, so that the other fields show changes by other people. `opened` is
-  // the field's value when the user began to type there.
+  // Store only the edited fields, so that the untouched ones keep showing other people's changes.
+  // `opened` is a field's value when the user started editing it.
   const [typed, setTyped] = useState<{ readonly [K in keyof SpecFields]?: Typed }>({});
   const newest = fieldsOf(full.Spec);
   const fields = { ...newest };

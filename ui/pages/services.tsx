@@ -74,7 +74,7 @@ export function Services() {
   );
 }
 
-/** The number of running tasks, in red if tasks are desired but none runs. */
+/** The number of running tasks, shown in red if it is 0 but should be higher. */
 export function Running(
   { running, wanted, more = "" }: { running: number; wanted: number; more?: string },
 ) {

@@ -12,7 +12,7 @@ interface Plan {
   readonly missing: readonly string[];
 }
 
-/** Time without typing after which the text is compared with the cluster. */
+/** Debounce delay before the typed text is compared with the cluster. */
 const PAUSE_MS = 400;
 const NAME = /^[a-zA-Z0-9][\w-]{0,62}$/;
 const EXAMPLE = `services:
@@ -77,8 +77,8 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     setError("");
     try {
       const After = openedAt.current;
-      // If another version was deployed meanwhile, the agent refuses this deployment. The page
-      // already shows the plan against that version, so the next attempt may replace it.
+      // The agent refuses this deployment if someone has deployed another version meanwhile. Let a
+      // second attempt overwrite that version, because the page already shows the plan against it.
       openedAt.current = newest?.version ?? 0;
       await send("POST", `/api/fleet/stacks/${name}/deploy`, {
         File: text,

@@ -10,8 +10,8 @@ import { Running } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
 
 /**
- * All stacks. `asked` is `new` while the editor for a new stack is open, or the open dialog for the
- * Git repository `name`.
+ * All stacks. `asked` is `new` while the editor for a new stack is open. Otherwise, it names the
+ * open dialog for the Git repository `name`.
  */
 export function Stacks({ asked, name }: { asked: string; name: string }) {
   const store = useStore();

@@ -38,7 +38,7 @@ const NOWHERE: NodeRow = {
   created: 0,
 };
 
-/** Whether a task is shown: it should run or complete, or it has not stopped yet. */
+/** Whether to show a task: either it is meant to run, or it has not stopped yet. */
 function isShown(task: TaskRow): boolean {
   if (task.desired === "running" || task.desired === "ready" || task.desired === "complete") {
     return true;
@@ -90,7 +90,7 @@ export function Topology() {
   const small = store.tables.task.size > MANY_TASKS;
   const members = new Map(store.cluster?.managers.map((m) => [m.node, m.reachable]));
   const homeless = store.tasksByNode.get("") ?? NO_TASKS;
-  // At each drawing, also draw some of the nodes that are out of view.
+  // On each render, also catch up on a few of the off-screen nodes.
   useLayoutEffect(drawSome);
   return (
     <>

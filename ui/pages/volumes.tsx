@@ -18,8 +18,8 @@ const close = () => backTo(PAGE);
 const keyOf = ({ NodeID, Name: name }: ListedVolume) => `${NodeID}/${encodeURIComponent(name)}`;
 
 /**
- * The data of services on all nodes. `asked` is the open dialog, `move`, `copies` or `remove`, for
- * the volume `name` on `node`.
+ * The volumes of services on all nodes. `asked` names the open dialog (`move`, `copies` or
+ * `remove`), which applies to the volume `name` on `node`.
  */
 export function Volumes(
   { asked, node, name }: { asked: string; node: string; name: string },

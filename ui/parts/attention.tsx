@@ -7,14 +7,14 @@ import { useLoaded } from "../hooks.ts";
 import { readLogLines } from "../log_frames.ts";
 import type { Store } from "../store.ts";
 
-/** Limit for the problems that are shown at the same time. */
+/** Maximum number of problems shown at once. */
 const MAX_PROBLEMS = 12;
-/** Limit for the objects that are named for one problem. */
+/** Maximum number of affected objects listed per problem. */
 const MAX_PLACES = 12;
-/** Limit for the problems that are shown with the last log lines of a task. */
+/** Maximum number of problems that include a task's last log lines. */
 const MAX_LOGS = 4;
 const LAST_LINES = 5;
-/** Whether the session may use an action for this role on services of `stack`. */
+/** For each role that an action can require, whether the session has its rights on `stack`. */
 const MAY: Readonly<Record<Role, (stack: string) => boolean>> = {
   viewer: () => true,
   maintainer: mayMaintain,

@@ -11,9 +11,7 @@ export function Empty({ title, children }: { title: string; children?: Component
   );
 }
 
-/**
- * Grey bars in the shape of the expected content, so that the page does not move when it arrives.
- */
+/** Grey placeholder bars that prevent layout shift while the content loads. */
 export function Skeleton({ rows = 4 }: { rows?: number }) {
   return (
     <div class="skeleton" role="status" aria-label="Loading">
@@ -55,7 +53,7 @@ export function Dot({ tone, label }: { tone: string; label?: string }) {
   );
 }
 
-/** A bar that shows a share, with the numbers as text. */
+/** A bar that shows a fraction, labelled with the numbers. */
 export function Bar(
   { value, of, label, tone = "ok" }: { value: number; of: number; label: string; tone?: string },
 ) {
@@ -103,7 +101,7 @@ export function Labels({ of }: { of: Readonly<Record<string, string>> }) {
   );
 }
 
-/** A table that scrolls sideways on a narrow screen, without the rest of the page. */
+/** A table that scrolls horizontally on narrow screens, while the rest of the page stays put. */
 export function Table(
   { caption, head, children }: {
     caption: string;
@@ -197,7 +195,7 @@ export function Dialog(
   );
 }
 
-/** A name that breaks at its separators, not inside a word. */
+/** A name that wraps at its separators, not in the middle of a word. */
 export function Name({ of }: { of: string }) {
   return (
     <>{of.split(/(?<=[-_./:])/).flatMap((part, i) => i === 0 ? [part] : [<wbr key={i} />, part])}</>
@@ -218,8 +216,8 @@ export function unreadable({ name }: File): string {
 }
 
 /**
- * Attributes of fields whose text must stay as it is typed. Without them, keyboards of phones begin
- * with an upper-case letter.
+ * Attributes for inputs that must be taken verbatim. Without them, phone keyboards capitalize the
+ * first letter.
  */
 export const VERBATIM = { spellcheck: false, autocapitalize: "none" } as const;
 

@@ -11,7 +11,7 @@ interface ChartProps {
   readonly lines: readonly (readonly (number | null)[])[];
   /** Description of the chart for screen readers. */
   readonly label: string;
-  /** Lines of whole numbers are drawn as steps. */
+  /** The unit of the values. Whole numbers are drawn as a step line. */
   readonly counting: Counting;
   readonly loading?: boolean;
   readonly format?: (value: number) => string;

@@ -1,22 +1,22 @@
 import type { Component } from "preact";
 
-/** Limit for the components that are drawn together. */
+/** Maximum number of deferred components drawn per batch. */
 const AT_ONCE = 6;
-/** If nothing else is drawn for this long, the next components are drawn by themselves. */
+/** If nothing else is drawn for this long, a timer draws the next batch. */
 const PAUSE_MS = 250;
 
-/** Components out of view that have changed since they were drawn, the longest waiting first. */
+/** Queue of off-screen components that need a redraw, oldest first. */
 const waiting = new Set<Component>();
 let timer: ReturnType<typeof setInterval> | undefined;
 let drawnAt = 0;
 
-/** Plans to draw a component that has changed out of view. */
+/** Queues a redraw of an off-screen component. */
 export function drawLater(component: Component): void {
   waiting.add(component);
   timer ??= setInterval(drawAfterPause, PAUSE_MS);
 }
 
-/** Draws a component at once if {@link drawLater} has planned to draw it. */
+/** Draws a component at once if {@link drawLater} has queued it. */
 export function drawNow(component: Component): void {
   if (waiting.delete(component)) component.forceUpdate();
 }
@@ -26,8 +26,8 @@ export function stopWaiting(component: Component): void {
 }
 
 /**
- * Draws the components that wait longest. Call it whenever something else is drawn, because one
- * frame with more in it costs less than two frames.
+ * Draws the next batch of queued components. Call it whenever something else is drawn, because one
+ * larger frame is cheaper than two frames.
  */
 export function drawSome(): void {
   drawnAt = performance.now();

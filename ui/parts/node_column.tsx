@@ -126,8 +126,8 @@ const TaskBox = memo(function TaskBox({ task, small }: { task: TaskRow; small: b
       href={`#/service/${task.service}`}
       style={{ "--hue": String(hueOf(task.serviceName)) }}
       title={title}
-      // Small boxes have this label instead of text, because a box without text needs no new layout
-      // when its state changes. With thousands of boxes, layout is most of the work.
+      // Small boxes get an aria-label instead of text, so that a state change needs no reflow. With
+      // thousands of boxes, layout is the main cost.
       aria-label={small ? title : undefined}
       data-state={task.state}
     >

@@ -1,4 +1,4 @@
-/** Limit for the differences that are shown, because a completely new spec has many. */
+/** Maximum number of differences shown; a completely new spec would have too many. */
 const MAX_LINES = 40;
 
 /** Shows the fields in which two specs differ, one per line. */

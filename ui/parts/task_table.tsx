@@ -5,7 +5,7 @@ import { store } from "../store.ts";
 import { isOperator } from "../api.ts";
 import { Dot, Empty, Table } from "./basics.tsx";
 
-/** Limit for the rows. Below them, the table says how many more there are. */
+/** Maximum number of rows. A note below the table says how many are left out. */
 const MAX_ROWS = 300;
 
 export function nodeLabel(id: string): string {
