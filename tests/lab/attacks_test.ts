@@ -282,7 +282,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
           refusal(caller, "attachments.attach", { networkId: open, aliases: [], ...body });
         assert.equal((await attach({ networkId: closed })).kind, "forbidden");
         assert.equal((await attach({ networkId: "../x" })).kind, "not-found");
-        // No control characters: the manager replaces them before it checks a name.
+        // Control characters are not tested: the manager replaces them before validating a name.
         for (
           const odd of [{ aliases: ["a b"] }, { name: "x".repeat(300) }, { containerId: "a b" }]
         ) {

@@ -17,10 +17,10 @@ export interface WriteRecord {
 }
 
 /**
- * A disk with a write-ahead log: transactions become durable in order. After a power loss, the disk
- * has all synced transactions, and possibly the first few of the later ones. An incomplete
- * transaction ends the log, as a checksum would detect. A crash of the process alone loses nothing
- * that was written.
+ * A disk with a write-ahead log: transactions become durable in order. A power loss preserves all
+ * synced transactions, and possibly a prefix of the unsynced ones. The log is truncated at a torn
+ * write, as a checksum would ensure on a real disk. A mere process crash loses nothing that was
+ * written.
  */
 export class SimDisk {
   readonly #time: VirtualTime;
@@ -74,8 +74,8 @@ export class SimDisk {
   }
 
   /**
-   * Simulates the end of the process. With `powerLoss`, only the first few writes in the cache may
-   * reach the disk.
+   * Simulates a process crash. With `powerLoss`, only a random prefix of the cached writes
+   * survives.
    */
   crash(powerLoss: boolean): void {
     this.#epoch++;
@@ -90,7 +90,7 @@ export class SimDisk {
     this.#cached = [];
   }
 
-  /** The data that a starting process finds. */
+  /** Returns the data that a process reads from the disk at startup. */
   load(): MemoryStorage {
     return copy(this.#platter);
   }

@@ -6,10 +6,7 @@ export function between(random: Random, low: number, high: number): number {
   return low + randomInt(random, high - low + 1);
 }
 
-/**
- * Like {@link between}, but a value from 1 to 10 is as likely as one from 10 to 100 (uniform in the
- * logarithm).
- */
+/** Like {@link between}, but log-uniform: the range 1 to 10 is as likely as 10 to 100. */
 export function logBetween(random: Random, low: number, high: number): number {
   return Math.round(low * Math.pow(high / low, random.float()));
 }

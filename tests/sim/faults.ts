@@ -8,10 +8,7 @@ import type { VirtualTime } from "./virtual_time.ts";
 
 /** The longest time until the other side notices a closed connection, in virtual milliseconds. */
 const CLOSE_MS = 10;
-/**
- * The longest duration of the fault `coup`, in which every new leader soon crashes, in virtual
- * milliseconds.
- */
+/** Maximum duration of a `coup`, in virtual ms. During a coup, every new leader soon crashes. */
 const COUP_MS = 40_000;
 /** Virtual milliseconds between two checks for a new leader during a `coup`. */
 const COUP_WATCH_MS = 10;
@@ -67,7 +64,7 @@ export class Nemesis {
     return logBetween(this.#world.random, 100, 10_000);
   }
 
-  /** Any member, but the leader more often, because most problems begin there. */
+  /** Picks a random member, with a bias towards the leader, where most problems begin. */
   #victim(): SimMember {
     const { random } = this.#world;
     const leader = this.#world.leader();
@@ -130,9 +127,9 @@ export class Nemesis {
   }
 
   /**
-   * For a while, every new leader crashes soon after its election. Crashed members stay down while
-   * the others have a majority; without a majority, a random crashed member returns. This puts
-   * entries of many terms next to each other in the logs (Figure 8 of the Raft paper).
+   * For a while, every new leader crashes soon after its election. Crashed members stay down until
+   * the majority is lost; then a random one restarts. The result is logs with entries from many
+   * different terms (Figure 8 of the Raft paper).
    */
   #coup(): void {
     const { time, random } = this.#world;

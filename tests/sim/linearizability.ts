@@ -5,10 +5,10 @@ import type { Operation, Output } from "./machine.ts";
 export interface HistoryEvent {
   readonly client: number;
   readonly op: Operation;
-  /** The position of the call in a common sequence of all calls and returns. */
+  /** The call's sequence number in the global order of all calls and returns. */
   readonly call: number;
   /**
-   * The position of the return in the common sequence of all calls and returns. `Infinity` if the
+   * The return's sequence number in the global order of all calls and returns. `Infinity` if the
    * client never learned the outcome: the operation may have happened, may never happen, or may
    * happen later.
    */
@@ -19,19 +19,18 @@ export interface HistoryEvent {
 
 export type Verdict =
   | { readonly kind: "linearizable" }
-  /** The events of one key for which no order explains the clients' results. */
+  /** The history of a key that has no valid linearization. */
   | { readonly kind: "violation"; readonly key: string; readonly events: readonly HistoryEvent[] }
   /** Keys with too many possible orders to try them all. */
   | { readonly kind: "undecided"; readonly keys: readonly string[] };
 
-/** Limit for the search steps for one key. A key with few unknown outcomes needs some hundreds. */
+/** Maximum search steps per key. A key with few unknown outcomes needs a few hundred. */
 const MAX_STEPS = 300_000;
 
 /**
- * Decides whether a history is linearizable (Herlihy and Wing), that is, whether a single copy of
- * the data that does one operation at a time could have caused it. Uses the search of Wing and Gong
- * with Lowe's memory of configurations. Each key is checked alone, which is enough because
- * linearizability is local.
+ * Decides whether a history is linearizable (Herlihy and Wing): could it have come from a single
+ * copy of the data, running one operation at a time? Uses Wing and Gong's search with Lowe's
+ * memoization. Checking each key separately is enough, because linearizability is compositional.
  */
 export function checkHistory(events: readonly HistoryEvent[]): Verdict {
   const byKey = new Map<string, HistoryEvent[]>();
@@ -49,7 +48,7 @@ export function checkHistory(events: readonly HistoryEvent[]): Verdict {
   return undecided.length > 0 ? { kind: "undecided", keys: undecided } : { kind: "linearizable" };
 }
 
-/** A call or return in the linked list of operations that have no place in the order yet. */
+/** A call or return in the linked list of operations that are not linearized yet. */
 interface Node {
   readonly event: HistoryEvent;
   readonly bit: number;
@@ -59,7 +58,7 @@ interface Node {
   next: Node | undefined;
 }
 
-/** Whether some order explains the events of a key; undefined if the search was given up. */
+/** Whether a key's events are linearizable; undefined if the search hit its step limit. */
 function checkKey(events: readonly HistoryEvent[]): boolean | undefined {
   const head = buildList(events);
   const done = new Uint32Array((events.length + 31) >> 5);
@@ -83,8 +82,8 @@ function checkKey(events: readonly HistoryEvent[]): boolean | undefined {
       }
       continue;
     }
-    // A return of an operation that has no place in the order, or the end of the list: undo the
-    // last choice.
+    // Backtrack: the search has reached either the end of the list, or the return of an operation
+    // that is not linearized yet.
     const last = stack.pop();
     if (last === undefined) return false;
     state = last.state;

@@ -1,4 +1,4 @@
-/** The replicated state machine of the simulation: a map of keys to texts. */
+/** The replicated state machine of the simulation: a map from keys to strings. */
 
 export type Operation =
   | { readonly kind: "read"; readonly key: string }

@@ -31,7 +31,7 @@ interface Waiter {
   readonly done: (outcome: Outcome) => void;
 }
 
-/** Limit for the messages that wait while the process is paused. Further messages are lost. */
+/** Maximum number of messages queued while the process is paused. Further messages are dropped. */
 const MAX_INBOX = 1_000;
 
 export interface Surroundings {
@@ -253,8 +253,8 @@ export class SimMember implements Endpoint {
     const ok = this.#try(() => {
       where = this.#node!.propose(encodeCommand(id, op));
       this.#world.observer.proposed(id, where);
-      // An earlier proposal with the same index was lost here, but another member may still commit
-      // it.
+      // This proposal overwrites an earlier one at the same index. The earlier outcome is unknown,
+      // because another member may still commit it.
       this.#proposals.get(where.index)?.done({ kind: "unknown" });
       this.#proposals.set(where.index, { term: where.term, done });
       if (this.#world.mutation.acknowledgeEarly) done({ kind: "ok", output: true });
@@ -271,8 +271,7 @@ export class SimMember implements Endpoint {
   }
 
   /**
-   * Does the work that the core hands out (`Ready`), until there is none or the disk has to finish
-   * first.
+   * Processes the core's `Ready` batches until none is left or a disk write has to complete first.
    */
   #pump(): void {
     if (this.#pumping) return;

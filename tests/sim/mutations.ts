@@ -8,13 +8,13 @@ export interface Mutation {
   readonly rules?: Rules;
   /** Sends all messages before the disk has the data. */
   readonly sendBeforeSync?: boolean;
-  /** Counts data as durable when it is only in the page cache. */
+  /** Treats data as durable when it is only in the page cache. */
   readonly neverSync?: boolean;
   /** Confirms a write to the client as soon as the leader has appended it. */
   readonly acknowledgeEarly?: boolean;
   /** Changes the hard state before it is stored. */
   readonly hardState?: (hardState: HardState | undefined) => HardState | undefined;
-  /** Changes the data that a starting process finds. */
+  /** Changes the data that a process loads at startup. */
   readonly onLoad?: (storage: MemoryStorage) => void;
 }
 

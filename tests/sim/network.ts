@@ -14,14 +14,14 @@ import type { Options } from "./options.ts";
 import type { VirtualTime } from "./virtual_time.ts";
 
 /**
- * Milliseconds until a sender learns the result of a snapshot or, sometimes, that another message
- * was lost.
+ * Delay in ms before a sender is told whether its snapshot was delivered. Also used for the
+ * occasional notice that another message was lost.
  */
 const NOTICE_MS = 50;
 
 /**
- * A member as the network sees it. It receives messages, and learns of unreachable members and of
- * the result of each snapshot that it has sent.
+ * A member as the network sees it. It receives messages, and is notified about unreachable peers
+ * and the delivery status of its snapshots.
  */
 export interface Endpoint {
   receive(m: Message): void;
@@ -145,7 +145,7 @@ export class SimNetwork {
       }
     };
     add(1);
-    // `heal` has ended this fault already, so its repair must not subtract anything.
+    // After `heal`, the repair function must do nothing, because the fault is already cleared.
     return () => {
       if (this.#faulty) add(-1);
     };

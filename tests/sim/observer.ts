@@ -184,9 +184,7 @@ export class Observer {
     this.#votes.set(key, m.to);
   }
 
-  /**
-   * Whether a remaining voter has applied a removal of `id` that is later than the entry `since`.
-   */
+  /** Whether a remaining voter has applied a removal of `id` at a log index above `since`. */
   removed(id: RaftId, since: number): boolean {
     return (this.#removed.get(id) ?? 0) > since;
   }

@@ -20,8 +20,8 @@ export const FAULTS = [
   "churn",
 ] as const;
 /**
- * `old-image` is never selected: Raft relies on members that keep acknowledged data, and this fault
- * loses such data. The fault has its own test.
+ * `old-image` is never selected at random, because it loses acknowledged data, which Raft assumes
+ * cannot happen. It has its own test.
  */
 export type Fault = typeof FAULTS[number] | "old-image";
 
@@ -30,7 +30,7 @@ export interface Options {
   readonly seed: number;
   readonly members: number;
   readonly clients: number;
-  /** Virtual milliseconds with faults; healing and its check follow. */
+  /** Duration of the fault phase, in virtual ms. Afterwards, the cluster is healed and checked. */
   readonly durationMs: number;
   readonly faults: readonly Fault[];
   /** Mean milliseconds between two faults. */
@@ -53,7 +53,7 @@ export interface Options {
   readonly maxCommittedBytes: number;
   /** Applied entries between two snapshots. */
   readonly snapshotEvery: number;
-  /** Entries that stay in the log before a snapshot's index. */
+  /** Number of entries before the snapshot index that compaction retains. */
   readonly keepEntries: number;
   /** Mean milliseconds between two operations of one client. */
   readonly thinkMs: number;

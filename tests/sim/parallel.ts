@@ -17,9 +17,7 @@ export function printTally(tally: Tally): void {
   console.log(MARK + JSON.stringify(tally));
 }
 
-/**
- * Adds up the results of parallel processes, except `slowestHealMs`, of which it takes the maximum.
- */
+/** Sums the tallies of parallel processes. For `slowestHealMs`, takes the maximum instead. */
 export function sum(tallies: readonly Tally[]): Tally {
   const faults = new Map<Fault, number>();
   const total = (of: (tally: Tally) => number) => tallies.reduce((n, tally) => n + of(tally), 0);

@@ -5,7 +5,7 @@ import type { Fault } from "./options.ts";
 import { simulate } from "./simulation.ts";
 import type { Result } from "./simulation.ts";
 
-/** Seeds that are played in one go, before the event loop can do other work. */
+/** Number of seeds to run before yielding to the event loop. */
 const SEEDS_PER_TURN = 10;
 
 export interface Summary {

@@ -54,8 +54,8 @@ Deno.test("a member that comes back with an old disk is noticed and does no harm
       durationMs: 20_000,
       faultEveryMs: 4_000,
       thinkMs: 50,
-      // Use a fast network without loss, so that followers do not lag behind. A follower that lags
-      // has not acknowledged the entries that it loses, so there would be nothing to detect.
+      // Use a fast network without loss, so that followers do not lag behind. A lagging follower
+      // would lose only unacknowledged entries, which leaves nothing to detect.
       loss: 0,
       minDelayMs: 1,
       maxDelayMs: 20,

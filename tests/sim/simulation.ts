@@ -15,14 +15,11 @@ import type { Fault, Options } from "./options.ts";
 import { TICK_MS } from "./options.ts";
 import { VirtualTime } from "./virtual_time.ts";
 
-/**
- * Limit for the time until all members of a healed cluster have all entries, in virtual
- * milliseconds.
- */
+/** Time limit for all members to catch up after healing, in virtual milliseconds. */
 const HEAL_BOUND_MS = 60_000;
 /** Virtual milliseconds for clients to learn the outcome of their last operations. */
 const DRAIN_MS = 3_000;
-/** Virtual milliseconds between two checks whether a removed member's process ends. */
+/** Interval at which to consider stopping a removed member's process, in virtual milliseconds. */
 const RETIRE_MS = 2_000;
 /** Virtual milliseconds between two images of all disks. */
 const IMAGE_MS = 500;
@@ -209,8 +206,8 @@ class Simulation {
       const member = this.#members.get(id);
       if (!member || this.#healing) return;
       const removed = this.#observer.removed(id, member.joinedIndex);
-      // A removed member may not know of its removal, and must do no harm while it still runs. So
-      // each check ends its process only with some probability.
+      // A removed member may not know of its removal, and must do no harm while it still runs. To
+      // test this, keep it running for a random number of checks.
       if (removed && chance(this.#random, 0.3)) {
         member.crash(true);
         this.#members.delete(id);
@@ -222,8 +219,8 @@ class Simulation {
 
   readonly #images: { at: number; committed: number; disks: Map<RaftId, MemoryStorage> }[] = [];
   /**
-   * Members that were restarted with an old disk image. `lost` means that the image lacks entries
-   * that the member had acknowledged at least {@link MIN_IMAGE_AGE_MS} earlier.
+   * Members that were restarted with an old disk image. `lost` is set if the image lacks
+   * acknowledged entries that are at least {@link MIN_IMAGE_AGE_MS} old.
    */
   readonly #restored = new Map<RaftId, { lost: boolean }>();
 
@@ -247,8 +244,8 @@ class Simulation {
     if (this.#restored.size > 0 || old.length === 0 || !leader) return;
     const image = pick(this.#random, old);
     const disk = image.disks.get(member.id)!;
-    // `known` is the newest image of the minimum age. By now, all members know which entries were
-    // committed when this image was taken.
+    // `known` is the newest image that is at least `MIN_IMAGE_AGE_MS` old. That is long enough for
+    // its commit index to have reached all members.
     const known = old.at(-1)!;
     const lost =
       disk.lastIndex() < Math.min(known.committed, known.disks.get(member.id)!.lastIndex());

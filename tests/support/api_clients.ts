@@ -3,7 +3,7 @@ import type { Operation, Output } from "../sim/machine.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 
 const KEYS = 3;
-/** Of this many consecutive operations of a client, at most one is a deletion. */
+/** At most one in this many operations of a client is a deletion. */
 const DELETE_EVERY = 10;
 /**
  * If an answer takes longer, the outcome counts as unknown: the operation may or may not take
@@ -111,8 +111,9 @@ export class ApiClients {
         spec,
       );
       if (answer.status === 200) return { output: true };
-      // Another client changed or deleted the config first. The config's value can still equal the
-      // expected one, so the history must not contain a failed compare-and-set.
+      // Another client changed or deleted the config first. Do not record this as a failed
+      // compare-and-set: only the version is known to differ, and the value may still be the
+      // expected one.
       if (/out of sequence/.test(answer.text) || answer.status === 404) return "refused";
       return "unknown";
     });
@@ -139,8 +140,8 @@ export class ApiClients {
 
   async #get(host: string, key: string): Promise<Config | "none" | undefined> {
     const answer = await this.#request(host, "GET", `/configs/${key}`);
-    // Without a majority of the managers, the answer may be outdated. The message of a 404 then
-    // does not end with "not found", and any other answer is marked as stale.
+    // Ignore responses given without a quorum, because they may be stale. Such a response is marked
+    // as stale or, for a 404, has a message that does not end with "not found".
     if (answer.status === 404 && /not found"/.test(answer.text)) return "none";
     if (answer.status !== 200 || answer.stale) return undefined;
     return JSON.parse(answer.text) as Config;

@@ -11,8 +11,8 @@ import type { FleetLab } from "./fleet_lab.ts";
 const ASK_EVERY_MS = 10;
 const LIST_EVERY_MS = 25;
 /**
- * If an answer takes longer than this, the node has forwarded the question and does not know the
- * name. It answers questions for known names at once.
+ * DNS timeout. The node answers at once for names that it knows, so a slower reply means that the
+ * name is unknown and the query was forwarded.
  */
 const FORWARDED_MS = 400;
 
@@ -33,11 +33,11 @@ export async function sample(
     readonly network: string;
     readonly service: string;
     /**
-     * `names` asks the name server for `tasks.SERVICE`, and `name` for `service` itself, which can
-     * also be a container outside services. `rules` reads the kernel's rules.
+     * What to watch: `names` resolves `tasks.SERVICE`; `name` resolves `service` itself, which can
+     * also name a standalone container; `rules` reads the kernel's load-balancing rules.
      */
     readonly what: "names" | "name" | "rules";
-    /** A service with a container on the host. The questions are sent from this container. */
+    /** A service with a container on the host. DNS queries are sent from this container. */
     readonly asker?: string;
   },
   tell: (sample: Sample) => void,
@@ -46,8 +46,8 @@ export async function sample(
   const inspect = `{{.State.Pid}} {{(index .NetworkSettings.Networks "${network}").Gateway}}`;
   const { stdout } = await lab.host(host).docker(["inspect", asker.id, "--format", inspect]);
   const [container, gateway] = stdout.trim().split(" ");
-  // Enter the host's pid namespace first: only there, the container's process has the pid that the
-  // engine reports.
+  // Enter the host's pid namespace first, because the pid that the engine reports is valid only
+  // there.
   const inside = what !== "rules" ? ["nsenter", "-t", container!, "-n"] : [];
   const child = new Deno.Command("nsenter", {
     args: [

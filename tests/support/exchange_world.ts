@@ -35,9 +35,9 @@ export interface EngineRequest {
 type Serve = Pick<NodeExchanges, "serve">;
 
 /**
- * A leader, another manager and a node with the task `t1`, connected over loopback. Tests use them
- * for exchanges, which are requests to a task's container on another node. The test answers in
- * place of the engine.
+ * A leader, another manager and a node with the task `t1`, connected over loopback. Used to test
+ * exchanges, which are requests to a task's container on another node. The test supplies the
+ * engine's responses.
  */
 export class ExchangeWorld implements AsyncDisposable {
   readonly requests: string[] = [];
@@ -111,9 +111,7 @@ export class ExchangeWorld implements AsyncDisposable {
     return new ExchangeWorld(parts, manager, engine);
   }
 
-  /**
-   * Opens an exchange about the task's container, by default from the manager that does not lead.
-   */
+  /** Opens an exchange with the task's container, by default from the follower. */
   open(
     request: Partial<ExchangeRequest> & { readonly path: string },
     { from = this.follower, signal = new AbortController().signal } = {},

@@ -31,8 +31,8 @@ export class FakeCluster {
   }
 
   /**
-   * Creates `nodes` nodes and `services` services, with `tasks` running tasks distributed over
-   * both.
+   * Creates the given numbers of nodes, services and running tasks. The tasks are spread across the
+   * nodes and services.
    */
   fill({ nodes, services, tasks }: { nodes: number; services: number; tasks: number }): void {
     const id = (kind: string, n: number) => `${kind}${String(n).padStart(25 - kind.length, "0")}`;

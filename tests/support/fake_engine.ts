@@ -23,7 +23,7 @@ export class FakeEngine implements EngineApi {
   readonly images = new Set(["busybox"]);
   /** Images that can be pulled. */
   readonly registry = new Set<string>();
-  /** The original name of each image that got another tag, by the new name. */
+  /** For retagged images, maps the new name to the original name. */
   readonly #sources = new Map<string, string>();
   /** Architectures by image name. All other images are for amd64. */
   readonly architectures = new Map<string, string>();

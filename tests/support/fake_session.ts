@@ -13,7 +13,7 @@ export class FakeDispatcher implements SessionOpener {
   readonly sessions: FakeSession[] = [];
   /** If set, new sessions are refused with this message. */
   refusal: string | undefined;
-  /** Whether each session answers its first hello and acknowledges statuses by itself. */
+  /** Whether sessions automatically answer the first hello and acknowledge status updates. */
   polite = true;
   /** The newest status of each task, from all sessions. */
   readonly statuses = new Map<string, TaskStatus>();

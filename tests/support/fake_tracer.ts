@@ -10,8 +10,8 @@ export interface FakeSpan {
 }
 
 /**
- * Keeps all spans, with numbered ids. While `within` calls `run`, `current` returns the context of
- * the span, but only until `run` first waits for a promise.
+ * Records all spans, with sequential ids. Inside `within`, `current` returns the span's context,
+ * but only until the callback's first `await`.
  */
 export class FakeTracer implements Tracer {
   readonly spans: FakeSpan[] = [];

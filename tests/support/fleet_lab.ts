@@ -156,7 +156,7 @@ export class FleetLab {
     return await this.get<TaskRow[]>(host, `/v1.41/tasks?filters=${filters}`);
   }
 
-  /** The tasks by which the cluster reserves addresses for containers outside services. */
+  /** The attachment tasks, which reserve addresses for standalone containers. */
   async attachments(host = "h1"): Promise<AttachmentRow[]> {
     const filters = encodeURIComponent(JSON.stringify({ runtime: ["attachment"] }));
     return await this.get<AttachmentRow[]>(host, `/v1.41/tasks?filters=${filters}`);

@@ -70,8 +70,8 @@ export function linesOf(block: Block): string[] {
 }
 
 /**
- * Whether a test's source contains a line of the guide. In place of each word in `where`, the test
- * can have another text without spaces and quotes.
+ * Whether a test's source contains a line of the guide. Each word in `where` is a wildcard that
+ * matches any text without spaces or quotes.
  */
 export function hasLine(source: string, line: string, where: readonly string[]): boolean {
   const escape = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");

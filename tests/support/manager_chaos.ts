@@ -65,8 +65,8 @@ const FAULTS: Readonly<Record<string, Fault>> = {
 const clockFile = (lab: FleetLab, host: string) => `${lab.host(host).layout.folder}/clock`;
 
 /**
- * Starts an agent whose wall clock the test can change. Its monotonic clock continues, as when a
- * user sets the time.
+ * Starts an agent whose wall clock the test can change. The monotonic clock is unaffected, as when
+ * a user sets the system time.
  */
 async function startAgent(lab: FleetLab, host: string): Promise<void> {
   await lab.host(host).startAgent([BINARY], [], {
@@ -130,8 +130,8 @@ export async function managerChaos(
 async function form(lab: FleetLab): Promise<void> {
   for (const host of HOSTS) {
     await lab.host(host).stop("agent");
-    // libfaketime names its semaphores in /dev/shm by process id, and hosts have equal process ids.
-    // So each host needs its own /dev/shm.
+    // Give each host its own /dev/shm: libfaketime names its semaphores there by process id, and
+    // process ids collide between hosts.
     const script = "mkdir -p /dev/shm && mount -t tmpfs shm /dev/shm";
     assert.equal((await lab.host(host).exec(["sh", "-c", script])).code, 0);
     await Deno.writeTextFile(clockFile(lab, host), "+0s");
@@ -196,8 +196,9 @@ async function round(
 }
 
 /**
- * Assigns the faults to the leader and another host, because two faults on one host could not be
- * undone independently. A full disk is only possible on the host with the small disk.
+ * Assigns one fault to the leader and one to another host, because two faults on the same host
+ * could not be undone independently. The fault `full disk` always goes to the host with the small
+ * disk.
  */
 function victims(
   leader: string,

@@ -1,6 +1,6 @@
 import type { Clock } from "../../src/base/clock.ts";
 
-/** The longest chain of promise reactions that is run before the next timer. */
+/** Number of microtask turns to run before the next timer fires. */
 const TURNS = 200;
 
 /** A clock that only moves when the test says so, for code that waits with promises. */
@@ -57,7 +57,7 @@ export class ManualClock implements Clock {
     this.#now = Math.max(this.#now, until);
   }
 
-  /** Runs promise reactions that need no timer. */
+  /** Lets pending promise callbacks run, without firing any timer. */
   async settle(): Promise<void> {
     for (let i = 0; i < TURNS; i++) await Promise.resolve();
   }

@@ -19,9 +19,9 @@ const RETRY_MS = 100;
 const COMMAND_MS = 60_000;
 
 /**
- * Changes services, networks and nodes at random, and causes faults on nodes. Regularly undoes the
- * faults and waits until the networks are in the expected state, which is determined without any
- * code of fleet.
+ * Changes services, networks and nodes at random, and causes faults on nodes. Periodically undoes
+ * the faults and waits until the networks are in the expected state. That state is computed
+ * independently of fleet's code.
  * @returns the number of comparisons
  */
 export async function networkChaos(
@@ -66,8 +66,8 @@ async function settled(lab: FleetLab): Promise<void> {
     try {
       wrong = [...await unfinished(lab), ...await networkDifferences(lab, HOSTS)];
     } catch (error) {
-      // The inspection of a container fails if the container has ended since it was listed. The
-      // cluster has not settled then.
+      // Inspecting a container fails if it has exited since it was listed. That means the cluster
+      // has not settled yet.
       wrong = [String(error)];
     }
     return wrong.length === 0;
@@ -172,9 +172,8 @@ class Chaos {
     const name = this.#one([...this.#networks].filter((candidate) => !used.has(candidate)));
     if (name === undefined) return undefined;
     this.#networks.delete(name);
-    // The network cannot be removed while tasks of a removed service are still ending on it, so
-    // repeat the command. If it keeps failing, the tasks may be on an unreachable node, so undo the
-    // faults first.
+    // Retry, because the network stays in use until the tasks of removed services have stopped. If
+    // that never happens, the tasks may be on an unreachable node: undo the faults and try again.
     const passing = /in use|connect|leader/i;
     const remove = () => this.#tryOften(["network", "rm", name], passing, COMMAND_MS);
     await remove().catch(async () => {
@@ -253,7 +252,7 @@ class Chaos {
     return `kill a container on ${host}`;
   }
 
-  /** Runs a container outside services on a network. The container ends at once. */
+  /** Runs a standalone container on a network. The container exits immediately. */
   async #guest(): Promise<string | undefined> {
     const network = this.#one(this.#networks);
     if (network === undefined || this.#heal.size > 0) return undefined;

@@ -221,8 +221,8 @@ async function balancerDifferences(
 const chainOf = (vip: string) => `vip-${vip.replaceAll(".", "-")}`;
 
 /**
- * Resolves the names of all services in one container of each network on a host, except `ingress`.
- * Returns a sentence for each wrong answer.
+ * For each of a host's networks except `ingress`, resolves all service names from one container.
+ * Returns a message for each wrong answer.
  */
 async function nameDifferences(
   lab: FleetLab,

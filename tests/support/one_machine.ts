@@ -53,12 +53,12 @@ export class OneMachine {
   checkEngine: () => Promise<void> = () => Promise.resolve();
   /** Resolves when the agent has its first session. */
   registered: Promise<void> = Promise.resolve();
-  /** The interface to the node that the last started agent received. */
+  /** The `AgentHost` that was passed to the most recently started agent. */
   agentHost: AgentHost | undefined;
   role: Role = "worker";
   /**
-   * Whether authenticated calls go to this node's own routes, which only a manager has, instead of
-   * the other cluster's manager.
+   * If set, authenticated calls go to this node's own manager routes instead of to the other
+   * cluster's manager.
    */
   callsItself = false;
   readonly #routes = new Map<string, Parameters<RouteTable["route"]>[2]>();

@@ -4,8 +4,8 @@ export interface OpenIdServer extends AsyncDisposable {
   /** The claims of the person who logs in next. */
   claims: Record<string, unknown>;
   /**
-   * What is wrong with the next login: claims that were changed after signing, another key, another
-   * nonce, or details of another person. Empty for a correct login.
+   * What to forge in the next login: claims altered after signing, a wrong key, a wrong nonce, or
+   * another person's details. Empty for a valid login.
    */
   forge: "" | "claims" | "key" | "nonce" | "person";
 }
@@ -67,8 +67,8 @@ export async function openIdServer(): Promise<OpenIdServer> {
           const { kty, crv, x, y } = await crypto.subtle.exportKey("jwk", keys.publicKey);
           return Response.json({ keys: [{ kty, crv, x, y, kid: "1", alg: "ES256", use: "sig" }] });
         }
-        // This route returns all claims of the person. As with some providers, the ID token
-        // contains only `sub` of them.
+        // Only this route returns all of the person's claims. As with some real providers, the ID
+        // token identifies the person only by `sub`.
         case "/userinfo":
           return request.headers.get("authorization") === "Bearer access"
             ? Response.json(self.forge === "person" ? { ...self.claims, sub: "x" } : self.claims)

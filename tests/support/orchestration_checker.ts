@@ -84,8 +84,8 @@ export class OrchestrationChecker {
     const tasks = [...this.#store.tasksOfService(serviceId)].filter((task) =>
       placeOf(task) === place && !isTerminal(task.Status.State) && !this.#strays.has(task.ID)
     );
-    // The mark `Relocate` disappears with the old task, but the new task may be moving on already.
-    // So the slot counts as moving until only one task is left.
+    // Treat the slot as moving until only one task is left. Checking `Relocate` is not enough: that
+    // mark disappears with the old task, when the new task may already be moving again.
     if (tasks.length < 2) this.#moving.delete(slot);
     else if (tasks.some(({ Relocate }) => Relocate)) this.#moving.add(slot);
     const programs = tasks.filter(hasProgram);
@@ -95,8 +95,8 @@ export class OrchestrationChecker {
   }
 
   /**
-   * Notes whether the service uses start-first. The note outlives the service, because the service
-   * can be removed in the middle of an update.
+   * Records whether the service uses start-first. The record is kept after the service is removed,
+   * because that can happen in the middle of an update.
    */
   #noteOrder({ ID, Spec }: Service): void {
     const orders = [updateConfigOf(Spec, false).Order, updateConfigOf(Spec, true).Order];

@@ -292,8 +292,8 @@ export function giveRoom(cluster: TestCluster, name: string): void {
 }
 
 /**
- * For each pick, an agent does one step of the picked task, and then the decision logic of the
- * leader runs once. Half a second passes after each pick that is a multiple of 7.
+ * For each number in `picks`, advances the selected task by one agent step, then runs the leader's
+ * decision logic once. If the number is a multiple of 7, the clock also advances by 500 ms.
  */
 export async function takeTurns(
   cluster: TestCluster,

@@ -36,8 +36,8 @@ const ZONES = [
 const known = new Map<string, readonly number[]>();
 
 /**
- * The due times from two days before the clock changes until two days after, in milliseconds since
- * 1970. They are calculated without fleet's own code for schedules.
+ * The due times within two days of the daylight saving change, in milliseconds since 1970. They are
+ * calculated independently of fleet's scheduling code.
  */
 function dueTimes(rule: Rule, zone: string, change: string): readonly number[] {
   const key = `${rule.text} ${zone} ${change}`;
@@ -78,10 +78,10 @@ export interface TrialResult {
 }
 
 /**
- * Simulates 30 hours in which the clock changes to or from summer time. Many leaders are lost after
- * they have decided about a due run, their successors' clocks are wrong by up to 2 s, and sometimes
- * the cluster is off for hours. Throws unless every due time causes one run, or one remark that the
- * run was skipped or missed.
+ * Simulates 30 hours around a daylight saving change. Leaders often fail right after deciding on a
+ * due run, new leaders' clocks are off by up to 2 s, and sometimes the cluster is down for hours.
+ * Throws unless every due time produces either one run or one remark that the run was skipped or
+ * missed.
  */
 export async function scheduleTrial(seed: number): Promise<TrialResult> {
   const random = new SeededRandom(seed);
@@ -121,8 +121,8 @@ export async function scheduleTrial(seed: number): Promise<TrialResult> {
     if (nextMs > endMs) break;
     cluster.nowMs = chance(random, 0.05) ? nextMs + between(random, 0, 5 * HOUR_MS) : nextMs;
     if (chance(random, 0.7)) {
-      // The leader is lost after its decision. The decision is never stored, or stored at once, or
-      // stored after the decision of the next leader.
+      // The leader fails right after deciding. Its decision is either lost, committed at once, or
+      // committed only after the next leader's decision.
       result.leadersLost++;
       const { changes } = orchestrate(
         { view: cluster.store, nowMs: cluster.nowMs, newId: () => cluster.newId() },
@@ -151,8 +151,8 @@ export async function scheduleTrial(seed: number): Promise<TrialResult> {
 }
 
 /**
- * Checks one change of a service. `Schedule.After` is the time until which due times are decided.
- * Each due time that `After` passes with this change must have caused a run or a remark.
+ * Checks one change to a service. `Schedule.After` is a watermark: all due times up to it have been
+ * handled. Each due time that the watermark moves past must have produced a run or a remark.
  */
 function account(
   due: readonly number[],

@@ -2,8 +2,8 @@ import { FakeAgent, refusal } from "../../cli/testing/fake_agent.ts";
 import type { SeenRequest } from "../../cli/testing/fake_agent.ts";
 
 /**
- * Answers like an empty cluster to a client that deploys a stack. Only the network `host` exists,
- * and a search for secrets or configs by name finds all of them. Ids are `id-NAME`.
+ * Simulates an empty cluster for a client that deploys a stack. Only the network `host` exists, but
+ * looking up a secret or config by name always succeeds. Ids are `id-NAME`.
  */
 export function emptyCluster(request: SeenRequest): Response | unknown {
   const { method, path, body, query } = request;

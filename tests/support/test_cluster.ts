@@ -22,8 +22,8 @@ import type { Change } from "../../src/model/view.ts";
 
 export const EPOCH_MS = Date.UTC(2026, 0, 1);
 /**
- * More rounds than any correct decision needs; reaching this means that two parts keep undoing each
- * other's changes.
+ * Upper bound on the rounds needed to settle. Reaching it means that two control loops keep undoing
+ * each other's changes.
  */
 const MAX_ROUNDS = 500;
 /** Limit for the changes in one transaction, as in the control loop. */

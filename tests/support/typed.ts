@@ -1,9 +1,9 @@
 import { BINARY } from "./fleet_lab.ts";
 
 /**
- * Writes a command `fleet` into `folder`, for the beginning of the PATH. It runs the compiled
- * executable and uses the lab `name` by default, so that tests can run lines of the guide
- * unchanged.
+ * Writes a `fleet` wrapper script into `folder`, which the caller prepends to PATH. The wrapper
+ * runs the compiled executable with `name` as the default lab, so that tests can run lines of the
+ * guide unchanged.
  */
 export async function writeFleetOfLab(folder: string, name: string): Promise<void> {
   await Deno.mkdir(folder, { recursive: true });

@@ -5,17 +5,16 @@ import { messageOf } from "../../src/base/errors.ts";
 /** Long enough for a change of leader or the start of a container on a busy machine. */
 const PATIENCE_MS = 60_000;
 /**
- * After each check, the test pauses for twice as long as the check took, but at most for this time.
- * Most checks start a program. Without the pause, waiting tests would take the processors from
- * tests that work.
+ * Cap on the pause after each check, which is otherwise twice the check's duration. Most checks
+ * spawn a process, so polling without a pause would starve other tests of CPU.
  */
 const MAX_PAUSE_MS = 400;
 
 /**
  * Waits until `ready` returns true. If `ready` throws, for example because a command fails without
  * a leader, the check is repeated. A failed assertion ends the wait at once.
- * @throws FleetError timeout, naming `what`; if the last check threw, an Error with both messages;
- * the assertion's error
+ * @throws the error of a failed assertion, or a timeout FleetError that names `what`. If the last
+ * check before the timeout threw, a plain Error with both messages is thrown instead.
  */
 export async function until(
   what: string,

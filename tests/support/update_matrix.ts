@@ -137,8 +137,8 @@ async function failedAsTold(
   if (action === "rollback") {
     return await lab.converged(name, global ? 3 : REPLICAS, SETTLE_MS, host);
   }
-  // A killed leader ends no container, so tasks that the paused update did not reach must still
-  // run.
+  // Killing the leader stops no containers, so tasks that the paused update has not reached must
+  // still be running.
   if (action === "pause" && order === "start-first" && event === "leader killed") {
     const running = (await lab.running(name, host)).length;
     if (running >= 1) return;

@@ -83,7 +83,8 @@ class Visitor {
       }
       if (/^connection: close/im.test(text) || ++this.#requests % MAX_REQUESTS === 0) this.close();
     } catch (error) {
-      // The time limit has closed the connection, not the server, so `ask` must not try again.
+      // If our own timeout closed the connection, throw a different error so that `ask` does not
+      // retry.
       throw late.signal.aborted ? new Error(`no answer in ${TIMEOUT_MS / 1_000} s`) : error;
     } finally {
       clearTimeout(timer);
@@ -93,7 +94,7 @@ class Visitor {
   async #open(signal: AbortSignal): Promise<Deno.TlsConn> {
     const plain = await Deno.connect({ hostname: this.#address, port: 443, signal });
     const secure = await Deno.startTls(plain, { hostname: this.#site, caCerts: [this.#root] });
-    // Keep the connection before the handshake, so that the time limit can close it.
+    // Store the connection before the handshake, so that the timeout can close it.
     this.#connection = secure;
     await secure.handshake();
     return secure;

@@ -9,7 +9,7 @@ import type { LoadPlace } from "./http_load.ts";
 export interface SocketsResult {
   /** Number of sockets that were open at the end. */
   readonly open: number;
-  /** For each socket that was cut, the time since all sockets were open, in ms. */
+  /** When each dropped socket was closed, in ms since all sockets were opened. */
   readonly cutAfterMs: readonly number[];
 }
 

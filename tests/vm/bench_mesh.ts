@@ -47,7 +47,7 @@ await withVmCluster(async (lab, vm1, vm2) => {
           patient,
         ),
     );
-    // The first round does not count, because the emulator still translates new code.
+    // The first round is a warm-up, during which the emulator is still translating new code.
     for (let round = 0; round <= ROUNDS; round++) {
       const { stdout, stderr } = await capture(
         lab.network.enter([

@@ -1,7 +1,7 @@
 /**
  * Loads the settings that `src/core/network` writes for IPVS, nftables and ESP into Debian's
- * kernel, without engine or agent. Network namespaces take the place of tasks, and clients on the
- * machines' network take the place of outside clients. The test is fast, and covers both backends.
+ * kernel, without engine or agent. Network namespaces stand in for tasks, and external requests
+ * come from the virtual machines' network. The test is fast, and covers both backends.
  */
 import assert from "node:assert/strict";
 import { deriveKey } from "../../src/adapters/network/esp_host.ts";
@@ -193,7 +193,7 @@ async function contract(t: Deno.TestContext, lab: VmLab, mesh: MeshKind): Promis
   );
 }
 
-/** Measures IPVS with the thousand services with which `tests/bench/mesh.ts` measures nftables. */
+/** Measures IPVS with the same thousand services that `tests/bench/mesh.ts` uses for nftables. */
 async function thousand(t: Deno.TestContext, machine: VirtualMachine): Promise<void> {
   await t.step(
     "ipvs: a thousand services with ten tasks each are applied completely, and so is a change of one task",

@@ -98,8 +98,8 @@ Deno.test("three new nodes run fleet as a system service on real kernels", async
         await vm1.must(`fleet init --advertise-addr ${vm1.address}`);
         const token = (await vm1.must("fleet join-token -q worker")).trim();
         await vm2.must(`fleet join --token ${token} ${vm1.address}:2377`);
-        // The third machine gets fleet over SSH. On this machine, too, fleet must be a service that
-        // starts at boot.
+        // Install fleet on the third machine over SSH. This must also set up a service that starts
+        // at boot.
         await vm1.must(
           "mkdir -p /root/.ssh; ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519; echo 'StrictHostKeyChecking no' >/root/.ssh/config",
         );

@@ -14,7 +14,7 @@ const LONGEST_S = 900;
 const HEAD_BYTES = 24;
 
 /**
- * The text of a packet that is sent at the end. Once this text is in the capture file, all earlier
+ * Payload of a marker packet that is sent last. Once it appears in the capture file, all earlier
  * packets are there, too.
  */
 const LAST = "fleet-last-packet";

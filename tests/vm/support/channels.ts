@@ -8,7 +8,7 @@ export class Channels {
   readonly #machine: string;
   readonly #idle: Deno.UnixConn[] = [];
   readonly #waiting: PromiseWithResolvers<Deno.UnixConn>[] = [];
-  /** Number of shells that can run scripts, now or after their present script. */
+  /** Number of usable shells, whether idle or busy. */
   #usable = 0;
 
   constructor(machine: string) {

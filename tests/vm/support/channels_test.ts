@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Channels } from "./channels.ts";
 
-/** Calls `use` with channels to two shells, which `shells` plays. */
+/** Calls `use` with channels to two fake shells. The test acts as the shells through `shells`. */
 async function withShells(
   use: (channels: Channels, shells: readonly Deno.UnixConn[]) => Promise<void>,
 ): Promise<void> {

@@ -19,9 +19,8 @@ import { waiting } from "./waiting.ts";
 const CHANGES = 25;
 const MOST_REPLICAS = 4;
 /**
- * Time limit for removing a dead task from IPVS. Every 10 s, the agent compares the kernel with the
- * desired state, which would also remove the task. The limit is shorter, so that the test does not
- * simply wait for this comparison.
+ * Time limit for removing a dead task from IPVS. It is shorter than the agent's 10 s audit
+ * interval, so that the test does not just wait for the next audit to remove the task.
  */
 const AT_ONCE_MS = 9_000;
 const SERVE = "/busybox sh -c '/busybox hostname >/index.html; exec /busybox httpd -f -p 80 -h /'";
@@ -35,8 +34,8 @@ async function ask({ network }: VmLab, target: string, count: number): Promise<s
 }
 
 /**
- * Waits until `target` answers. IPVS knows a new service before the nftables rules lead packets to
- * it, so the first requests can fail.
+ * Waits until `target` answers. The first requests can fail, because a new service appears in IPVS
+ * before the nftables rules route packets to it.
  */
 async function answered({ network }: VmLab, target: string): Promise<void> {
   await waiting(`${target} answers`, async () => {
@@ -98,8 +97,8 @@ const reals = (count: number) =>
   } .* -w 1$')" = ${count} ]`;
 
 /**
- * A server in Perl. By UDP at port 9000 and by SCTP at 9101, it returns each message with the name
- * of the protocol. By TCP at port 9102 and by SCTP at 9103, it sends the client's address.
+ * A Perl server. On UDP port 9000 and SCTP port 9101, it echoes each message with the protocol's
+ * name. On TCP port 9102 and SCTP port 9103, it replies with the client's address.
  */
 const TALKER = `use Socket;
 for my $who ([6, 9102], [132, 9103]) {
@@ -163,8 +162,9 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
     for (const client of [vm1, vm2]) {
       for (const address of ["127.0.0.1", vm1.address, vm2.address]) {
         const said = await client.must(
-          // Send several requests per task. nftables balances clients on 127.0.0.1, and an audit
-          // restarts this round robin at the first task.
+          // Send several requests per task, so that each task is reached even if the round robin
+          // restarts. nftables balances requests to 127.0.0.1, and each audit resets it to the
+          // first task.
           `for i in 1 2 3 4 5 6 7 8 9; do curl -sS -m 60 http://${address}:8080/index.html; done`,
           patient,
         );
@@ -182,7 +182,7 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
     const chi = [...counts.values()].reduce((sum, n) => sum + (n - expected) ** 2 / expected, 0);
     console.log(`    chi-square ${chi.toFixed(3)}: ${[...counts.values()].join(", ")}`);
     assert.equal(counts.size, 3);
-    // The distribution counts as even below the 95 % quantile of chi-square, with two degrees of
+    // Chi-square test for an even distribution: 5.99 is the 95 % quantile for two degrees of
     // freedom.
     assert(chi < 5.99, `chi-square ${chi}: ${[...counts.values()]}`);
   });

@@ -10,9 +10,9 @@ import type { SystemImage } from "./system_image.ts";
 const CACHE = fromRoot("dist/cache/vm-lean-2");
 
 /**
- * The system of machines that need Debian's kernel but no service manager. They share the root
- * folder of the tests' machine, with its engine and other programs, and write to memory only. So
- * only the kernel and an initial RAM disk have to be prepared.
+ * A system image for virtual machines that need Debian's kernel but no service manager. They share
+ * the host's root file system, including its engine and other programs, and write only to memory.
+ * So only the kernel and an initial RAM disk have to be prepared.
  */
 export async function leanImage(): Promise<SystemImage> {
   const kernelPackage = await newestKernelPackage();
@@ -36,8 +36,7 @@ export async function leanImage(): Promise<SystemImage> {
 /** Folders that start empty in each virtual machine, without the files of the tests' machine. */
 const OWN_FOLDERS = [
   ...["run", "srv", "root", "etc/docker", "etc/fleet"],
-  // The engine cannot store its layers on an overlay file system, which the rest of the machine
-  // uses.
+  // The rest of the machine runs on overlayfs, on which the engine cannot store its layers.
   ...["var/lib/docker", "var/lib/containerd", "var/lib/fleet"],
 ].join(" ");
 const COMMON_FOLDERS = "tmp var/tmp";

@@ -23,13 +23,13 @@ const DISK_BYTES = 6 * 1024 ** 3;
 const BOOT_TIMEOUT_MS = 180_000;
 const COMMAND_TIMEOUT_MS = 180_000;
 /**
- * A processor with AES instructions, but without AVX and fast string instructions. Programs prefer
- * those where they exist, and QEMU emulates them slowly.
+ * A CPU model with AES instructions, but no AVX or fast string instructions. Programs use the
+ * latter two whenever they are available, and QEMU emulates them slowly.
  */
 const PROCESSOR = "Westmere";
 /**
- * Turns off the kernel's protections against attacks, which only cost time in a test. With random
- * addresses, for example, QEMU translates a program's code again at each start.
+ * Turns off the kernel's protections against attacks, which only cost time in a test. For example,
+ * ASLR makes QEMU translate a program's code again on every start.
  */
 const FAST_KERNEL = "mitigations=off init_on_alloc=0 norandmaps";
 

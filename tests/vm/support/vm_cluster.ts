@@ -8,8 +8,8 @@ import { VM_PREFIX } from "./vm_network.ts";
 import { waiting } from "./waiting.ts";
 
 /**
- * Time limit for a wait. It is long, because an emulated machine on a busy host can take minutes
- * for the work of a second.
+ * Time limit for a wait. It is long, because an emulated machine on a busy host can take minutes to
+ * do what normally takes a second.
  */
 export const PATIENCE_MS = 300_000;
 /** A container image with only a static busybox, as /busybox and /bin/sh. */

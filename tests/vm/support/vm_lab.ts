@@ -27,8 +27,8 @@ export async function withVms(
   const network = await VmNetwork.create();
   stack.defer(() => network.remove());
   const { share, memoryMb = 1536 } = options;
-  // Emulated processors that share a real one wait for each other's locks. With two processors
-  // each, two machines on two cores took twice as long to boot.
+  // Avoid overcommitting the host's cores: virtual CPUs that share a core stall on each other's
+  // locks. On two cores, two machines took twice as long to boot with two CPUs each.
   const processors = Math.max(1, Math.floor(navigator.hardwareConcurrency / options.count));
   const started = await Promise.allSettled(
     Array.from({ length: options.count }, (_, i) =>

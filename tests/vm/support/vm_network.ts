@@ -1,10 +1,7 @@
 import { capture, isAlive, must } from "../../../src/adapters/lab_hosts/process.ts";
 import type { CaptureOptions, Output } from "../../../src/adapters/lab_hosts/process.ts";
 
-/**
- * Prefix of the names of namespaces and temporary folders. The id of the process that creates them
- * follows.
- */
+/** Name prefix for namespaces and temporary folders. The creator's process id is appended. */
 export const VM_PREFIX = "fleet-vm-";
 
 /**
