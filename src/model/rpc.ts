@@ -96,6 +96,12 @@ export interface CallOptions {
   readonly timeoutMs?: number;
 }
 
+export interface OpenOptions {
+  readonly signal?: AbortSignal;
+  /** How many bytes the server can send ahead of the reader. Default 256 KiB. */
+  readonly windowBytes?: number;
+}
+
 /** The calling side of a connection. */
 export interface RpcCaller {
   /**
@@ -116,7 +122,7 @@ export interface RpcCaller {
    * Opens a stream without waiting for the server. If the server refuses the stream, the stream
    * fails.
    */
-  open(route: string, meta?: unknown, options?: { signal?: AbortSignal }): RpcStream;
+  open(route: string, meta?: unknown, options?: OpenOptions): RpcStream;
   close(): void;
 }
 

@@ -1,6 +1,6 @@
 import type { Clock } from "../base/clock.ts";
 import { FleetError } from "../base/errors.ts";
-import type { RpcCaller, RpcDialer, RpcStream } from "../model/rpc.ts";
+import type { OpenOptions, RpcCaller, RpcDialer, RpcStream } from "../model/rpc.ts";
 
 /**
  * Maximum number of streams on one connection. It is below the receiving node's limit
@@ -57,6 +57,7 @@ export class BulkStreams {
     route: string,
     meta: unknown,
     signal: AbortSignal,
+    options: Pick<OpenOptions, "windowBytes"> = {},
   ): Promise<BulkStream> {
     signal.throwIfAborted();
     const shared = this.#withRoom(target);
@@ -68,7 +69,7 @@ export class BulkStreams {
     };
     try {
       const caller = await shared.connected;
-      return { stream: caller.open(route, meta, { signal }), release };
+      return { stream: caller.open(route, meta, { ...options, signal }), release };
     } catch (error) {
       release();
       throw error;

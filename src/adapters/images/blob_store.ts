@@ -5,7 +5,7 @@ import { isDigest } from "../../model/image.ts";
 import { largePieces } from "./large_pieces.ts";
 
 /** Bytes of a file that are read at a time. */
-const READ_BYTES = 256 * 1024;
+const READ_BYTES = 1024 * 1024;
 /**
  * Bytes that are written at a time. Engines send pieces of 32 KiB, and each write wakes up another
  * thread and the nodes that copy the upload.
@@ -104,7 +104,8 @@ export class BlobStore {
   }
 
   /**
-   * The file's bytes from `offset` up to, but not including, `end`.
+   * The file's bytes from `offset` up to, but not including, `end`. The pieces share one buffer, so
+   * each is only valid until the next one is requested.
    * @throws FleetError not-found; invalid if `digest` is not a digest
    */
   async *read(digest: string, offset = 0, end = Infinity): AsyncGenerator<Uint8Array> {
@@ -117,10 +118,9 @@ export class BlobStore {
     }
     try {
       if (offset > 0) await file.seek(offset, Deno.SeekMode.Start);
-      for (let left = end - offset; left > 0;) {
-        // A new buffer each time, because readers keep what they got.
-        const buffer = new Uint8Array(Math.min(READ_BYTES, left));
-        const count = await file.read(buffer);
+      const buffer = new Uint8Array(Math.min(READ_BYTES, (await file.stat()).size));
+      for (let left = end - offset; left > 0 && buffer.length > 0;) {
+        const count = await file.read(buffer.subarray(0, left));
         if (count === null) return;
         left -= count;
         yield buffer.subarray(0, count);
@@ -243,16 +243,17 @@ export class BlobStore {
 
   /**
    * Yields an upload's bytes from its beginning, and waits for further ones until the upload ends.
+   * The pieces share one buffer, as in {@link read}.
    * @throws FleetError not-found; unavailable if the upload fails or is abandoned
    */
   async *follow(id: string): AsyncGenerator<Uint8Array> {
     const upload = this.#find(id);
     const file = await Deno.open(upload.path);
     try {
+      const buffer = new Uint8Array(READ_BYTES);
       for (let at = 0;;) {
         if (at < upload.size) {
-          const buffer = new Uint8Array(Math.min(READ_BYTES, upload.size - at));
-          const count = await file.read(buffer);
+          const count = await file.read(buffer.subarray(0, upload.size - at));
           if (count === null) throw new FleetError("unavailable", "a part of the upload is lost");
           at += count;
           yield buffer.subarray(0, count);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { writeAll } from "../../base/duplex.ts";
 import { silentLogger } from "../../base/log.ts";
 import { serveLoopback } from "./loopback.ts";
@@ -70,15 +71,35 @@ Deno.test("an upload that breaks off fails, and aborts its request", { ignore },
 });
 
 Deno.test("a download that the client gives up is cancelled", { ignore }, async () => {
-  const cancelled = Promise.withResolvers<void>();
-  const endless = new ReadableStream<Uint8Array>({
-    pull: (controller) => controller.enqueue(new Uint8Array(MIB)),
-    cancel: () => cancelled.resolve(),
-  });
-  await using given = await served(() => new Response(endless));
-  await (await fetch(`http://127.0.0.1:${given.port}/v2/`)).body!.cancel();
-  await cancelled.promise;
+  for (const kind of [{}, { type: "bytes" }]) {
+    const cancelled = Promise.withResolvers<void>();
+    const endless = new ReadableStream<Uint8Array>({
+      ...kind,
+      pull: (controller) => controller.enqueue(new Uint8Array(MIB)),
+      cancel: () => cancelled.resolve(),
+    });
+    await using given = await served(() => new Response(endless));
+    await (await fetch(`http://127.0.0.1:${given.port}/v2/`)).body!.cancel();
+    await cancelled.promise;
+  }
 });
+
+Deno.test(
+  "a download that is larger than the server's buffer arrives unchanged",
+  { ignore },
+  async () => {
+    const sent = randomBytes(9 * MIB + 1);
+    const body = new ReadableStream({
+      type: "bytes",
+      start(controller) {
+        controller.enqueue(new Uint8Array(sent));
+        controller.close();
+      },
+    });
+    await using given = await served(() => new Response(body));
+    assert(sent.equals(await (await fetch(`http://127.0.0.1:${given.port}/v2/`)).bytes()));
+  },
+);
 
 Deno.test("a port that is in use is reported as the registry's problem", async () => {
   await using given = await served(() => new Response());

@@ -2,6 +2,9 @@ import { createServer } from "node:http";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { pipeline } from "node:stream/promises";
 
+/** Size of the buffer through which a response body is sent. */
+const SEND_BYTES = 1024 * 1024;
+
 /** Answers a request. `client` is the other end of the request's connection. */
 export type StreamingHandler = (
   request: Request,
@@ -54,8 +57,44 @@ async function answer(
   incoming.resume();
   outgoing.statusCode = response.status;
   for (const [name, value] of response.headers) outgoing.setHeader(name, value);
-  if (response.body) await pipeline(response.body.values(), outgoing);
-  else outgoing.end();
+  if (!response.body) return void outgoing.end();
+  const reader = byteReader(response.body);
+  if (reader) await send(reader, outgoing, ended.signal);
+  else await pipeline(response.body.values(), outgoing);
+}
+
+/** A reader that fills the caller's buffer; undefined if the body is not a byte stream. */
+function byteReader(body: ReadableStream<Uint8Array>): ReadableStreamBYOBReader | undefined {
+  try {
+    return body.getReader({ mode: "byob" });
+  } catch {
+    return undefined;
+  }
+}
+
+/** Sends a body through one buffer. A new buffer for each piece would double the CPU time. */
+async function send(
+  reader: ReadableStreamBYOBReader,
+  outgoing: ServerResponse,
+  ended: AbortSignal,
+): Promise<void> {
+  let written = Promise.withResolvers<void>();
+  // The callback of a write is not called if the client disconnects.
+  ended.addEventListener("abort", () => written.resolve());
+  let buffer = new Uint8Array(SEND_BYTES);
+  try {
+    while (!ended.aborted) {
+      const { done, value } = await reader.read(buffer);
+      if (ended.aborted) return;
+      if (done) return void outgoing.end();
+      written = Promise.withResolvers<void>();
+      outgoing.write(value, () => written.resolve());
+      await written.promise;
+      buffer = new Uint8Array(value.buffer);
+    }
+  } finally {
+    await reader.cancel();
+  }
 }
 
 function requestOf(incoming: IncomingMessage, signal: AbortSignal): Request {

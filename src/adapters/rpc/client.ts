@@ -6,6 +6,7 @@ import type {
   CallOptions,
   CredentialsSource,
   DialOptions,
+  OpenOptions,
   Peer,
   RpcCaller,
   RpcDialer,
@@ -229,10 +230,10 @@ class RpcClient implements RpcCaller {
     }
   }
 
-  open(route: string, meta?: unknown, options: { signal?: AbortSignal } = {}): RpcStream {
+  open(route: string, meta?: unknown, options: OpenOptions = {}): RpcStream {
     options.signal?.throwIfAborted();
     const stream = this.connection.open(route, meta);
-    stream.widen();
+    stream.widen(options.windowBytes);
     const { signal } = options;
     if (signal) {
       const onAbort = () => stream.cancel(...cancelWords(signal));

@@ -234,8 +234,8 @@ export class MuxStream implements RpcStream {
    * Raises the receive window from its initial size. Unary calls keep the initial size, because
    * their bodies are rarely larger.
    */
-  widen(): void {
-    this.#window = this.#host.limits.windowBytes;
+  widen(bytes: number = this.#host.limits.windowBytes): void {
+    this.#window = bytes;
     this.#grant();
   }
 

@@ -1,4 +1,4 @@
-import { upTo } from "./bytes.ts";
+import { byteStream, upTo } from "./bytes.ts";
 import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";
 
@@ -33,5 +33,5 @@ export async function getBlob(
   const bytes = own === undefined
     ? upTo(cluster.read(digest, start, signal), end - start)
     : files.read(digest, start, end);
-  return new Response(ReadableStream.from(bytes), described);
+  return new Response(byteStream(bytes), described);
 }

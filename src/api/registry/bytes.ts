@@ -1,6 +1,9 @@
 import { inOnePiece } from "../../base/one_piece.ts";
 import { FleetError } from "../../base/errors.ts";
 
+/** Size of the chunks for a reader that brings no buffer of its own. */
+const DEFAULT_READ_BYTES = 64 * 1024;
+
 export function bodyOf(request: Request): AsyncIterable<Uint8Array> {
   return request.body ?? inOnePiece(new Uint8Array(0));
 }
@@ -18,6 +21,38 @@ export async function* upTo(
   }
 }
 
+/**
+ * A response body that copies the pieces into its reader's buffer. So `bytes` can reuse its own
+ * buffer, and a reader that does the same transfers a layer without allocating memory.
+ */
+export function byteStream(bytes: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
+  const pieces = bytes[Symbol.asyncIterator]();
+  let rest: Uint8Array = new Uint8Array(0);
+  return new ReadableStream({
+    type: "bytes",
+    autoAllocateChunkSize: DEFAULT_READ_BYTES,
+    async pull(controller) {
+      while (rest.length === 0) {
+        const { done, value } = await pieces.next();
+        if (done) {
+          controller.close();
+          return controller.byobRequest?.respond(0);
+        }
+        rest = value;
+      }
+      // There is no request if the reader has cancelled the stream in the meantime.
+      const request = controller.byobRequest;
+      if (!request?.view) return;
+      const { buffer, byteOffset, byteLength } = request.view;
+      const part = rest.subarray(0, byteLength);
+      new Uint8Array(buffer, byteOffset).set(part);
+      rest = rest.subarray(part.length);
+      request.respond(part.length);
+    },
+    cancel: async () => void await pieces.return?.(),
+  });
+}
+
 /** All bytes at once. @throws FleetError invalid when there are more than `maxBytes` */
 export async function whole(
   bytes: AsyncIterable<Uint8Array>,
@@ -30,7 +65,7 @@ export async function whole(
     if (size > maxBytes) {
       throw new FleetError("invalid", `a manifest has at most ${maxBytes} bytes`);
     }
-    pieces.push(piece);
+    pieces.push(piece.slice());
   }
   const all = new Uint8Array(size);
   let offset = 0;

@@ -3,6 +3,7 @@ import type { FoundImage, PushedImage } from "../../model/image.ts";
 /** The files of images on this node. */
 export interface ImageFiles {
   size(digest: string): Promise<number | undefined>;
+  /** Each piece is only valid until the next one is requested. */
   read(digest: string, offset?: number, end?: number): AsyncIterable<Uint8Array>;
   begin(): Promise<string>;
   uploaded(id: string): number | undefined;
@@ -22,7 +23,7 @@ export interface ClusterImages {
   tags(name: string, signal: AbortSignal): Promise<readonly string[]>;
   /** Size of a file that another node has. */
   size(digest: string, signal: AbortSignal): Promise<number | undefined>;
-  /** A file from a node that has it. */
+  /** A file from a node that has it. Each piece is only valid until the next one is requested. */
   read(digest: string, offset: number, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /**
    * Makes another node copy an upload while this node still receives it. Never fails, because

@@ -57,7 +57,10 @@ export interface NeededImages {
   readonly images: readonly string[];
 }
 
-/** Access to the files of images on a node's disk. */
+/**
+ * Access to the files of images on a node's disk. A piece from `read` or `follow` is only valid
+ * until the next one is requested.
+ */
 export interface StoredFiles {
   size(digest: string): Promise<number | undefined>;
   read(digest: string, offset?: number): AsyncIterable<Uint8Array>;

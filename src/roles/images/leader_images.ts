@@ -38,6 +38,8 @@ import { ImageCopies } from "./copies.ts";
 import { EarlyCopies } from "./early_copies.ts";
 import type { CopiesOptions } from "./copies.ts";
 
+/** Size of the messages that carry a file. Each fits into one frame, so nothing is reassembled. */
+const MESSAGE_BYTES = 64 * 1024;
 type ImageMethod = "image.put" | "image.place" | "image.remove";
 
 export interface LeaderImagesOptions extends Omit<CopiesOptions, "copy" | "forget" | "leaderId"> {
@@ -118,7 +120,11 @@ export class LeaderImages {
     const bytes = upload === undefined
       ? this.read(peer.nodeId, digest, offset, stream.signal)
       : this.follow(peer.nodeId, upload, stream.signal);
-    for await (const piece of bytes) await stream.send(piece);
+    for await (const piece of bytes) {
+      for (let at = 0; at < piece.length; at += MESSAGE_BYTES) {
+        await stream.send(piece.subarray(at, at + MESSAGE_BYTES));
+      }
+    }
   }
 
   /**

@@ -6,6 +6,12 @@ import type { Running } from "../node/running.ts";
 import type { ImageCall } from "./calls.ts";
 
 /**
+ * How far the leader can send ahead of this node's reader. The leader reads files in pieces of 1 MiB,
+ * and can send a whole piece without waiting for this node.
+ */
+const WINDOW_BYTES = 1536 * 1024;
+
+/**
  * Opens streams to the leader. Workers remember the leader's address, and look for the leader again
  * after a failure.
  */
@@ -22,7 +28,9 @@ export class LeaderStreams {
     const running = this.#running();
     const target = running.manager?.leader() ?? (this.#known ??= await this.#find(running, signal));
     try {
-      const { stream, release } = await running.bulk.open(target, "images.ask", call, signal);
+      const { stream, release } = await running.bulk.open(target, "images.ask", call, signal, {
+        windowBytes: WINDOW_BYTES,
+      });
       stream.signal.addEventListener("abort", () => this.#known = undefined, { once: true });
       return { stream, release };
     } catch (error) {
