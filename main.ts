@@ -7,6 +7,8 @@ import { buildInfo } from "./src/wiring/build_info.ts";
 import { cliEnvironment } from "./src/wiring/cli_environment.ts";
 
 if (import.meta.main) {
-  const code = await runCli(Deno.args, cliEnvironment(buildInfo()));
+  const code = Deno.args[0] === "__pack-layer"
+    ? await (await import("./src/wiring/pack_layer.ts")).packLayer(Deno.args.slice(1))
+    : await runCli(Deno.args, cliEnvironment(buildInfo()));
   Deno.exit(code);
 }

@@ -26,6 +26,7 @@ const MAIN = [
   "stack",
   "images",
   "images_full_disk",
+  "images_import",
 ]
   .map((name) => `tests/lab/${name}_test.ts`);
 const TEST_SECONDS = 900;

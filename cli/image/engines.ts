@@ -1,7 +1,6 @@
 import { connectedUser } from "../../src/base/connected_user.ts";
 import { splice } from "../../src/base/duplex.ts";
 import type { Duplex } from "../../src/base/duplex.ts";
-import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { parseHostPort } from "../../src/base/addresses.ts";
 import { IMAGE_REGISTRY } from "../../src/model/image.ts";
 import type { ApiInfo } from "../api_types.ts";
@@ -135,57 +134,4 @@ function forward(
     }
   })();
   return () => listener.close();
-}
-
-interface PushLine {
-  readonly status?: string;
-  readonly id?: string;
-  readonly errorDetail?: { readonly message?: string };
-  readonly error?: string;
-}
-
-/**
- * Pushes an image from an engine to the cluster, skipping layers that the cluster already has.
- * @throws FleetError with the engine's reason
- */
-export async function pushImage(
-  { client }: Pick<Builder, "client">,
-  reference: string,
-  say: (line: string) => void,
-): Promise<void> {
-  const [, name = "", tag = "latest"] = /^(.*?)(?::([^:/]+))?$/.exec(reference) ?? [];
-  const response = await client.request("POST", `/images/${name}/push`, {
-    query: { tag },
-    // The cluster's registry needs no login, but the engine wants the header.
-    headers: { "X-Registry-Auth": btoa("{}") },
-  });
-  let [sent, known] = [0, 0];
-  for await (const line of jsonLines(response.body)) {
-    const failure = line.errorDetail?.message || line.error;
-    if (failure) throw new FleetError("unavailable", `${reference} was not stored: ${failure}`);
-    if (line.status === "Pushed") sent++;
-    else if (/^(Layer already exists|Mounted from)/.test(line.status ?? "")) known++;
-  }
-  say(`Stored ${reference} (layers sent: ${sent}, in the cluster already: ${known})`);
-}
-
-async function* jsonLines(
-  body: ReadableStream<Uint8Array> | null,
-): AsyncGenerator<PushLine> {
-  let rest = "";
-  const decoder = new TextDecoder();
-  for await (const bytes of body ?? []) {
-    const lines = (rest + decoder.decode(bytes, { stream: true })).split("\n");
-    rest = lines.pop()!;
-    for (const line of lines) if (line.trim() !== "") yield parsed(line);
-  }
-  if (rest.trim() !== "") yield parsed(rest);
-}
-
-function parsed(line: string): PushLine {
-  try {
-    return JSON.parse(line);
-  } catch (error) {
-    throw new FleetError("unavailable", `the engine's answer cannot be read: ${messageOf(error)}`);
-  }
 }

@@ -3,7 +3,8 @@ import { clusterReference } from "../../src/model/image.ts";
 import { isImageReference } from "../../src/model/image_reference.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
 import type { Verb } from "../verb.ts";
-import { chooseBuilder, pushImage } from "./engines.ts";
+import { chooseBuilder } from "./engines.ts";
+import { pushImage } from "./send_image.ts";
 
 interface Flags {
   readonly from?: string;

@@ -5,8 +5,9 @@ import { builtImage } from "../../src/core/stack/naming.ts";
 import type { Build, ServiceEntry, StackFile } from "../../src/core/stack/stack_file.ts";
 import type { Distribution } from "../../src/model/pinned_image.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
-import { chooseBuilder, pushImage } from "../image/engines.ts";
+import { chooseBuilder } from "../image/engines.ts";
 import type { Builder } from "../image/engines.ts";
+import { pushImage } from "../image/send_image.ts";
 import type { VerbContext } from "../verb.ts";
 
 /**

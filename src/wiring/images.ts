@@ -1,5 +1,7 @@
 import type { EngineApi } from "../adapters/docker/engine.ts";
 import { BlobStore } from "../adapters/images/blob_store.ts";
+import { ClassicStore } from "../adapters/images/classic_store.ts";
+import { packInProcess } from "../adapters/images/pack_process.ts";
 import { serveLoopback } from "../adapters/images/loopback.ts";
 import type { LoopbackRegistry } from "../adapters/images/loopback.ts";
 import { disk } from "../adapters/health/machine.ts";
@@ -13,6 +15,7 @@ import type { Logger } from "../base/log.ts";
 import { clusterImage, IMAGE_REGISTRY, isDigest } from "../model/image.ts";
 import type { NodeImages } from "../roles/images/node_images.ts";
 import { ImageCleanup } from "./image_cleanup.ts";
+import { ownCommand } from "./own_command.ts";
 
 /**
  * This node's part in storing the cluster's images: the files, the registry for the node's engine,
@@ -21,6 +24,7 @@ import { ImageCleanup } from "./image_cleanup.ts";
 export class OwnImages {
   readonly files: BlobStore;
   readonly #cleanup: ImageCleanup;
+  readonly #local: ClassicStore;
   readonly #logger: Logger;
   #registry: LoopbackRegistry | undefined;
   #cluster: NodeImages | undefined;
@@ -33,13 +37,15 @@ export class OwnImages {
       () => this.#cleanup.noSpace(),
     );
     this.#cleanup = new ImageCleanup(dataDir, engine, this.files, logger);
+    const pack = packInProcess(ownCommand());
+    this.#local = new ClassicStore(engine, `${dataDir}/images/layers.json`, pack);
     this.#logger = logger;
   }
 
   async start(cluster: NodeImages & ClusterImages): Promise<void> {
     await this.files.open();
     this.#cluster = cluster;
-    const app = registryApp({ files: this.files, cluster });
+    const app = registryApp({ files: this.files, cluster, local: this.#local });
     const { port } = parseHostPort(IMAGE_REGISTRY, 0);
     this.#registry = await serveLoopback(port, (request) => app.fetch(request), this.#logger);
     this.#cleanup.start(cluster);
@@ -49,6 +55,7 @@ export class OwnImages {
     await this.#cleanup.close();
     await this.#registry?.close();
     await this.files.close();
+    await this.#local.close();
   }
 
   /** The cluster's login for an image's registry. The cluster's own registry needs no login. */

@@ -4,21 +4,35 @@ import { median, printTable, timed } from "./figures.ts";
 import { LabRegistry, REGISTRY_SETTINGS } from "../lab/support/registry.ts";
 
 const HOSTS = 3;
-const ROUNDS = 4;
+const ROUNDS = 3;
 const MIB = 1024 * 1024;
 const BASE_MIB = 480;
 const LAYER_MIB = 20;
-/** Speeds of the hosts' cables, as `tc` writes them. Without a limit, only the processors count. */
-const CABLES = ["unlimited", "1gbit"];
+/** Source of the files for images whose content is "programs". */
+const PROGRAMS = "/usr/bin /usr/lib";
+
+interface Setting {
+  /** Speed of the hosts' cables, as `tc` writes it. Without a limit, only the processors matter. */
+  readonly cable: "unlimited" | "1gbit";
+  /** Random bytes cannot be compressed; this machine's programs shrink to about a third. */
+  readonly content: "random" | "programs";
+}
+
+const SETTINGS: readonly Setting[] = [
+  { cable: "unlimited", content: "random" },
+  { cable: "unlimited", content: "programs" },
+  { cable: "1gbit", content: "random" },
+];
 
 /**
- * Measures the time to push an image from one host and run it on three hosts: through the cluster,
- * and through Debian's docker-registry on one host. Then repeats this with one more layer, and
- * counts the bytes that the hosts receive.
+ * Measures the time to push an image from one host and run it on three hosts: with
+ * `fleet image push`, with `docker push` to the cluster, and with `docker push` to Debian's
+ * docker-registry on one host. Then repeats this with one more layer, and counts the bytes that the
+ * hosts receive.
  */
 export async function run(): Promise<void> {
-  const rows = [["cables", "", "first", "after a change", "received for the change"]];
-  for (const cable of CABLES) rows.push(...await measure(cable));
+  const rows = [["cables", "content", "", "first", "after a change", "received for the change"]];
+  for (const setting of SETTINGS) rows.push(...await measure(setting));
   printTable(rows);
 }
 
@@ -33,7 +47,7 @@ async function limitCables({ lab }: FleetLab, rate: string): Promise<void> {
   }
 }
 
-async function measure(cable: string): Promise<string[][]> {
+async function measure({ cable, content }: Setting): Promise<string[][]> {
   const lab = await FleetLab.up("benchimages", HOSTS, { engineSettings: REGISTRY_SETTINGS });
   const folder = await Deno.makeTempDir({ prefix: "bench-images-" });
   try {
@@ -42,12 +56,11 @@ async function measure(cable: string): Promise<string[][]> {
     if (cable !== "unlimited") await limitCables(lab, cable);
     const registry = await LabRegistry.start(lab.host("h1"));
     const make = async (image: string, base: string) => {
-      await Deno.writeTextFile(
-        `${folder}/Dockerfile`,
-        `FROM ${base}\nRUN head -c ${
-          (base === "busybox:latest" ? BASE_MIB : LAYER_MIB) * MIB
-        } /dev/urandom >/$(date +%s%N)\n`,
-      );
+      const bytes = (base === "busybox:latest" ? BASE_MIB : LAYER_MIB) * MIB;
+      const source = content === "random" ? "cat /dev/urandom" : `tar -c ${PROGRAMS} 2>/dev/null`;
+      // The date makes each layer new.
+      await must(["sh", "-c", `(date +%s%N; ${source}) | head -c ${bytes} >${folder}/content`]);
+      await Deno.writeTextFile(`${folder}/Dockerfile`, `FROM ${base}\nCOPY content /${bytes}\n`);
       const build = ["build", "-q", "--no-cache", "-t", image, folder];
       const { code, stderr } = await lab.host("h1").docker(build, { timeoutMs: 300_000 });
       if (code !== 0) throw new Error(stderr);
@@ -73,7 +86,10 @@ async function measure(cable: string): Promise<string[][]> {
       return bytes;
     };
     const ways: Readonly<Record<string, (image: string) => Promise<void>>> = {
-      fleet: async (image) => {
+      "fleet image push": async (image) => {
+        await start((await lab.fleet("h1", "image", "push", image)).trim());
+      },
+      "docker push to fleet": async (image) => {
         const name = `127.0.0.1:2378/${image}`;
         await docker("h1", "tag", image, name);
         await docker("h1", "push", "-q", name);
@@ -88,12 +104,14 @@ async function measure(cable: string): Promise<string[][]> {
     };
     const times: Record<string, number[][]> = {};
     for (let round = 0; round < ROUNDS; round++) {
-      const order = round % 2 === 0 ? Object.entries(ways) : Object.entries(ways).reverse();
-      for (const [way, act] of order) {
-        const image = `bench/${way}${round}:1`;
+      // Each way goes first in one round.
+      const all = Object.entries(ways);
+      for (const [way, act] of [...all.slice(round), ...all.slice(0, round)]) {
+        const name = `bench/${way.replaceAll(" ", "-")}${round}`;
+        const image = `${name}:1`;
         await make(image, "busybox:latest");
         const first = await timed(() => act(image));
-        const changed = `bench/${way}${round}:2`;
+        const changed = `${name}:2`;
         await make(changed, image);
         const before = await received();
         const second = await timed(() => act(changed));
@@ -104,6 +122,7 @@ async function measure(cable: string): Promise<string[][]> {
       const middle = (column: number) => median(results.map((result) => result[column]!));
       return [
         cable,
+        content,
         way,
         `${(middle(0) / 1000).toFixed(1)} s`,
         `${(middle(1) / 1000).toFixed(1)} s`,

@@ -201,10 +201,10 @@ export class BlobStore {
   }
 
   /**
-   * Ends an upload, and stores its bytes under their digest.
+   * Ends an upload, and stores its bytes under their digest. Returns the digest.
    * @throws FleetError invalid if the bytes do not match `digest`; the upload is then removed
    */
-  async finish(id: string, digest?: string): Promise<void> {
+  async finish(id: string, digest?: string): Promise<string> {
     const upload = this.#find(id);
     this.#uploads.delete(id);
     try {
@@ -222,6 +222,7 @@ export class BlobStore {
         .then(() => Deno.rename(upload.path, this.#path(found)));
       this.#ending.set(found, ending);
       await ending.finally(() => this.#ending.delete(found));
+      return found;
     } catch (error) {
       await Deno.remove(upload.path).catch(() => {});
       throw error;

@@ -2,6 +2,7 @@ import { MAX_MANIFEST_BYTES, readManifest } from "../../core/images/manifest.ts"
 import type { ManifestParts } from "../../core/images/manifest.ts";
 import { isDigest } from "../../model/image.ts";
 import type { PushedImage } from "../../model/image.ts";
+import { FleetError } from "../../base/errors.ts";
 import { inOnePiece } from "../../base/one_piece.ts";
 import { bodyOf, whole } from "./bytes.ts";
 import { refusal } from "./errors.ts";
@@ -34,50 +35,73 @@ export async function getManifest(
   return new Response(await whole(bytes, MAX_MANIFEST_BYTES), { headers });
 }
 
-/** Stores a manifest unchanged. The cluster must already have all files that the manifest names. */
 export async function putManifest(
   parts: RegistryParts,
   request: Request,
-  { name, reference }: ManifestPath,
+  path: ManifestPath,
 ): Promise<Response> {
-  const { files, cluster } = parts;
   const bytes = await whole(bodyOf(request), MAX_MANIFEST_BYTES);
-  const manifest = readManifest(bytes, request.headers.get("content-type") ?? "");
+  const type = request.headers.get("content-type") ?? "";
+  try {
+    const digest = await storeManifest(parts, path, bytes, type, request.signal);
+    const headers = {
+      location: `/v2/${path.name}/manifests/${digest}`,
+      "docker-content-digest": digest,
+    };
+    return new Response(null, { status: 201, headers });
+  } catch (error) {
+    if (!(error instanceof MissingFileError)) throw error;
+    return refusal(400, "MANIFEST_BLOB_UNKNOWN", error.message);
+  }
+}
+
+/**
+ * Stores a manifest unchanged, and returns its digest. The cluster must already have all files that
+ * the manifest names.
+ * @throws FleetError
+ */
+export async function storeManifest(
+  parts: RegistryParts,
+  { name, reference }: ManifestPath,
+  bytes: Uint8Array<ArrayBuffer>,
+  contentType: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const manifest = readManifest(bytes, contentType);
   const digest = await digestOf(bytes);
   if (isDigest(reference) && reference !== digest) {
-    return refusal(400, "DIGEST_INVALID", `the manifest has the digest ${digest}`);
+    throw new FleetError("invalid", `the manifest has the digest ${digest}`);
   }
-  const found = await collect(parts, name, manifest, request.signal);
-  if (typeof found === "string") {
-    return refusal(400, "MANIFEST_BLOB_UNKNOWN", `push ${found} before the manifest`);
-  }
-  await files.put(digest, inOnePiece(bytes));
-  await cluster.push({
+  const found = await collect(parts, name, manifest, signal);
+  await parts.files.put(digest, inOnePiece(bytes));
+  await parts.cluster.push({
     Name: name,
     Digest: digest,
     MediaType: manifest.mediaType,
     Size: bytes.length,
     ...(isDigest(reference) ? {} : { Tag: reference }),
     ...found,
-  }, request.signal);
-  const headers = {
-    location: `/v2/${name}/manifests/${digest}`,
-    "docker-content-digest": digest,
-  };
-  return new Response(null, { status: 201, headers });
+  }, signal);
+  return digest;
+}
+
+class MissingFileError extends FleetError {
+  constructor(digest: string) {
+    super("invalid", `push ${digest} before the manifest`);
+  }
 }
 
 /**
  * Fetches the manifest's missing files from other nodes. This node can lack files, because the
- * engine skips uploading those that any node already has. Returns the image's blobs and manifests;
- * if a file exists on no node, returns its digest instead.
+ * engine skips uploading those that any node already has. Returns the image's blobs and manifests.
+ * @throws MissingFileError if a file exists on no node
  */
 async function collect(
   { files, cluster }: RegistryParts,
   name: string,
   { blobs, manifests }: ManifestParts,
   signal: AbortSignal,
-): Promise<string | Pick<PushedImage, "Blobs" | "Manifests">> {
+): Promise<Pick<PushedImage, "Blobs" | "Manifests">> {
   const Manifests: string[] = [];
   const Blobs = [...blobs];
   // Treat an unknown digest as a blob: the index of a build cache lists layers, not manifests.
@@ -87,7 +111,7 @@ async function collect(
   }
   for (const { Digest } of Blobs) {
     if (await files.size(Digest) !== undefined) continue;
-    if (await cluster.size(Digest, signal) === undefined) return Digest;
+    if (await cluster.size(Digest, signal) === undefined) throw new MissingFileError(Digest);
     await files.put(Digest, cluster.read(Digest, 0, signal));
   }
   return { Blobs, Manifests };

@@ -1,4 +1,5 @@
 import type { FoundImage, PushedImage } from "../../model/image.ts";
+import type { LocalImage } from "../../model/local_image.ts";
 
 /** The files of images on this node. */
 export interface ImageFiles {
@@ -8,7 +9,8 @@ export interface ImageFiles {
   begin(): Promise<string>;
   uploaded(id: string): number | undefined;
   append(id: string, bytes: AsyncIterable<Uint8Array>): Promise<number>;
-  finish(id: string, digest: string): Promise<void>;
+  /** Returns the digest of the upload. Fails if `digest` is given and differs. */
+  finish(id: string, digest?: string): Promise<string>;
   abandon(id: string): Promise<void>;
   put(digest: string, bytes: AsyncIterable<Uint8Array>): Promise<void>;
 }
@@ -38,7 +40,14 @@ export interface ClusterImages {
   remove(name: string, reference: string, signal: AbortSignal): Promise<void>;
 }
 
+/** The images of this node's engine. */
+export interface LocalImages {
+  /** @throws FleetError unimplemented if only the engine can read this image */
+  open(reference: string, signal: AbortSignal): Promise<LocalImage>;
+}
+
 export interface RegistryParts {
   readonly files: ImageFiles;
   readonly cluster: ClusterImages;
+  readonly local: LocalImages;
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
 import type { PushedImage } from "../../model/image.ts";
+import type { LocalImage, LocalLayer } from "../../model/local_image.ts";
 import { whole } from "./bytes.ts";
 import type { ClusterImages, ImageFiles } from "./ports.ts";
 import { registryPath } from "./paths.ts";
@@ -21,7 +22,7 @@ async function* stream(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 }
 
 /** A node with files in memory, in a cluster where `others` has files of other nodes. */
-function world() {
+function world(image?: LocalImage) {
   const own = new Map<string, Uint8Array<ArrayBuffer>>();
   const others = new Map<string, Uint8Array<ArrayBuffer>>();
   const uploads = new Map<string, Uint8Array<ArrayBuffer>>();
@@ -47,8 +48,10 @@ function world() {
     finish: async (id, digest) => {
       const bytes = uploads.get(id)!;
       uploads.delete(id);
-      if (await digestOf(bytes) !== digest) throw new FleetError("invalid", "digest mismatch");
-      own.set(digest, bytes);
+      const found = await digestOf(bytes);
+      if (found !== (digest ?? found)) throw new FleetError("invalid", "digest mismatch");
+      own.set(found, bytes);
+      return found;
     },
     abandon: (id) => Promise.resolve(void uploads.delete(id)),
     put: async (digest, bytes) => void own.set(digest, await whole(bytes, MAX)),
@@ -67,10 +70,10 @@ function world() {
     push: (image) => Promise.resolve(void pushed.push(image)),
     remove: () => Promise.resolve(),
   };
-  const app = registryApp({ files, cluster });
+  const app = registryApp({ files, cluster, local: { open: () => Promise.resolve(image!) } });
   const ask = async (method: string, path: string, body?: BodyInit, headers?: HeadersInit) =>
     await app.request(path, { method, ...(body ? { body } : {}), ...(headers ? { headers } : {}) });
-  return { own, others, pushed, early, files, cluster, ask };
+  return { own, others, uploads, pushed, early, files, cluster, ask };
 }
 
 const codeOf = async (response: Response) =>
@@ -202,4 +205,51 @@ Deno.test("missing images and unknown paths are refused", async () => {
     assert.equal((await ask("GET", path)).status, 404, path);
   }
   assert.equal((await ask("POST", "/v2/web/manifests/1")).status, 405);
+});
+
+/** An image whose layers are texts. Packing the layer "broken" fails after its first bytes. */
+async function localImage(texts: readonly string[], knownAs: Record<string, string[]> = {}) {
+  const remembered: Record<string, string> = {};
+  const layers = texts.map((text): LocalLayer => ({
+    id: text,
+    knownAs: knownAs[text] ?? [],
+    async *pack() {
+      yield* stream(encoder.encode(text));
+      if (text === "broken") throw new FleetError("unimplemented", "cannot be read");
+    },
+    remember: (digest) => remembered[text] = digest,
+  }));
+  const config = encoder.encode("{}");
+  return { id: await digestOf(config), config, layers, remembered };
+}
+
+Deno.test("an import sends each layer that the cluster lacks once, and keeps the layers' order", async () => {
+  const base = encoder.encode("base, as another node has it");
+  const [lost, kept, top] = await Promise.all(
+    [new Uint8Array(1), base, encoder.encode("top")].map(digestOf),
+  );
+  const image = await localImage(["top", "base", "top"], { base: [lost!, kept!] });
+  const { ask, others, pushed } = world(image);
+  others.set(kept!, base);
+  assert.deepEqual(await (await ask("POST", "/v2/a/b/import/1")).json(), {
+    Result: { Sent: 1, Known: 1 },
+  });
+  assert.deepEqual(pushed.map(({ Name, Tag }) => `${Name}:${Tag}`), ["a/b:1"]);
+  const manifest = await (await ask("GET", "/v2/a/b/manifests/1")).json();
+  assert.equal(manifest.config.digest, image.id);
+  assert.deepEqual(manifest.layers.map(({ digest }: { digest: string }) => digest), [
+    top,
+    kept,
+    top,
+  ]);
+  assert.deepEqual(image.remembered, { top, base: kept });
+});
+
+Deno.test("an import that fails in a layer leaves no upload and no image", async () => {
+  const { ask, uploads, pushed } = world(await localImage(["base", "broken"]));
+  assert.deepEqual(await (await ask("POST", "/v2/a/import/1")).json(), {
+    Problem: "cannot be read",
+    Kind: "unimplemented",
+  });
+  assert.deepEqual([uploads.size, pushed], [0, []]);
 });

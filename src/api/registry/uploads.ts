@@ -54,7 +54,7 @@ export async function continueUpload(
     case "GET":
       return new Response(null, { status: 204, headers: progress(path, size) });
     case "PATCH": {
-      const now = await append(parts, request, path);
+      const now = await append(parts, bodyOf(request), path);
       return new Response(null, { status: 202, headers: progress(path, now) });
     }
     case "PUT": {
@@ -77,23 +77,24 @@ async function endUpload(
   if (!isDigest(digest)) {
     return refusal(400, "DIGEST_INVALID", `"${digest}" is not a SHA-256 digest`);
   }
-  await append(parts, request, path);
+  await append(parts, bodyOf(request), path);
   await parts.files.finish(path.id, digest);
   return stored(path.name, digest);
 }
 
 /**
- * Adds the request's bytes to an upload. A large upload is copied to another node while it arrives.
+ * Adds bytes to an upload, and returns its new size. A large upload is copied to other nodes while it
+ * arrives.
  */
-async function append(
+export async function append(
   { files, cluster }: RegistryParts,
-  request: Request,
+  bytes: AsyncIterable<Uint8Array>,
   { name, id }: UploadPath,
 ): Promise<number> {
   const before = files.uploaded(id) ?? 0;
   async function* counted(): AsyncGenerator<Uint8Array> {
     let size = before;
-    for await (const piece of bodyOf(request)) {
+    for await (const piece of bytes) {
       yield piece;
       const isLarge = size < EARLY_BYTES && size + piece.length >= EARLY_BYTES;
       size += piece.length;

@@ -49,7 +49,7 @@ export function resultLines(
  * @throws FleetError with the error of the work; unavailable if the answer ends without a result
  */
 export async function resultOf<T>(
-  { body }: HttpAnswer,
+  { body }: Pick<HttpAnswer, "body">,
   onProgress: (progress: unknown) => void = () => {},
 ): Promise<T> {
   let text = "";

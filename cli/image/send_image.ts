@@ -1,0 +1,86 @@
+import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
+import { resultOf } from "../../src/base/http/result_lines.ts";
+import { IMAGE_REGISTRY } from "../../src/model/image.ts";
+import type { ImportedLayers } from "../../src/model/local_image.ts";
+import { ApiError } from "../client.ts";
+import type { ApiClient } from "../client.ts";
+import type { Builder } from "./engines.ts";
+
+interface PushLine {
+  readonly status?: string;
+  readonly id?: string;
+  readonly errorDetail?: { readonly message?: string };
+  readonly error?: string;
+}
+
+/**
+ * Pushes an image from an engine to the cluster, skipping layers that the cluster already has.
+ * @throws FleetError with the engine's reason
+ */
+export async function pushImage(
+  { client }: Pick<Builder, "client">,
+  reference: string,
+  say: (line: string) => void,
+): Promise<void> {
+  const [, name = "", tag = "latest"] = /^(.*?)(?::([^:/]+))?$/.exec(reference) ?? [];
+  const { Sent, Known } = await importByAgent(client, name, tag) ??
+    await pushByEngine(client, name, tag);
+  say(`Stored ${reference} (layers sent: ${Sent}, in the cluster already: ${Known})`);
+}
+
+/**
+ * Lets the agent read the image from its engine's files, which is faster than a push. Returns
+ * undefined if that is not possible.
+ */
+async function importByAgent(
+  client: ApiClient,
+  name: string,
+  tag: string,
+): Promise<ImportedLayers | undefined> {
+  const repository = name.slice(`${IMAGE_REGISTRY}/`.length);
+  try {
+    const { body } = await client.request("POST", `/v2/${repository}/import/${tag}`);
+    return await resultOf<ImportedLayers>({ body: body! });
+  } catch (error) {
+    // An ApiError comes from an older agent, or from an engine without an agent.
+    if (error instanceof ApiError || kindOf(error) === "unimplemented") return undefined;
+    throw new FleetError(kindOf(error), `${name}:${tag} was not stored: ${messageOf(error)}`);
+  }
+}
+
+async function pushByEngine(client: ApiClient, name: string, tag: string): Promise<ImportedLayers> {
+  const response = await client.request("POST", `/images/${name}/push`, {
+    query: { tag },
+    // The cluster's registry needs no login, but the engine wants the header.
+    headers: { "X-Registry-Auth": btoa("{}") },
+  });
+  let [sent, known] = [0, 0];
+  for await (const line of jsonLines(response.body)) {
+    const failure = line.errorDetail?.message || line.error;
+    if (failure) throw new FleetError("unavailable", `${name}:${tag} was not stored: ${failure}`);
+    if (line.status === "Pushed") sent++;
+    else if (/^(Layer already exists|Mounted from)/.test(line.status ?? "")) known++;
+  }
+  return { Sent: sent, Known: known };
+}
+
+async function* jsonLines(
+  body: ReadableStream<Uint8Array> | null,
+): AsyncGenerator<PushLine> {
+  let rest = "";
+  const decoder = new TextDecoder();
+  for await (const bytes of body ?? []) {
+    const lines = (rest + decoder.decode(bytes, { stream: true })).split("\n");
+    rest = lines.pop()!;
+    for (const line of lines) if (line.trim() !== "") yield parsed(line);
+  }
+  if (rest.trim() !== "") yield parsed(rest);
+}
+
+function parsed(line: string): PushLine {
+  try {
+    return JSON.parse(line);
+  } catch (error) {
+    throw new FleetError("unavailable", `the engine's answer cannot be read: ${messageOf(error)}`);
+  }
+}

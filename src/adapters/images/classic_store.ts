@@ -1,0 +1,118 @@
+/**
+ * Reads images straight from the files of Docker's classic image store (driver overlay2). The engine
+ * has no API that returns single layers: `docker save` copies the whole image, and `docker push`
+ * compresses each layer slowly. The files' layout has not changed since Docker 1.12. Nothing is
+ * written there, and all bytes are checked against their digests.
+ */
+import { createHash } from "node:crypto";
+import { FleetError, messageOf } from "../../base/errors.ts";
+import { IMAGE_REGISTRY, isDigest } from "../../model/image.ts";
+import type { LocalImage, LocalLayer } from "../../model/local_image.ts";
+import { engineJson } from "../docker/engine.ts";
+import type { EngineApi } from "../docker/engine.ts";
+import type { StoredLayer } from "./layer_archive.ts";
+import { SavedMap } from "./saved_map.ts";
+
+const DRIVER = "overlay2";
+
+/** Yields a layer as a compressed archive. @throws if the layer cannot be read */
+export type Pack = (layer: StoredLayer, signal: AbortSignal) => AsyncIterable<Uint8Array>;
+
+export class ClassicStore {
+  readonly #engine: EngineApi;
+  readonly #pack: Pack;
+  /** For each layer id, the digest of the compressed file that the cluster got for it. */
+  readonly #digests: SavedMap<string>;
+
+  /** `digestsFile` is where this node remembers the layers that it has stored in the cluster. */
+  constructor(engine: EngineApi, digestsFile: string, pack: Pack) {
+    this.#engine = engine;
+    this.#pack = pack;
+    this.#digests = new SavedMap(digestsFile);
+  }
+
+  /**
+   * Finds an image by its name in the engine.
+   * @throws FleetError unimplemented if the image cannot be read from the engine's files
+   */
+  async open(reference: string, signal: AbortSignal): Promise<LocalImage> {
+    const get = <T>(path: string) => engineJson<T>(this.#engine, "GET", path, { signal });
+    try {
+      const info = await get<{ Driver: string; DockerRootDir: string }>("/info");
+      if (info.Driver !== DRIVER) throw new Error(`its storage driver is ${info.Driver}`);
+      const { Id } = await get<{ Id: string }>(`/images/${reference}/json`);
+      return await this.#read(info.DockerRootDir, Id);
+    } catch (error) {
+      signal.throwIfAborted();
+      throw unreadable(error);
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#digests.close();
+  }
+
+  async #read(root: string, imageId: string): Promise<LocalImage> {
+    const database = `${root}/image/${DRIVER}`;
+    const config = await Deno.readFile(`${database}/imagedb/content/${pathOf(imageId)}`);
+    if (digestOf(config) !== imageId) throw new Error(`the config of ${imageId} is damaged`);
+    const { rootfs } = JSON.parse(new TextDecoder().decode(config)) as {
+      rootfs: { diff_ids?: readonly string[] | null };
+    };
+    const layers: LocalLayer[] = [];
+    // The engine names a layer after its id and the ids of all layers below it.
+    let chainId: string | undefined;
+    for (const id of rootfs.diff_ids ?? []) {
+      chainId = chainId === undefined ? id : digestOf(`${chainId} ${id}`);
+      const entry = `${database}/layerdb/${pathOf(chainId)}`;
+      const folder = `${root}/${DRIVER}/${await Deno.readTextFile(`${entry}/cache-id`)}/diff`;
+      const layer = { id, outline: `${entry}/tar-split.json.gz`, folder };
+      const own = this.#digests.all.get(id);
+      layers.push({
+        id,
+        knownAs: [...own === undefined ? [] : [own], ...await engineDigests(database, id)],
+        pack: (signal) => this.#packed(layer, signal),
+        remember: (digest) => this.#digests.set(id, digest),
+      });
+    }
+    return { id: imageId, config, layers };
+  }
+
+  async *#packed(layer: StoredLayer, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    try {
+      yield* this.#pack(layer, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      throw unreadable(error);
+    }
+  }
+}
+
+/** The digests under which the engine itself has pushed a layer to the cluster, or pulled it. */
+async function engineDigests(database: string, layerId: string): Promise<string[]> {
+  try {
+    const path = `${database}/distribution/v2metadata-by-diffid/${pathOf(layerId)}`;
+    const uses = JSON.parse(await Deno.readTextFile(path)) as {
+      Digest: string;
+      SourceRepository: string;
+    }[];
+    const here = uses.filter((use) => use.SourceRepository.startsWith(`${IMAGE_REGISTRY}/`));
+    return [...new Set(here.map((use) => use.Digest))];
+  } catch {
+    // The engine has never pushed or pulled this layer.
+    return [];
+  }
+}
+
+function pathOf(digest: string): string {
+  if (!isDigest(digest)) throw new Error(`"${digest}" is not a digest`);
+  return digest.replace(":", "/");
+}
+
+function digestOf(bytes: Uint8Array | string): string {
+  return `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
+}
+
+function unreadable(cause: unknown): FleetError {
+  return new FleetError("unimplemented", `the engine's files cannot be read: ${messageOf(cause)}`);
+}

@@ -1,0 +1,114 @@
+import { resultLines } from "../../base/http/result_lines.ts";
+import { inOnePiece } from "../../base/one_piece.ts";
+import { IMAGE_REGISTRY } from "../../model/image.ts";
+import type { Blob } from "../../model/image.ts";
+import type { ImportedLayers, LocalImage, LocalLayer } from "../../model/local_image.ts";
+import { storeManifest } from "./manifests.ts";
+import type { RegistryParts } from "./ports.ts";
+import { append } from "./uploads.ts";
+
+/** Layers of one image that are packed at the same time. Each needs a process of some 60 MiB. */
+const MAX_PACKING = 3;
+const MANIFEST_TYPE = "application/vnd.docker.distribution.manifest.v2+json";
+const CONFIG_TYPE = "application/vnd.docker.container.image.v1+json";
+const LAYER_TYPE = "application/vnd.docker.image.rootfs.diff.tar.gzip";
+
+interface Target {
+  readonly name: string;
+  readonly tag: string;
+}
+
+/**
+ * Answers `POST /v2/NAME/import/TAG`, fleet's addition to the registry protocol. It has the same
+ * effect as `docker push` of this image on this node, but is faster. The response has the format of
+ * {@link resultLines}. After an error of the kind `unimplemented`, the client should let the engine
+ * push the image.
+ */
+export function importImage(
+  parts: RegistryParts,
+  target: Target,
+  signal: AbortSignal,
+): Response {
+  const { body, contentType } = resultLines(async () => {
+    const image = await parts.local.open(`${IMAGE_REGISTRY}/${target.name}:${target.tag}`, signal);
+    return await store(parts, image, target, signal);
+  });
+  return new Response(ReadableStream.from(body), { headers: { "content-type": contentType } });
+}
+
+async function store(
+  parts: RegistryParts,
+  image: LocalImage,
+  { name, tag }: Target,
+  signal: AbortSignal,
+): Promise<ImportedLayers> {
+  // An image can contain the same layer twice.
+  const waiting = [...new Map(image.layers.map((layer) => [layer.id, layer])).values()];
+  const blobs = new Map<string, Blob>();
+  const failed = new AbortController();
+  const stopped = AbortSignal.any([signal, failed.signal]);
+  let sent = 0;
+  await Promise.all(Array.from({ length: MAX_PACKING }, async () => {
+    try {
+      for (let layer; !stopped.aborted && (layer = waiting.shift());) {
+        const known = await findStored(parts, layer, stopped);
+        const blob = known ?? await upload(parts, name, layer, stopped);
+        if (!known) sent++;
+        layer.remember(blob.Digest);
+        blobs.set(layer.id, blob);
+      }
+    } catch (error) {
+      failed.abort(error);
+    }
+  }));
+  stopped.throwIfAborted();
+  await parts.files.put(image.id, inOnePiece(image.config));
+  const manifest = manifestOf(image, image.layers.map(({ id }) => blobs.get(id)!));
+  await storeManifest(parts, { name, reference: tag }, manifest, MANIFEST_TYPE, signal);
+  return { Sent: sent, Known: blobs.size - sent };
+}
+
+async function findStored(
+  { files, cluster }: RegistryParts,
+  { knownAs }: LocalLayer,
+  signal: AbortSignal,
+): Promise<Blob | undefined> {
+  for (const Digest of knownAs) {
+    const Size = await files.size(Digest) ?? await cluster.size(Digest, signal);
+    if (Size !== undefined) return { Digest, Size };
+  }
+  return undefined;
+}
+
+async function upload(
+  parts: RegistryParts,
+  name: string,
+  layer: LocalLayer,
+  signal: AbortSignal,
+): Promise<Blob> {
+  const id = await parts.files.begin();
+  try {
+    const Size = await append(parts, layer.pack(signal), { name, id });
+    return { Digest: await parts.files.finish(id), Size };
+  } finally {
+    await parts.files.abandon(id);
+  }
+}
+
+/**
+ * Writes the manifest byte for byte as the engine would. So an image that the engine has pushed
+ * keeps its digest, and its tasks are not replaced.
+ */
+function manifestOf({ id, config }: LocalImage, layers: readonly Blob[]): Uint8Array<ArrayBuffer> {
+  const manifest = {
+    schemaVersion: 2,
+    mediaType: MANIFEST_TYPE,
+    config: { mediaType: CONFIG_TYPE, size: config.length, digest: id },
+    layers: layers.map(({ Size, Digest }) => ({
+      mediaType: LAYER_TYPE,
+      size: Size,
+      digest: Digest,
+    })),
+  };
+  return new TextEncoder().encode(JSON.stringify(manifest, undefined, 3));
+}

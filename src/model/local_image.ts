@@ -1,0 +1,25 @@
+/** An image of this node's engine that fleet can store in the cluster without a `docker push`. */
+export interface LocalImage {
+  /** The digest of `config`. */
+  readonly id: string;
+  readonly config: Uint8Array;
+  /** The lowest layer comes first. */
+  readonly layers: readonly LocalLayer[];
+}
+
+export interface LocalLayer {
+  /** The digest of the uncompressed layer. */
+  readonly id: string;
+  /** Digests of compressed files of this layer that the cluster may have already. */
+  readonly knownAs: readonly string[];
+  /** Yields the compressed layer. @throws FleetError unimplemented if it cannot be read */
+  pack(signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** Puts this digest first in `knownAs` for later imports. */
+  remember(digest: string): void;
+}
+
+/** The result of an import: how many layers were sent, and how many the cluster had already. */
+export interface ImportedLayers {
+  readonly Sent: number;
+  readonly Known: number;
+}

@@ -1,0 +1,22 @@
+import { fastGzip } from "../adapters/images/fast_gzip.ts";
+import { layerArchive } from "../adapters/images/layer_archive.ts";
+import { messageOf } from "../base/errors.ts";
+
+/**
+ * The hidden command `fleet __pack-layer ID OUTLINE FOLDER`, which writes a layer of the engine to
+ * standard output as a compressed archive. The agent runs it as a separate process, so that reading
+ * and compressing do not block the agent. Returns the exit code.
+ */
+export async function packLayer(
+  [id = "", outline = "", folder = ""]: readonly string[],
+): Promise<number> {
+  try {
+    for await (const block of fastGzip(layerArchive({ id, outline, folder }))) {
+      for (let done = 0; done < block.length;) done += Deno.stdout.writeSync(block.subarray(done));
+    }
+    return 0;
+  } catch (error) {
+    Deno.stderr.writeSync(new TextEncoder().encode(messageOf(error)));
+    return 1;
+  }
+}

@@ -1,0 +1,91 @@
+/** `fleet image push` reads layers from the files of an engine with the classic image store. */
+import assert from "node:assert/strict";
+import { engineFolder, fetchEngine } from "../../scripts/fetch_engine.ts";
+import { withFleetLab } from "../support/fleet_lab.ts";
+import { until } from "../support/until.ts";
+import { ownClient } from "./support/own_client.ts";
+
+/** Covers the special cases of tar archives, and a layer that needs several gzip members. */
+const DOCKERFILE = `FROM busybox:latest
+RUN mkdir -p /d/gone /d/emptied && cd /d && echo old >gone/a && echo old >emptied/a \\
+ && head -c 9000000 /dev/urandom >noise && seq 500000 >größe && ln größe hard && ln -s noise soft \\
+ && echo long >$(printf %0200d 1) && : >empty && mkfifo pipe
+RUN rm -r /d/gone /d/emptied && mkdir /d/emptied && chmod 600 /d/noise && chown 7:7 /d/noise
+`;
+const LISTING =
+  "cd /d && find . -type f | sort | xargs md5sum && find . | sort | xargs stat -c '%n %a %u %F'";
+
+Deno.test("images of the classic store are imported without a push by the engine", async (t) => {
+  // The second host pulls into containerd's store. Engine 20.10 ignores the setting.
+  const mixed = Deno.env.get("FLEET_LAB_ENGINE") ? {} : {
+    engines: [engineFolder("bookworm"), engineFolder("sid")],
+    engineSettings: { features: { "containerd-snapshotter": true } },
+  };
+  if (mixed.engines) { for (const suite of ["bookworm", "sid"] as const) await fetchEngine(suite); }
+  const folder = await Deno.makeTempDir({ prefix: "import" });
+  await withFleetLab("import", 2, async (lab) => {
+    await lab.form({ managers: 2 });
+    const docker = (host: string, ...args: string[]) => ownClient(lab.host(host), folder, ...args);
+    const build = async (name: string, dockerfile: string) => {
+      await Deno.writeTextFile(`${folder}/Dockerfile`, dockerfile);
+      await docker("h1", "build", "-t", `127.0.0.1:2378/${name}`, ".");
+      return `127.0.0.1:2378/${name}`;
+    };
+    const push = async (image: string) => {
+      const { code, stderr } = await lab.try("h1", "image", "push", image);
+      assert.equal(code, 0, stderr);
+      return stderr;
+    };
+    /** The engine records a digest for each image that it has pushed itself. */
+    const engineHasPushed = async (image: string) =>
+      (await docker("h1", "inspect", "-f", "{{.RepoDigests}}", image)).includes("@");
+    const storedDigest = async (name: string) =>
+      (await lab.get<{ Digest: string }>("h1", `/fleet/images/${name}`)).Digest;
+    const assertSameOnBoth = async (image: string) => {
+      const listing = (host: string) => docker(host, "run", "--rm", image, "sh", "-c", LISTING);
+      assert.equal(await listing("h2"), await listing("h1"));
+    };
+
+    await t.step("another engine gets the same files", async () => {
+      const image = await build("app:1", DOCKERFILE);
+      assert.match(await push(image), /layers sent: 3, in the cluster already: 0/);
+      assert.equal(await engineHasPushed(image), false);
+      await assertSameOnBoth(image);
+    });
+
+    await t.step(
+      "another image on the same layers sends only its own, also after a restart",
+      async () => {
+        await lab.host("h1").stop("agent");
+        await lab.host("h1").startAgent();
+        await until(
+          "the managers accept writes again",
+          async () =>
+            (await lab.try("h1", "node", "update", "--label-add", "back=yes", "h1")).code === 0,
+        );
+        const image = await build("other:1", `${DOCKERFILE}RUN echo new >/d/new\n`);
+        assert.match(await push(image), /layers sent: 1, in the cluster already: 3/);
+        await assertSameOnBoth(image);
+      },
+    );
+
+    await t.step("an image that the engine has pushed keeps its digest", async () => {
+      const image = await build("plain:1", "FROM scratch\nCOPY Dockerfile /\n");
+      await docker("h1", "push", image);
+      const digest = await storedDigest("plain:1");
+      assert.match(await push(image), /layers sent: 0, in the cluster already: 1/);
+      assert.equal(await storedDigest("plain:1"), digest);
+    });
+
+    await t.step("the engine pushes an image with a file name that is not UTF-8", async () => {
+      const image = await build("odd:1", "FROM busybox:latest\nRUN echo odd >$(printf '/\\377')\n");
+      await push(image);
+      assert.equal(await engineHasPushed(image), true);
+      assert.equal(
+        await docker("h2", "run", "--rm", image, "sh", "-c", "cat $(printf '/\\377')"),
+        "odd\n",
+      );
+    });
+  }, mixed);
+  await Deno.remove(folder, { recursive: true });
+});
