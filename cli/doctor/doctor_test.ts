@@ -213,7 +213,7 @@ Deno.test("a scheduled service without tasks is fine, unless its last run failed
     said({ Due: due, State: "failed", Err: "task: non-zero exit (1)" }),
     "warning: its last run failed: task: non-zero exit (1) (2 hours ago)",
   );
-  const why = "the run before it still went";
+  const why = "the previous run was still running";
   const hung = [{ Due: due, State: "running" }, { Due: due, State: "skipped", Err: why }];
   assert.equal(said(...hung), `warning: its last run was skipped: ${why} (2 hours ago)`);
   more = { Labels: { "fleet.stopped.replicas": "0" }, Mode: { Replicated: { Replicas: 0 } } };

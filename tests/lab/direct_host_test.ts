@@ -93,7 +93,7 @@ try {
 }
 `;
 
-Deno.test("the short cut only contains veth pairs that exist, or is removed", async () => {
+Deno.test("the shortcut only contains veth pairs that exist, or is removed", async () => {
   const lease = "ip timeout 10m";
   assert.deepEqual(await inNetworkNamespace(PROGRAM, "src/adapters/network/direct_host.ts"), {
     both: ["veth-a", "veth-b", "flx-9", lease],

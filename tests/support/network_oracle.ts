@@ -155,8 +155,8 @@ function differencesOf(
     );
     const tasks = here.endpoints.filter(({ service }) => service !== "").map(({ mac }) => mac);
     const cut = tasks.length > 0 && remote.length > 0;
-    compare("short cut's tasks here", here.near, cut ? tasks : []);
-    compare("short cut's far ends", here.far, cut ? remote.map(({ mac }) => mac) : []);
+    compare("shortcut's tasks here", here.near, cut ? tasks : []);
+    compare("shortcut's far ends", here.far, cut ? remote.map(({ mac }) => mac) : []);
   }
   return wrong;
 }

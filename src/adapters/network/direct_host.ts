@@ -30,7 +30,7 @@ interface EngineNetworkJson {
 }
 
 /**
- * Manages the short cut, a fast path for packets between containers on different nodes: nftables
+ * Manages the shortcut, a fast path for packets between containers on different nodes: nftables
  * rules move frames directly between a container's veth device and the VXLAN device, bypassing the
  * bridge.
  */
@@ -50,9 +50,9 @@ export class DirectHost {
   }
 
   /**
-   * Applies the short cut for the tasks of these networks, unless it is in force already. The rules
+   * Applies the shortcut for the tasks of these networks, unless it is in force already. The rules
    * expire ten minutes after the last call.
-   * @throws FleetError internal when the kernel or `nft` refuses; then there is no short cut
+   * @throws FleetError internal when the kernel or `nft` refuses; then there is no shortcut
    */
   async apply(networks: readonly DesiredNetwork[], signal: AbortSignal): Promise<void> {
     for (let attempt = 1;; attempt++) {
@@ -70,7 +70,7 @@ export class DirectHost {
       this.#attempts = 1;
       // Remove the previous rules, too: they may name a device that no longer exists.
       await runTool(["nft", "-f", "-"], signal, NO_DIRECT_RULES);
-      throw new FleetError("internal", `nft refused the short cut: ${refused}`);
+      throw new FleetError("internal", `nft refused the shortcut: ${refused}`);
     }
   }
 

@@ -21,7 +21,7 @@ import type { PlannedFile } from "./planned_file.ts";
 import { refusalsOf } from "./refusals.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
-const MAX_FILE_BYTES = 1024 * 1024;
+const MAX_FILE_CHARS = 1024 * 1024;
 
 const ENGINE_NETWORKS = ["bridge", "host", "none"];
 
@@ -75,8 +75,8 @@ export async function prepareStack(
   text: string,
   person?: Person,
 ): Promise<PreparedStack> {
-  if (text.length > MAX_FILE_BYTES) {
-    throw new FleetError("invalid", `a compose file of more than ${MAX_FILE_BYTES} characters`);
+  if (text.length > MAX_FILE_CHARS) {
+    throw new FleetError("invalid", `a compose file of more than ${MAX_FILE_CHARS} characters`);
   }
   checkStackName(stack);
   const { desired, notes } = await readPasted(stack, text);

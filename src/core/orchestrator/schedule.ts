@@ -165,7 +165,9 @@ function decide(draft: Draft, schedule: Schedule, status: ScheduleStatus, dueMs:
   }
   const open = status.Runs.filter(({ State }) => State === "running").length;
   if (schedule.overlap === "skip" ? open > 0 : schedule.overlap === "both" && open >= MAX_OPEN) {
-    const why = open > 1 ? `${open} runs before it still went` : "the run before it still went";
+    const why = open > 1
+      ? `${open} earlier runs were still running`
+      : "the previous run was still running";
     return store(service, noted(status.Runs, "skipped", dueMs, why));
   }
   if (!isJobMode(modeOf(service.Spec)) && isRollingOut(service)) {

@@ -31,7 +31,7 @@ function network(far: number): DesiredNetwork {
   return desiredState({ networks, endpoints, services: new Map() }, FACTS).networks[0]!;
 }
 
-Deno.test("the short cut: it connects a task with other nodes, and nothing else", () => {
+Deno.test("the shortcut: it connects a task with other nodes, and nothing else", () => {
   const script = nftDirectScript([network(1)], new Map([["fl-4097", [CABLE]]]));
   ok(script.startsWith(NOTHING), "the same step removes the old rules");
   match(script, /chain out-4097 \{\n.*devices = \{ "veth1" \}/);
@@ -49,11 +49,11 @@ Deno.test("the short cut: it connects a task with other nodes, and nothing else"
   ok(!script.includes("02:42:0a:00:01:02"), "not what is for the bridge itself");
 });
 
-Deno.test("the short cut: it covers running tasks, not containers outside services", () => {
+Deno.test("the shortcut: it covers running tasks, not containers outside services", () => {
   deepStrictEqual(network(0).tasks, ["10.0.1.10"]);
 });
 
-Deno.test("the short cut: it is removed without containers or remote addresses, and when the lists are full", () => {
+Deno.test("the shortcut: it is removed without containers or remote addresses, and when the lists are full", () => {
   const one = new Map([["fl-4097", [CABLE]]]);
   strictEqual(nftDirectScript([], new Map()), NOTHING);
   strictEqual(nftDirectScript([network(1)], new Map()), NOTHING);
