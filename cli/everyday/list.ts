@@ -1,6 +1,7 @@
 import { RESTART_WAIT } from "../../src/model/restart_wait.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
-import type { ApiInfo, ApiNode, ApiService, ApiTask } from "../api_types.ts";
+import type { ApiNode, ApiService, ApiTask } from "../api_types.ts";
+import { ownNodeId } from "../fleet_info.ts";
 import { globMatcher, isGlob } from "../../src/base/glob.ts";
 import { addListFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
@@ -48,14 +49,14 @@ export const verb: Verb<Flags> = {
       client.get<ApiTask[]>("/tasks", { query: { filters: filtersText(flags.filter, wanted) } }),
       client.get<ApiService[]>("/services"),
       client.get<ApiNode[]>("/nodes"),
-      flags.local ? client.get<ApiInfo>("/info") : undefined,
+      flags.local ? ownNodeId(client) : undefined,
     ]);
     const byService = new Map(services.map((service) => [service.ID, service]));
     const byNode = new Map(nodes.map((node) => [node.ID, node]));
     const matches = pattern === undefined
       ? () => true
       : globMatcher(isGlob(pattern) ? pattern : `${pattern}*`);
-    const rows = tasks.filter((task) => !local || task.NodeID === local.Swarm?.NodeID)
+    const rows = tasks.filter((task) => local === undefined || task.NodeID === local)
       .filter((task) => flags.all || !isDone(task))
       .map((task) => rowOf(task, byService, byNode, env.now(), flags))
       .filter(({ Name }) => matches(Name))

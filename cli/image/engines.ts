@@ -3,7 +3,7 @@ import { splice } from "../../src/base/duplex.ts";
 import type { Duplex } from "../../src/base/duplex.ts";
 import { parseHostPort } from "../../src/base/addresses.ts";
 import { IMAGE_REGISTRY } from "../../src/model/image.ts";
-import type { ApiInfo } from "../api_types.ts";
+import { ownNodeId } from "../fleet_info.ts";
 import { connect } from "../client.ts";
 import type { ApiClient } from "../client.ts";
 import { findMachine } from "../machine/find.ts";
@@ -58,8 +58,7 @@ export async function chooseBuilder(
 /** Whether `reference` names the node that the client is connected to. */
 async function isConnectedNode(client: ApiClient, reference: string): Promise<boolean> {
   if (reference === "self") return true;
-  const info = await client.get<ApiInfo>("/info");
-  return (await getNode(client, reference)).ID === info.Swarm?.NodeID;
+  return (await getNode(client, reference)).ID === await ownNodeId(client);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
-import type { ApiInfo } from "../api_types.ts";
+import { ownNodeId } from "../fleet_info.ts";
 import type { SshLogin } from "../environment.ts";
 import { getNode } from "../node/shared.ts";
 import { parseUint } from "../spec/values.ts";
@@ -37,9 +37,8 @@ export const verb: Verb<Flags> = {
   async run({ client, env, via }, [reference = "", ...words], { user, port, tty }) {
     const command = words[0] === "--" ? words.slice(1) : words;
     const node = await getNode(client, reference);
-    const asked = via === undefined ? undefined : await client.get<ApiInfo>("/info");
     // If the target is the node that we are already connected to over SSH, no jump host is needed.
-    const itself = asked?.Swarm?.NodeID === node.ID;
+    const itself = via !== undefined && await ownNodeId(client) === node.ID;
     const known = itself ? via : sshOf(node);
     const address = node.Status.Addr;
     if (known === undefined && !address) {

@@ -1,6 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
-import type { ApiInfo, ApiNode } from "../api_types.ts";
+import type { ApiNode } from "../api_types.ts";
+import { ownNodeId } from "../fleet_info.ts";
 import { ApiError, ConnectError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
 import { confirm } from "../confirm.ts";
@@ -75,7 +76,7 @@ export const verb: Verb<Flags> = {
  */
 async function refuseOwnManager(client: ApiClient, node: ApiNode): Promise<void> {
   const { ID } = node;
-  if ((await client.get<ApiInfo>("/info")).Swarm?.NodeID !== ID) return;
+  if (await ownNodeId(client) !== ID) return;
   const nodes = await client.get<ApiNode[]>("/nodes");
   if (!nodes.some((other) => other.ID !== ID && other.Spec.Role === "manager")) return;
   throw new FleetError(

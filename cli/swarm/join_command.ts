@@ -1,6 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
-import type { ApiInfo, ApiNode } from "../api_types.ts";
+import type { ApiNode } from "../api_types.ts";
+import { ownNodeId } from "../fleet_info.ts";
 import type { ApiClient } from "../client.ts";
 import { segment } from "../query.ts";
 
@@ -9,7 +10,7 @@ import { segment } from "../query.ts";
  * @throws FleetError unavailable if the node has no manager address yet
  */
 export async function managerAddress(client: ApiClient): Promise<{ id: string; address: string }> {
-  const id = (await client.get<ApiInfo>("/info")).Swarm?.NodeID ?? "";
+  const id = await ownNodeId(client);
   const node = await client.get<ApiNode>(`/nodes/${segment(id)}`);
   const address = node.ManagerStatus?.Addr;
   if (!address) {

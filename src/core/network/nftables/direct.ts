@@ -16,13 +16,13 @@ export const MAX_CABLES = 128;
 /** The most remote addresses in one network's rules. A network with more uses only the bridge. */
 export const MAX_REMOTES = 1_024;
 /**
- * The bridge bypass expires if the agent does not renew it for this long. The lease must outlast an
+ * The shortcut expires if the agent does not renew it for this long. The lease must outlast an
  * agent upgrade. On expiry, connections fall back to the bridge, where conntrack has missed their
  * recent packets. A host that drops invalid packets would then break these connections.
  */
 const LEASE = "{ ip timeout 10m }";
 
-/** Removes the bridge bypass; also works when there is none. */
+/** Removes the shortcut; also works when there is none. */
 export const NO_DIRECT_RULES = `table netdev ${TABLE}\ndelete table netdev ${TABLE}\n`;
 
 /** Renews the lease of the current rules and lists them; fails when there are none. */
@@ -44,8 +44,8 @@ export const RENEW_DIRECT_RULES = [
  * host that tracks connections on bridges would treat packets as invalid if it saw only one
  * direction.
  *
- * The bypass only works while it is being renewed ({@link RENEW_DIRECT_RULES}). If the agent is
- * gone, or is too old to know about the bypass, no stale rules keep sending packets to a removed
+ * This shortcut only works while it is renewed ({@link RENEW_DIRECT_RULES}). If the agent is
+ * gone, or is too old to know the shortcut, no stale rules keep sending packets to a removed
  * device.
  *
  * @param cables by bridge; only for containers whose veth pair rarely changes
