@@ -1,18 +1,18 @@
 import type { Hono } from "hono";
 import { obj, opt, str } from "../../../model/json.ts";
-import { loginInHeader } from "../../../model/registry_login.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { targetOf } from "../../engine_fetch.ts";
 import { bodyOf } from "../query.ts";
 import { read } from "../read.ts";
+import { askWithLogins, lookupLogins } from "./lookup_logins.ts";
 
 const LoginBody = obj({ Server: str, Username: opt(str), Password: opt(str), Helper: opt(str) });
 
 /**
  * Routes under /fleet/registries for the cluster's registry logins, and Docker's route
- * `/distribution/{image}/json`, which uses the cluster's login if the client sends none.
+ * `/distribution/{image}/json`, which uses the cluster's login if the client sends none that works.
  */
 export function registryRoutes(app: Hono, backend: Backend, engine: EngineFetch): void {
   app.get(
@@ -34,16 +34,12 @@ export function registryRoutes(app: Hono, backend: Backend, engine: EngineFetch)
     return c.body(null, 204);
   });
   app.get("/distribution/:image{.+}/json", async (c) => {
-    const given = c.req.header("x-registry-auth");
-    const own = loginInHeader(given)
-      ? undefined
-      : await backend.registryLogin(c.req.param("image"), c.req.raw.signal).catch(() => undefined);
-    const auth = own?.auth ?? given;
-    const response = await engine(targetOf(c), {
-      method: "GET",
-      ...(auth === undefined ? {} : { headers: { "x-registry-auth": auth } }),
-      signal: c.req.raw.signal,
-    });
+    const { signal } = c.req.raw;
+    const response = await askWithLogins(
+      c.req.param("image"),
+      lookupLogins(backend, c.req.header("x-registry-auth"), signal),
+      (headers) => engine(targetOf(c), { method: "GET", headers, signal }),
+    );
     const headers = { "content-type": response.headers.get("content-type") ?? "application/json" };
     return new Response(await response.arrayBuffer(), { status: response.status, headers });
   });

@@ -5,6 +5,8 @@ import { pinnedSpec } from "../../../model/pinned_image.ts";
 import type { Distribution } from "../../../model/pinned_image.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
+import { askWithLogins } from "../images/lookup_logins.ts";
+import type { LookupLogins } from "../images/lookup_logins.ts";
 import { looseBoolean } from "../query.ts";
 
 /** Clients pin images themselves from this minor API version on. */
@@ -15,21 +17,20 @@ const LOOKUP_TIMEOUT_MS = 10_000;
 /**
  * Pins the service's image to its current digest. As in Docker, this happens for clients that are
  * too old to pin images themselves; `?resolveImage=true` also requests it. This manager's engine
- * asks the registry, with the credentials from `login`. If the digest cannot be found, the spec
+ * asks the registry, with the credentials from `logins`. If the digest cannot be found, the spec
  * stays unchanged, and a warning explains the effect.
  */
 export async function pinImage(
   context: Context,
   engine: EngineFetch,
   spec: ServiceSpec,
-  login: string | ((image: string) => Promise<string | undefined>),
+  logins: LookupLogins,
 ): Promise<{ spec: ServiceSpec; warnings: string[] }> {
   const image = spec.TaskTemplate?.ContainerSpec?.Image ?? "";
   const unpinned = image !== "" && !image.includes("@") && isImageReference(image);
   if (!unpinned || !isWanted(context)) return { spec, warnings: [] };
   try {
-    const auth = typeof login === "string" ? login : await login(image);
-    const found = await distribution(engine, image, auth, context.req.raw.signal);
+    const found = await distribution(engine, image, logins, context.req.raw.signal);
     return { spec: pinnedSpec(spec, image, found), warnings: [] };
   } catch (error) {
     context.req.raw.signal.throwIfAborted();
@@ -54,17 +55,18 @@ function isWanted(context: Context): boolean {
 async function distribution(
   engine: EngineFetch,
   image: string,
-  auth: string | undefined,
+  logins: LookupLogins,
   signal: AbortSignal,
 ): Promise<Distribution> {
+  const limit = AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_TIMEOUT_MS)]);
   // The reference is not encoded: all its characters are valid in a path, and the engine's route
   // needs its slashes.
-  const response = await engine(`/distribution/${image}/json`, {
-    method: "GET",
-    negotiated: true,
-    ...(auth ? { headers: { "x-registry-auth": auth } } : {}),
-    signal: AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_TIMEOUT_MS)]),
-  });
+  const target = `/distribution/${image}/json`;
+  const response = await askWithLogins(
+    image,
+    logins,
+    (headers) => engine(target, { method: "GET", negotiated: true, headers, signal: limit }),
+  );
   const body = await response.json() as Distribution & { message?: string };
   if (response.ok) return body;
   throw new FleetError("unavailable", body.message ?? `status ${response.status}`);

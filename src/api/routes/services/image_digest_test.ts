@@ -28,7 +28,8 @@ Deno.test("an image is pinned by an engine that refuses old API versions", async
     const app = new Hono();
     app.get("/", async (c) => {
       const spec = { TaskTemplate: { ContainerSpec: { Image: "registry/app:1" } } };
-      return c.json(await pinImage(c, (target, init) => engine.raw(target, init), spec, ""));
+      const logins = { given: undefined, ofCluster: () => Promise.resolve(undefined) };
+      return c.json(await pinImage(c, (target, init) => engine.raw(target, init), spec, logins));
     });
     const { spec, warnings } = await (await app.request("/?resolveImage=true")).json();
     deepStrictEqual(warnings, []);

@@ -13,6 +13,7 @@ import type { Backend } from "../../backend.ts";
 import { serviceJson, serviceStatus } from "../../projection/service.ts";
 import { taskJson } from "../../projection/task.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
+import { lookupLogins } from "../images/lookup_logins.ts";
 import { pinImage } from "./image_digest.ts";
 import { lookUp } from "../lookup.ts";
 import {
@@ -48,13 +49,13 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       }));
     }));
 
-  const clusterLogin = (c: Context) => async (image: string) =>
-    (await backend.registryLogin(image, c.req.raw.signal).catch(() => undefined))?.auth;
+  const logins = (c: Context, given: string | undefined) =>
+    lookupLogins(backend, given, c.req.raw.signal);
 
   app.post("/services/create", async (c) => {
     const auth = c.req.header("x-registry-auth");
     const given = withAuth(await bodyOf(c, ServiceSpec, "service spec"), auth);
-    const { spec, warnings } = await pinImage(c, engine, given, auth ?? clusterLogin(c));
+    const { spec, warnings } = await pinImage(c, engine, given, logins(c, auth));
     const created = await backend.call("service.create", { spec }, c.req.raw.signal);
     warnings.push(...created.warnings);
     return c.json({ ID: created.id, ...(warnings.length > 0 ? { Warnings: warnings } : {}) }, 201);
@@ -101,7 +102,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
         c,
         engine,
         withoutStalePlatforms(given, service.Spec),
-        auth ?? authOf(stored) ?? clusterLogin(c),
+        logins(c, auth ?? authOf(stored)),
       );
     const updated = await backend.call("service.update", {
       id: service.ID,

@@ -1,0 +1,39 @@
+import { loginInHeader } from "../../../model/registry_login.ts";
+import type { Backend } from "../../backend.ts";
+
+/** The logins with which a registry is asked for an image's digest, as headers X-Registry-Auth. */
+export interface LookupLogins {
+  /** The login that came with the request or the service; it can be empty or expired. */
+  readonly given: string | undefined;
+  readonly ofCluster: (image: string) => Promise<string | undefined>;
+}
+
+export function lookupLogins(
+  backend: Backend,
+  given: string | undefined,
+  signal: AbortSignal,
+): LookupLogins {
+  return {
+    given,
+    ofCluster: async (image) =>
+      (await backend.registryLogin(image, signal).catch(() => undefined))?.auth,
+  };
+}
+
+/**
+ * Asks with the given login, and with the cluster's login if that fails, in the order of a pull.
+ * Every failure counts, because engines answer a refused login with status 401, 403 or 500.
+ */
+export async function askWithLogins(
+  image: string,
+  { given, ofCluster }: LookupLogins,
+  ask: (headers: Record<string, string>) => Promise<Response>,
+): Promise<Response> {
+  const askWith = (auth: string | undefined) => ask(auth ? { "x-registry-auth": auth } : {});
+  const first = loginInHeader(given) ? await askWith(given) : undefined;
+  if (first?.ok) return first;
+  const own = await ofCluster(image);
+  if (own === undefined) return first ?? await askWith(given);
+  await first?.body?.cancel();
+  return await askWith(own);
+}
