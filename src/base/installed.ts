@@ -46,6 +46,11 @@ export function requireProgram(name: string, folders?: readonly string[]): void 
   throw new FleetError("unavailable", missingSentence(name, machineFamily()));
 }
 
+/** Whether this process can start a program by its name alone, which only searches the PATH. */
+export function isOnPath(name: string): boolean {
+  return (Deno.env.get("PATH") ?? "").split(":").some((folder) => isFile(`${folder}/${name}`));
+}
+
 export function machineFamily(file = "/etc/os-release"): Family {
   try {
     return familyOf(Deno.readTextFileSync(file));

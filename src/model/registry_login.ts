@@ -76,6 +76,11 @@ export function loginInHeader(header: string | undefined): PullLogin | undefined
   }
 }
 
+/** Whether `name` can be the `NAME` of a program `docker-credential-NAME`. */
+export const isHelperName = (name: string): boolean => /^[a-z0-9][a-z0-9-]{0,62}$/.test(name);
+
+export const helperProgram = (name: string): string => `docker-credential-${name}`;
+
 /** The login that a credential helper printed; undefined if it printed none. */
 export function helpersLogin(answer: string | undefined): PullLogin | undefined {
   try {

@@ -2,7 +2,7 @@ import type { AgentOptions, BuildInfo } from "../../cli/environment.ts";
 import { parseHostPort } from "../base/addresses.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
 import type { HttpAnswer } from "../base/http/answer.ts";
-import { machineFamily, missingOf } from "../base/installed.ts";
+import { isOnPath, machineFamily, missingOf } from "../base/installed.ts";
 import { installCommand, programsOfNode } from "../base/programs.ts";
 import type { Program } from "../base/programs.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
@@ -23,6 +23,7 @@ import type { UiLinks } from "../api/routes/cluster/ui.ts";
 import { hiddenFrom } from "../core/network/hidden.ts";
 import { renewalTime } from "../core/pki/renewal_schedule.ts";
 import type { OverlaySupport } from "../model/node.ts";
+import { helperProgram, isHelperName } from "../model/registry_login.ts";
 import type { NetworkState } from "../roles/agent/network_sync.ts";
 import type { WebProxy } from "../roles/agent/web_proxy.ts";
 import type { OwnAnswers } from "../roles/exchange/node.ts";
@@ -118,6 +119,10 @@ async function answerOf(
         Trial: upgrader.state().trial,
         RolledBack: upgrader.state().rolledBack,
       };
+    }
+    case "credential-helper": {
+      const name = query.get("name") ?? "";
+      return { Installed: isHelperName(name) && isOnPath(helperProgram(name)) };
     }
     case "proxy-requests":
       return await proxy()?.requests() ?? {};

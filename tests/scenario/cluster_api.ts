@@ -44,7 +44,7 @@ export function api(
     /** The clock of the leader, for the times of changes. */
     readonly leaderNow?: () => number;
     /** Returns the engine's answer to a request target, or undefined for the usual answer. */
-    readonly answer?: (target: string) => Response | undefined;
+    readonly answer?: (...request: Parameters<EngineFetch>) => Response | undefined;
   } = {},
 ) {
   const asked: string[] = [];
@@ -129,9 +129,9 @@ export function api(
     attachments: { find: () => Promise.resolve(undefined) },
     ...others,
   } as unknown as Backend;
-  const engine: EngineFetch = (target) => {
+  const engine: EngineFetch = (target, init) => {
     asked.push(target);
-    const own = answer?.(target);
+    const own = answer?.(target, init);
     if (own) return Promise.resolve(own);
     return Promise.resolve(
       /\/networks\/(?!prune)/.test(target) && networks.length === 0

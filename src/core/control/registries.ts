@@ -1,6 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import { timeText } from "../../model/meta.ts";
-import { registryNamed } from "../../model/registry_login.ts";
+import { isHelperName, registryNamed } from "../../model/registry_login.ts";
 import type { ControlContext } from "./context.ts";
 import { checkManagers } from "./images.ts";
 import { findCluster } from "./lookup.ts";
@@ -8,7 +8,6 @@ import type { ControlArgs } from "./methods.ts";
 
 const MAX_LOGINS = 100;
 const HOST = /^[a-z0-9.-]+(:\d{1,5})?$/;
-const HELPER = /^[a-z0-9][a-z0-9-]{0,62}$/;
 
 /**
  * Stores the cluster's login for a registry, in place of an older one.
@@ -23,7 +22,7 @@ export function logIn(
   if (!HOST.test(Server)) {
     throw new FleetError("invalid", `"${login.Server}" is not a registry: write HOST or HOST:PORT`);
   }
-  if (login.Helper !== undefined && !HELPER.test(login.Helper)) {
+  if (login.Helper !== undefined && !isHelperName(login.Helper)) {
     throw new FleetError(
       "invalid",
       `"${login.Helper}" is not a credential helper: write NAME of a program docker-credential-NAME`,

@@ -6,6 +6,7 @@ import type { EngineFetch } from "../../engine_fetch.ts";
 import { targetOf } from "../../engine_fetch.ts";
 import { bodyOf } from "../query.ts";
 import { read } from "../read.ts";
+import { checkHelper } from "./credential_helper.ts";
 import { askWithLogins, lookupLogins } from "./lookup_logins.ts";
 
 const LoginBody = obj({ Server: str, Username: opt(str), Password: opt(str), Helper: opt(str) });
@@ -26,6 +27,7 @@ export function registryRoutes(app: Hono, backend: Backend, engine: EngineFetch)
   );
   app.post("/fleet/registries", async (c) => {
     const login = await bodyOf(c, LoginBody, "login");
+    if (login.Helper !== undefined) await checkHelper(backend, login.Helper, c.req.raw.signal);
     await backend.call("registry.login", { login }, c.req.raw.signal);
     return c.body(null, 200);
   });
