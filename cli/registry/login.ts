@@ -1,5 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { loginKey, registryNamed } from "../../src/model/registry_login.ts";
+import { ApiError } from "../client.ts";
 import type { Verb } from "../verb.ts";
 
 interface Flags {
@@ -41,6 +42,12 @@ export const verb: Verb<Flags> = {
     // The agent's Docker Engine checks the login before the managers store it.
     await client.post("/auth", {
       body: { username: Username, password: typed, serveraddress: loginKey(Server) },
+    }).catch((error: unknown) => {
+      if (!(error instanceof ApiError)) throw error;
+      throw new FleetError(
+        "unauthorized",
+        `the login ${Username} for ${Server} failed, and was not stored: ${error.message}`,
+      );
     });
     await client.post("/fleet/registries", { body: { Server, Username, Password: typed } });
     print(`All nodes pull from ${Server} as ${Username}`);
