@@ -349,6 +349,8 @@ export function pullProblem({ status, message }: { status: number; message: stri
   if (/unauthorized|access denied|denied:|no basic auth|authentication required/i.test(message)) {
     return "unauthorized";
   }
+  // Amazon ECR answers an expired login with status 403, and engines may show only that.
+  if (/403 Forbidden|HTTP 403/.test(message)) return "unauthorized";
   if (/no matching manifest for|no match for platform|specified platform/i.test(message)) {
     return "platform";
   }

@@ -25,6 +25,8 @@ Deno.test("the cause of a failed pull is read from the engine's message", () => 
         "pull access denied for p, repository does not exist or may require 'docker login'",
         "unauthorized",
       ],
+      ["unexpected status from HEAD request to http://r/v2/p: 403 Forbidden", "unauthorized"],
+      ["error parsing HTTP 403 response body: unexpected end of JSON input", "unauthorized"],
       [lookup, "unreachable"],
       ["dial tcp 127.0.0.1:5998: connect: connection refused", "unreachable"],
       ["no matching manifest for linux/arm64/v8 in the manifest list entries", "platform"],
