@@ -9,6 +9,7 @@ import { chooseBuilder } from "../image/engines.ts";
 import type { Builder } from "../image/engines.ts";
 import { pushImage } from "../image/send_image.ts";
 import type { VerbContext } from "../verb.ts";
+import { platformsToBuild } from "./build_platforms.ts";
 
 /**
  * Removes `build:` from services whose image must be pulled instead. With `--build=false`, that
@@ -64,14 +65,24 @@ export async function buildImages(
   const services = Object.entries(file.services).filter(([, { build }]) => build);
   if (services.length === 0) return found;
   requireProgram("docker");
-  const hasBuildKit = await buildsWithBuildKit(context);
+  const hasBuildx = await context.env.runHelper("docker", ["buildx", "version"], "") !== undefined;
+  const hasBuildKit = await buildsWithBuildKit(context, hasBuildx);
   const builder = await chooseBuilder(context, flags.buildOn);
   try {
     for (const [name, entry] of services) {
       const image = taggedImage(builtImage(stack, name, entry));
       if (!flags.quiet) context.print(`Building ${name}`);
+      const tools = { client: builder.client, hasBuildx };
+      const platforms = await platformsToBuild(context, tools, name, entry.build!.platforms ?? []);
       await build(context, builder, {
-        ...{ name, image, build: entry.build!, file, lookup, flags },
+        ...{
+          name,
+          image,
+          build: { ...entry.build!, platforms: [...platforms] },
+          file,
+          lookup,
+          flags,
+        },
         hasBuildKit,
       });
       await pushImage(builder, image, flags.quiet ? () => {} : context.print);
@@ -96,10 +107,13 @@ interface Job {
  * Whether the docker client can use BuildKit. Since version 23, BuildKit needs the separate program
  * buildx. Without buildx, the client refuses to build unless BuildKit is turned off.
  */
-async function buildsWithBuildKit({ env, warn }: VerbContext): Promise<boolean> {
+async function buildsWithBuildKit(
+  { env, warn }: VerbContext,
+  hasBuildx: boolean,
+): Promise<boolean> {
+  if (hasBuildx) return true;
   const version = await env.runHelper("docker", ["--version"], "");
   if (Number(/version (\d+)/.exec(version ?? "")?.[1] ?? 0) < 23) return true;
-  if (await env.runHelper("docker", ["buildx", "version"], "") !== undefined) return true;
   warn("building without BuildKit, which is slower and knows no secrets: install docker-buildx");
   return false;
 }

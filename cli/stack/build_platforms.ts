@@ -1,0 +1,61 @@
+import { FleetError } from "../../src/base/errors.ts";
+import { usualArchitecture } from "../../src/model/architecture.ts";
+import type { ApiNode } from "../api_types.ts";
+import type { ApiClient } from "../client.ts";
+import type { VerbContext } from "../verb.ts";
+
+/** The engine that builds, and whether the docker client has buildx. */
+interface Tools {
+  readonly client: ApiClient;
+  readonly hasBuildx: boolean;
+}
+
+/**
+ * The platforms for which a service's image is built. An image for several platforms needs buildx
+ * and the containerd image store. Without them, one platform is enough if the cluster's nodes have
+ * none of the others.
+ * @throws FleetError invalid, with what the builder lacks
+ */
+export async function platformsToBuild(
+  { client, warn }: VerbContext,
+  tools: Tools,
+  service: string,
+  wanted: readonly string[],
+): Promise<readonly string[]> {
+  const obstacle = wanted.length > 1 ? await obstacleOf(tools) : undefined;
+  if (!obstacle) return wanted;
+  const nodes = await client.get<ApiNode[]>("/nodes");
+  const used = wanted.filter((platform) => nodes.some((node) => hasPlatform(node, platform)));
+  const reason = `${obstacle.lack} for several platforms`;
+  if (used.length === 1) {
+    warn(`service ${service} is built only for ${used[0]}, which the nodes have: ${reason}`);
+    return used;
+  }
+  throw new FleetError(
+    "invalid",
+    `service ${service} cannot be built for ${wanted.join(" and ")}: ${reason}; ` +
+      `${obstacle.fix}, or name one platform`,
+  );
+}
+
+async function obstacleOf(
+  { client, hasBuildx }: Tools,
+): Promise<{ readonly lack: string; readonly fix: string } | undefined> {
+  const { Name, DriverStatus } = await client.get<
+    { readonly Name?: string; readonly DriverStatus?: readonly (readonly string[])[] | null }
+  >("/info");
+  if (!DriverStatus?.some(([, value]) => value?.startsWith("io.containerd.snapshotter"))) {
+    return {
+      lack: `the engine of ${Name} needs the containerd image store`,
+      fix: "turn it on, choose another engine with --build-on",
+    };
+  }
+  return hasBuildx ? undefined : { lack: "docker needs buildx", fix: "install docker-buildx" };
+}
+
+/** `platform` has the form `os/architecture[/variant]`. Nodes do not report a variant. */
+function hasPlatform({ Description }: ApiNode, platform: string): boolean {
+  const [os, architecture] = platform.split("/");
+  const { OS = "linux", Architecture } = Description?.Platform ?? {};
+  return OS === os && usualArchitecture(Architecture) === usualArchitecture(architecture);
+}
