@@ -128,6 +128,9 @@ async function build(
       DOCKER_HOST: host,
       DOCKER_BUILDKIT: job.hasBuildKit ? "1" : "0",
       DOCKER_CONTEXT: "",
+      // With any other builder, the new image would not reach the engine, and fleet would deploy the
+      // previous one.
+      BUILDX_BUILDER: "default",
       // Disable attestations: their timestamps would give an unchanged image a new digest, and its
       // tasks would be replaced.
       BUILDX_NO_DEFAULT_ATTESTATIONS: "1",
