@@ -57,12 +57,20 @@ async function pushByEngine(client: ApiClient, name: string, tag: string): Promi
   let [sent, known] = [0, 0];
   for await (const line of jsonLines(response.body)) {
     const failure = line.errorDetail?.message || line.error;
-    if (failure) throw new FleetError("unavailable", `${name}:${tag} was not stored: ${failure}`);
+    if (failure) {
+      throw new FleetError("unavailable", `${name}:${tag} was not stored: ${withReason(failure)}`);
+    }
     if (line.status === "Pushed") sent++;
     else if (/^(Layer already exists|Mounted from)/.test(line.status ?? "")) known++;
   }
   return { Sent: sent, Known: known };
 }
+
+/** Adds the reason for a refusal, which engines with the containerd store do not show. */
+const withReason = (failure: string): string =>
+  failure.endsWith("403 Forbidden")
+    ? `${failure} (a worker cannot replace an image that was pushed on another node: use a manager)`
+    : failure;
 
 async function* jsonLines(
   body: ReadableStream<Uint8Array> | null,

@@ -7,12 +7,15 @@ const IMPORT = "/v2/shop/web/import/1";
 const PUSH = "/images/127.0.0.1:2378/shop/web/push";
 
 /** Pushes to an agent that gives `answer` for the import. Returns the requested paths and the output. */
-async function pushed(answer: Response): Promise<string[]> {
+async function pushed(
+  answer: Response,
+  ofEngine: object = { status: "Pushed" },
+): Promise<string[]> {
   const seen: string[] = [];
   const client = connect("tcp://agent:1", "none", undefined, (url) => {
     const { pathname } = new URL(url);
     seen.push(pathname);
-    return Promise.resolve(pathname === IMPORT ? answer : new Response('{"status":"Pushed"}\n'));
+    return Promise.resolve(pathname === IMPORT ? answer : line(ofEngine));
   });
   await pushImage({ client }, IMAGE, (line) => seen.push(line));
   return seen;
@@ -45,4 +48,12 @@ Deno.test("any other failure of an import is reported with the image's name", as
   await assert.rejects(pushed(line({ Problem: "the disk of h1 is full", Kind: "conflict" })), {
     message: `${IMAGE} was not stored: the disk of h1 is full`,
   });
+});
+
+Deno.test("a refused push is explained if the engine shows only the status", async () => {
+  const errorDetail = { message: "unexpected status from HEAD request: 403 Forbidden" };
+  await assert.rejects(
+    pushed(new Response("", { status: 404 }), { errorDetail }),
+    /403 Forbidden \(a worker cannot replace an image that was pushed on another node: use a manager\)/,
+  );
 });
