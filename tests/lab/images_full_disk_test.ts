@@ -94,3 +94,23 @@ Deno.test("a node with a full disk refuses images by name, and cleans up by itse
     });
   });
 });
+
+Deno.test("a push gets two copies while the leader's disk is full", async () => {
+  await withFleetLab("full-leader", 3, async (lab) => {
+    const leader = lab.host("h1");
+    await leader.stop("agent");
+    await shell(leader, 'mount -t tmpfs -o size=1g,mode=0700 small "$0"', leader.layout.dataDir);
+    await leader.startAgent();
+    await lab.form({ managers: 3 });
+    await until("three voters", async () => {
+      const { Tolerance = "" } = await lab.get<{ Tolerance?: string }>("h1", "/fleet/info");
+      return Tolerance.includes("survives the loss of 1");
+    });
+    await shell(lab.host("h2"), IMPORT, `${APP}:1`, "1");
+    await shell(leader, FILL, leader.layout.dataDir);
+    // The leader cannot write its log, so another manager takes over during the push.
+    await lab.docker("h2", "push", `${APP}:1`);
+    const { Nodes } = await lab.get<ListedImage>("h2", "/fleet/images/app:1");
+    assert.deepEqual(Nodes, ["h2", "h3"]);
+  });
+});

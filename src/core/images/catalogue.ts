@@ -149,6 +149,17 @@ export function nextCopy(
 }
 
 /**
+ * Whether an image lacks a copy that a node of unknown state could store. After a change of the
+ * leader, all nodes have this state until they reach the new leader.
+ */
+export function awaitsNode(view: View, { Nodes }: Image): boolean {
+  return Nodes.length < COPIES &&
+    [...view.all("node")].some(({ ID, Status, Description }) =>
+      Status.State === "unknown" && Description?.Images !== undefined && !Nodes.includes(ID)
+    );
+}
+
+/**
  * In clusters up to this size, every node receives an image during the push, because every node
  * will probably run it.
  */

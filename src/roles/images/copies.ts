@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Group } from "../../base/group.ts";
 import type { Logger } from "../../base/log.ts";
-import { nextCopy } from "../../core/images/catalogue.ts";
+import { awaitsNode, nextCopy } from "../../core/images/catalogue.ts";
 import type { Copy, CopyState } from "../../core/images/catalogue.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 import { nodeName } from "../../model/node.ts";
@@ -16,6 +16,11 @@ const RETRY_MS = 60_000;
  * has been down for some minutes, and no change in the store marks that moment.
  */
 const CHECK_MS = 60_000;
+/**
+ * How long a push waits for nodes of unknown state, if no other node can store its copy. Nodes need
+ * up to 20 seconds to leave a leader whose disk is full.
+ */
+const AWAIT_NODES_MS = 30_000;
 const MAX_FAILURES = 1_000;
 
 export interface CopiesOptions {
@@ -27,6 +32,8 @@ export interface CopiesOptions {
   readonly copy: (copy: Copy, signal: AbortSignal) => Promise<void>;
   /** Removes images that no service needs any more. Never fails. */
   readonly forget: () => Promise<void>;
+  /** Fetches images that services need from other registries. Never fails. */
+  readonly fetchMissing: (signal: AbortSignal) => Promise<void>;
 }
 
 /** Keeps each image on enough nodes, so that losing a node loses no image. */
@@ -57,6 +64,7 @@ export class ImageCopies {
     let cancel = () => {};
     const regularly = () => {
       void this.#options.forget();
+      void this.#options.fetchMissing(group.signal);
       this.#check(group);
       cancel = clock.after(CHECK_MS, regularly);
     };
@@ -80,23 +88,32 @@ export class ImageCopies {
    * @throws FleetError unavailable when this manager no longer leads
    */
   async settled(imageId: string, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted && !this.#isSettled(imageId)) {
-      if (this.#hasEnded) {
-        throw new FleetError("unavailable", "this manager does not lead any more");
+    let isPatient = true;
+    const cancel = this.#options.clock.after(AWAIT_NODES_MS, () => {
+      isPatient = false;
+      this.#wake();
+    });
+    try {
+      while (!signal.aborted && !this.#isSettled(imageId, isPatient)) {
+        if (this.#hasEnded) {
+          throw new FleetError("unavailable", "this manager does not lead any more");
+        }
+        const { promise, resolve } = Promise.withResolvers<void>();
+        this.#waiting.add(resolve);
+        signal.addEventListener("abort", () => resolve(), { once: true });
+        await promise;
+        this.#waiting.delete(resolve);
       }
-      const { promise, resolve } = Promise.withResolvers<void>();
-      this.#waiting.add(resolve);
-      signal.addEventListener("abort", () => resolve(), { once: true });
-      await promise;
-      this.#waiting.delete(resolve);
+    } finally {
+      cancel();
     }
   }
 
-  #isSettled(imageId: string): boolean {
+  #isSettled(imageId: string, isPatient: boolean): boolean {
     const { store, clock, leaderId } = this.#options;
     const image = store.get("image", imageId);
     if (!image) return true;
-    if (this.#state.copying(imageId) > 0) return false;
+    if (this.#state.copying(imageId) > 0 || (isPatient && awaitsNode(store, image))) return false;
     return nextCopy(store, [image], clock.now(), { ...this.#state, leaderId }) === undefined;
   }
 
@@ -113,11 +130,13 @@ export class ImageCopies {
   }
 
   async #make(copy: Copy, key: string, group: Group): Promise<void> {
-    const { logger, clock } = this.#options;
+    const { logger, clock, store } = this.#options;
     try {
       await this.#options.copy(copy, group.signal);
     } catch (error) {
-      if (group.signal.aborted) return;
+      // A node that is not ready gets no copies, and must get this one as soon as it is back.
+      const isReady = store.get("node", copy.node.ID)?.Status.State === "ready";
+      if (group.signal.aborted || !isReady) return;
       if (this.#failed.size >= MAX_FAILURES) this.#failed.clear();
       this.#failed.set(key, clock.now() + RETRY_MS);
       logger.log("warn", "a node could not store an image", {

@@ -19,6 +19,7 @@ import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
 import { clusterOf } from "../../model/view.ts";
 import {
+  helperProgram,
   helpersLogin,
   loginInHeader,
   loginKey,
@@ -31,6 +32,7 @@ import type { Task } from "../../model/task.ts";
 import type { RpcContext, RpcStream } from "../../model/rpc.ts";
 import { ImageCall } from "./calls.ts";
 import type { StoredFiles } from "./calls.ts";
+import { MissingImages } from "./missing_images.ts";
 import { OldImages } from "./old_images.ts";
 import { PublicImages } from "./public_images.ts";
 import type { OpenedImage } from "./public_images.ts";
@@ -42,7 +44,8 @@ import type { CopiesOptions } from "./copies.ts";
 const MESSAGE_BYTES = 64 * 1024;
 type ImageMethod = "image.put" | "image.place" | "image.remove";
 
-export interface LeaderImagesOptions extends Omit<CopiesOptions, "copy" | "forget" | "leaderId"> {
+export interface LeaderImagesOptions
+  extends Omit<CopiesOptions, "copy" | "forget" | "fetchMissing" | "leaderId"> {
   readonly nodeId: string;
   /** Opens the registry of an image outside the cluster. @throws FleetError */
   readonly openPublic: (
@@ -93,11 +96,16 @@ export class LeaderImages {
       ...options,
       remove: async (id) => void await options.perform("image.remove", { id, force: false }),
     });
+    const missing = new MissingImages({
+      ...options,
+      fetch: (image, auth) => this.#public.fetchWhole(image, auth),
+    });
     this.#copies = new ImageCopies({
       ...options,
       leaderId: options.nodeId,
       copy: (copy, signal) => this.#copy(copy, signal),
       forget: () => this.#old.forget(),
+      fetchMissing: (signal) => missing.fetch(signal),
     });
     this.#early = new EarlyCopies({
       ...options,
@@ -106,8 +114,8 @@ export class LeaderImages {
   }
 
   start(group: Group): void {
-    this.#copies.start(group);
     this.#public.start(group.signal);
+    this.#copies.start(group);
   }
 
   /** Serves one request from a node, which is identified by its certificate. */
@@ -231,7 +239,7 @@ export class LeaderImages {
     const login = await this.#credentials(registry);
     if (!login) return undefined;
     const { Helper } = this.#storedLogin(registry) ?? {};
-    const name = Helper === undefined ? login.username ?? "" : helperName(Helper);
+    const name = Helper === undefined ? login.username ?? "" : helperProgram(Helper);
     return { auth: registryAuthHeader(registry, login), name };
   }
 
@@ -246,10 +254,13 @@ export class LeaderImages {
     if (login?.Helper === undefined) {
       return login && { username: login.Username, password: login.Password };
     }
-    const name = helperName(login.Helper);
+    const name = helperProgram(login.Helper);
     const found = helpersLogin(await this.#options.credentialsOf(name, loginKey(registry)));
     if (found) return found;
-    throw new FleetError("unavailable", `${name} on this manager has no login for ${registry}`);
+    // Name this manager, because the message is shown with the tasks of other nodes.
+    const own = this.#options.store.get("node", this.#options.nodeId);
+    const place = own ? nodeName(own) : "the leader";
+    throw new FleetError("unavailable", `${name} on ${place} has no login for ${registry}`);
   }
 
   /** Whether the node is a manager, or has an unfinished task for which `isIt` returns true. */
@@ -359,8 +370,6 @@ export class LeaderImages {
       mayHave(store, nodeId, digest);
   }
 }
-
-const helperName = (helper: string) => `docker-credential-${helper}`;
 
 function notAllowed(what: string): FleetError {
   return new FleetError(

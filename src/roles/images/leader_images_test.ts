@@ -7,6 +7,7 @@ import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import type { Image } from "../../model/image.ts";
 import type { Node } from "../../model/node.ts";
+import type { Service } from "../../model/service.ts";
 import type { ImageCall } from "./calls.ts";
 import { LeaderImages } from "./leader_images.ts";
 
@@ -31,11 +32,15 @@ function world(Nodes: string[], refusal?: FleetError) {
     }
     tx.create("image", { ...IMAGE, Nodes } as Omit<Image, "Version" | "CreatedAt" | "UpdatedAt">);
   });
+  const clock = new ManualClock();
+  const opened: string[] = [];
   const images = new LeaderImages({
-    ...{ nodeId: "m1", store, clock: new ManualClock(), logger: silentLogger },
+    ...{ nodeId: "m1", store, clock, logger: silentLogger },
     // A registry that sends the manifest of an image with the layer b, but never a layer.
-    openPublic: () =>
-      Promise.resolve({
+    openPublic: (image) => {
+      opened.push(image);
+      if (image.startsWith("gone")) return Promise.reject(new FleetError("not-found", "404"));
+      return Promise.resolve({
         manifest: () => {
           const [config, layer] = ["c", "b"].map((letter) => ({ digest: digest(letter), size: 5 }));
           const bytes = new TextEncoder().encode(JSON.stringify({ config, layers: [layer] }));
@@ -45,7 +50,8 @@ function world(Nodes: string[], refusal?: FleetError) {
         blob: async function* () {
           yield await new Promise<never>(() => {});
         },
-      }),
+      });
+    },
     files: {
       size: () => Promise.resolve(undefined),
       read: () => (async function* () {})(),
@@ -67,7 +73,7 @@ function world(Nodes: string[], refusal?: FleetError) {
   });
   const { signal } = new AbortController();
   return {
-    images,
+    ...{ images, clock, opened, change },
     ask: (nodeId: string, call: ImageCall) => images.answer(nodeId, call, signal),
     goesDown: (id: string) =>
       change((tx) => tx.update("node", { ...tx.get("node", id)!, Status: { State: "down" } })),
@@ -122,4 +128,68 @@ Deno.test("a push names the leader if the leader's disk is full", async () => {
     kind: "unavailable",
     message: "the disk of m1 is full: no space left for the log",
   });
+});
+
+const service = (ID: string, image: string, previous = image) => {
+  const [Spec, PreviousSpec] = [image, previous].map((Image) => ({
+    TaskTemplate: { ContainerSpec: { Image } },
+  }));
+  return { ID, Spec, PreviousSpec } as Service;
+};
+
+Deno.test("images of services are fetched although no node asks, and rarely again after a failure", async () => {
+  const { images, clock, opened, change } = world(["m1", "m2"]);
+  const group = new Group();
+  images.start(group);
+  const [current, previous] = [`gone:2@${digest("e")}`, `gone:1@${digest("f")}`];
+  change((tx) => {
+    tx.create("service", service("pinned", current, previous));
+    tx.create("service", service("tag", "gone:3", `127.0.0.1:2378/own@${digest("d")}`));
+  });
+  const pass = async (minutes: number) => {
+    for (let i = 0; i < minutes; i++) await clock.advance(60_000);
+  };
+  await pass(60);
+  assert.deepEqual(opened, [current, previous]);
+  await pass(6 * 60);
+  assert.deepEqual(opened, [current, previous, current, previous]);
+  await group.stop();
+});
+
+Deno.test("images that no node asks for are fetched one at a time, once a second node runs", async () => {
+  const { images, clock, opened, change, goesDown } = world(["m1", "m2"]);
+  const [first, second] = [`nginx:2@${digest("e")}`, `nginx:1@${digest("f")}`];
+  change((tx) => void tx.create("service", service("web", first, second)));
+  goesDown("m2");
+  const group = new Group();
+  images.start(group);
+  await clock.advance(120_000);
+  assert.deepEqual(opened, []);
+  change((tx) => tx.update("node", { ...tx.get("node", "m2")!, Status: { State: "ready" } }));
+  await clock.advance(120_000);
+  assert.deepEqual(opened, [first], "its layer never arrives");
+  await group.stop();
+});
+
+Deno.test("a push waits some time for a node that has not reached the new leader yet", async () => {
+  const endsAfter = async (State: "unknown" | "down", waitMs: number) => {
+    const { images, ask, clock, change } = world(["m1"]);
+    const becomes = (State: "unknown" | "down") =>
+      change((tx) => tx.update("node", { ...tx.get("node", "m2")!, Status: { State } }));
+    becomes("unknown");
+    const group = new Group();
+    images.start(group);
+    let hasEnded = false;
+    const push = ask("m1", { ask: "put", image: IMAGE }).then(() => hasEnded = true, () => {});
+    await clock.advance(1_000);
+    becomes(State);
+    await clock.advance(waitMs);
+    const result = hasEnded;
+    await group.stop();
+    await push;
+    return result;
+  };
+  assert.equal(await endsAfter("unknown", 20_000), false);
+  assert.equal(await endsAfter("unknown", 40_000), true);
+  assert.equal(await endsAfter("down", 0), true);
 });

@@ -104,6 +104,14 @@ export class PublicImages {
     return await opening;
   }
 
+  /** Like {@link ensure}, but resolves when all layers have arrived or failed. */
+  async fetchWhole(image: string, auth: string | undefined): Promise<void> {
+    const stored = storedAs(image);
+    if (!stored || !await this.ensure(image, auth)) return;
+    const coming = this.#coming.get(`${stored.name}@${stored.reference}`);
+    await Promise.allSettled(coming?.files.values() ?? []);
+  }
+
   /** The image with this name and digest, if it is arriving. */
   find(name: string, digest: string): PushedImage | undefined {
     return this.#coming.get(`${name}@${digest}`)?.image;

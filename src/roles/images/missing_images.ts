@@ -1,0 +1,49 @@
+import type { Clock } from "../../base/clock.ts";
+import { missingImages } from "../../core/images/missing.ts";
+import type { View } from "../../model/view.ts";
+
+/**
+ * How long the leader waits before it asks for an image again. Docker Hub counts each request, also
+ * if the layers then do not fit on the disk, and its limit covers this time.
+ */
+const RETRY_MS = 6 * 3_600_000;
+
+export interface MissingImagesOptions {
+  readonly store: View;
+  readonly clock: Clock;
+  /** Fetches an image from its registry, and resolves when the transfer has ended. Never fails. */
+  readonly fetch: (image: string, auth: string | undefined) => Promise<void>;
+}
+
+/**
+ * Fetches images of other registries that services need but that no node has asked for: the engines
+ * of their tasks had them already, or the cluster had only one node.
+ */
+export class MissingImages {
+  readonly #options: MissingImagesOptions;
+  /** The earliest time of the next attempt for each missing image (milliseconds since 1970). */
+  readonly #dueMs = new Map<string, number>();
+  #isRunning = false;
+
+  constructor(options: MissingImagesOptions) {
+    this.#options = options;
+  }
+
+  /** Fetches one image at a time, which leaves room for images that tasks wait for. */
+  async fetch(signal: AbortSignal): Promise<void> {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    const { store, clock, fetch } = this.#options;
+    try {
+      const missing = missingImages(store);
+      for (const image of this.#dueMs.keys()) if (!missing.has(image)) this.#dueMs.delete(image);
+      for (const [image, auth] of missing) {
+        if (signal.aborted || (this.#dueMs.get(image) ?? 0) > clock.now()) continue;
+        this.#dueMs.set(image, clock.now() + RETRY_MS);
+        await fetch(image, auth);
+      }
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+}
