@@ -5,6 +5,7 @@ import { engineFolder, fetchEngine } from "../../scripts/fetch_engine.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { until } from "../support/until.ts";
+import { buildsWithOptions, keepsAttestations } from "./support/image_builds.ts";
 import { LabRegistry, PASSWORD, REGISTRY_SETTINGS, USER } from "./support/registry.ts";
 import { withSshd } from "./support/sshd.ts";
 import { ownClient } from "./support/own_client.ts";
@@ -151,6 +152,16 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
       },
     );
 
+    await t.step(
+      "target, secrets and platforms are built, here and on another node",
+      () => buildsWithOptions(lab, `${folder}/options`),
+    );
+
+    await t.step(
+      "an index with attestations comes back unchanged",
+      () => keepsAttestations(lab, `${folder}/attested`),
+    );
+
     // Both patterns also accept a plain 403, because engines with images in containerd do not show
     // why a registry refused a request.
     await t.step("a worker can neither pull nor replace images of other nodes", async () => {
@@ -167,7 +178,7 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
     });
 
     await t.step("one login serves all nodes, even if a service's own expired", async () => {
-      const registry = await LabRegistry.start(lab.host("h1"));
+      const registry = await LabRegistry.start(lab.host("h1"), { tokens: true });
       await registry.push("app:1", "private");
       await registry.push("once:1", "once");
       const image = `${registry.address}/app:1`;
@@ -175,8 +186,8 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
       const sleep = ["sleep", "100000"];
       const on = (host: string) => ["--constraint", `node.hostname==${host}`];
       await lab.docker("h1", ...flags, "app", "--mode", "global", image, ...sleep);
-      const reason = async () =>
-        (await lab.tasks("app")).map(({ Status }) => Status.Err ?? "").join("; ");
+      const reason = async (service = "app") =>
+        (await lab.tasks(service)).map(({ Status }) => Status.Err ?? "").join("; ");
       await until(
         "the refusal",
         async () =>
@@ -186,7 +197,9 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
         const argv = ["registry", "login", "-u", USER, "--password-stdin", registry.address];
         return await lab.tryWith("h1", argv, password);
       };
-      assert.match((await logIn("wrong")).stderr, /unauthorized/i);
+      assert.match((await logIn("wrong")).stderr, /the login reader for \S+ failed.*unauthorized/);
+      const helper = await lab.try("h1", "registry", "login", "--helper", "none", registry.address);
+      assert.match(helper.stderr, /docker-credential-none is not installed on h1:/);
       assert.equal((await logIn(PASSWORD)).code, 0);
       await lab.converged("app", HOSTS);
       await lab.docker(
@@ -194,7 +207,13 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
         ...[...on("h1"), image, ...sleep],
       );
       await lab.converged("own", 1);
+      await lab.fleet("h1", ...flags, "typo", `${registry.address}/typo:1`);
+      const says = (sentence: string) =>
+        until(sentence, async () => (await reason("typo")).includes(sentence));
+      await says("does not have it (asked with the cluster's login reader)");
       await registry.setPassword("another-one");
+      await says("the registry refuses the cluster's login reader");
+      await lab.fleet("h1", "service", "rm", "typo");
       await typed(`fleet registry login ${registry.address}`, `${USER}\nanother-one\n`);
       await lab.host("h3").docker(["rmi", "-f", image]);
       const move = [
@@ -214,7 +233,9 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
 
       // After the first fetch, the image is available without its registry.
       const other = `${registry.address}/once:1`;
-      await lab.fleet("h1", ...flags, "once", ...on("h2"), other, ...sleep);
+      // The client's own login has expired, so the cluster's login must find the digest.
+      const create = [...flags, "once", ...on("h2"), other, ...sleep].join(" ");
+      await typed(`DOCKER_CONFIG=${registry.login} fleet ${create}`);
       await lab.converged("once", 1);
       await until("two copies", async () =>
         (await lab.get<StoredImage[]>("h1", "/fleet/images"))

@@ -37,3 +37,35 @@ Deno.test("a login is not used again after a logout", async () => {
   await upstream.manifest({ ...repository, login }, digest, signal);
   await assert.rejects(upstream.manifest(repository, digest, signal), /wants a login/);
 });
+
+Deno.test("a token is used until it expires, and the login then gets a new one", async () => {
+  const tokens = { issued: 0, valid: "" };
+  await using server = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen: () => {} },
+    ({ url, headers }) => {
+      const { origin, pathname } = new URL(url);
+      const given = headers.get("authorization");
+      if (pathname === "/token") {
+        if (given !== `Basic ${btoa("ann:secret")}`) return new Response(null, { status: 401 });
+        tokens.valid = `token-${++tokens.issued}`;
+        return Response.json({ token: tokens.valid });
+      }
+      if (given === `Bearer ${tokens.valid}`) return new Response("layer");
+      const challenge = `Bearer realm="${origin}/token",service="lab"`;
+      return new Response(null, { status: 401, headers: { "www-authenticate": challenge } });
+    },
+  );
+  const upstream = new Upstream();
+  const repository = { registry: `127.0.0.1:${server.addr.port}`, name: "app", isInsecure: true };
+  const read = (password: string) =>
+    Array.fromAsync(
+      upstream.blob({ ...repository, login: { username: "ann", password } }, "sha256:a", signal),
+    );
+  await read("secret");
+  await read("secret");
+  assert.equal(tokens.issued, 1);
+  tokens.valid = "none";
+  await read("secret");
+  assert.equal(tokens.issued, 2);
+  await assert.rejects(read("wrong"), { kind: "unauthorized" });
+});

@@ -2,8 +2,12 @@ import { createHash } from "node:crypto";
 import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
 import { must } from "../../../src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
+import type { TokenAccount } from "./token_server.ts";
 
 const PORT = 5000;
+const TOKEN_PORT = 5001;
+/** The shortest life that the registry's protocol allows a token. */
+const TOKEN_SECONDS = 60;
 export const USER = "reader";
 export const PASSWORD = "only-in-this-lab";
 
@@ -27,7 +31,8 @@ export class LabRegistry {
     this.login = `${folder}/login`;
   }
 
-  static async start(host: LabHost): Promise<LabRegistry> {
+  /** With `tokens`, clients exchange the password for bearer tokens, as at Docker Hub. */
+  static async start(host: LabHost, { tokens = false } = {}): Promise<LabRegistry> {
     const folder = `${host.layout.folder}/registry`;
     await Deno.mkdir(folder, { recursive: true });
     const registry = new LabRegistry(host, folder);
@@ -37,7 +42,9 @@ export class LabRegistry {
       log: { level: "warn" },
       storage: { filesystem: { rootdirectory: `${folder}/data` } },
       http: { addr: `:${PORT}` },
-      auth: { htpasswd: { realm: "lab", path: `${folder}/passwords` } },
+      auth: tokens
+        ? { token: await startTokenServer(host, folder) }
+        : { htpasswd: { realm: "lab", path: `${folder}/passwords` } },
     };
     await Deno.writeTextFile(`${folder}/config.yml`, JSON.stringify(config));
     const start =
@@ -59,6 +66,9 @@ export class LabRegistry {
   async setPassword(password: string): Promise<void> {
     const passwords = await must(["htpasswd", "-nbB", USER, password]);
     await Deno.writeTextFile(`${this.#host.layout.folder}/registry/passwords`, passwords);
+    const account: TokenAccount = { user: USER, password, lifeSeconds: TOKEN_SECONDS };
+    const path = `${this.#host.layout.folder}/registry/account.json`;
+    await Deno.writeTextFile(path, JSON.stringify(account));
   }
 
   /**
@@ -116,4 +126,19 @@ export class LabRegistry {
     if (code !== 0) throw new Error(`docker ${args[0]}: ${stderr}`);
     return stdout.trim();
   }
+}
+
+/** Starts a token service that ends with the host, and returns the registry's settings for it. */
+async function startTokenServer(host: LabHost, folder: string): Promise<Record<string, string>> {
+  await must([
+    ...["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=lab"],
+    ...["-keyout", `${folder}/key.pem`, "-out", `${folder}/cert.pem`],
+  ]);
+  const program = `${import.meta.dirname}/token_server.ts`;
+  await host.exec([
+    ...["setsid", "-f", "/bin/sh", "-c", 'exec "$@" </dev/null >"$0/token.log" 2>&1', folder],
+    ...[Deno.execPath(), "run", "-A", "--no-config", program, folder, String(TOKEN_PORT)],
+  ]);
+  const realm = `http://${host.address}:${TOKEN_PORT}/token`;
+  return { realm, service: "lab", issuer: "lab", rootcertbundle: `${folder}/cert.pem` };
 }

@@ -1,0 +1,122 @@
+/** Steps of `images_test.ts` that build with BuildKit. h1 is a manager, and h2 a worker. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { dirname } from "node:path";
+import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import { BINARY } from "../../support/fleet_lab.ts";
+import type { FleetLab } from "../../support/fleet_lab.ts";
+import { ownClient } from "./own_client.ts";
+import { withSshd } from "./sshd.ts";
+
+const REGISTRY = "127.0.0.1:2378";
+const PLATFORMS = "linux/arm64,linux/amd64";
+const FILES = {
+  // Without RUN, other platforms need no emulator.
+  "Dockerfile": `FROM scratch
+ARG TARGETARCH
+COPY busybox /
+LABEL arch=$TARGETARCH
+CMD ["/busybox", "sleep", "100000"]
+`,
+  "stages": `FROM busybox:latest AS first
+RUN --mount=type=secret,id=file --mount=type=secret,id=variable cat /run/secrets/* >/seen
+FROM first
+RUN false
+`,
+  "compose.yaml": `services:
+  both:
+    build: { context: ., platforms: [${PLATFORMS}] }
+    stop_grace_period: 0s
+    deploy: { mode: global }
+  staged:
+    build: { context: ., dockerfile: stages, target: first, secrets: [file, variable] }
+    deploy: { replicas: 0 }
+secrets:
+  file: { file: secret.txt }
+  variable: { environment: WORD }
+`,
+  "far.yaml": "services: { web: { build: ., deploy: { replicas: 0 } } }\n",
+  "secret.txt": "one ",
+  ".env": "WORD=two\n",
+};
+
+async function shell(host: LabHost, folder: string, line: string): Promise<string> {
+  const { code, stdout, stderr } = await host.exec(["sh", "-ec", `cd ${folder}; ${line}`], {
+    env: { DOCKER_CONFIG: folder },
+    timeoutMs: 120_000,
+  });
+  assert.equal(code, 0, stderr);
+  return stdout;
+}
+
+/** Writes the sources. Returns whether the host's engine has the containerd image store. */
+async function prepare(host: LabHost, folder: string): Promise<boolean> {
+  await Deno.mkdir(folder);
+  for (const [name, text] of Object.entries(FILES)) {
+    await Deno.writeTextFile(`${folder}/${name}`, text);
+  }
+  await shell(host, folder, 'cp "$(command -v busybox)" .');
+  // This also writes the client's settings, with the folder of buildx.
+  const status = await ownClient(host, folder, "info", "--format", "{{.DriverStatus}}");
+  return status.includes("io.containerd.snapshotter");
+}
+
+export async function buildsWithOptions(lab: FleetLab, folder: string): Promise<void> {
+  const host = lab.host("h1");
+  const keepsSeveral = await prepare(host, folder);
+  const typed = (line: string) => shell(host, folder, line);
+  // The engine builds, whatever builder the user has chosen for other work.
+  await typed("BUILDX_BUILDER=other fleet stack deploy -d -c compose.yaml options");
+  assert.equal(await typed(`docker run --rm ${REGISTRY}/options/staged cat /seen`), "one two");
+  await lab.converged("options_both", lab.lab.hosts.length);
+  const format = "{{len .Spec.TaskTemplate.Placement.Platforms}}";
+  const platforms = await lab.docker("h1", "service", "inspect", "-f", format, "options_both");
+  assert.equal(Number(platforms), keepsSeveral ? 2 : 1);
+
+  await withSshd(async ({ folder: ssh, port, path }) => {
+    // All hosts see the same files, so a server on h1 reaches the socket of h2. It ends with the lab.
+    await typed(`mkdir -p /run/sshd; /usr/sbin/sshd -f ${ssh}/sshd_config`);
+    await typed(`fleet node update --label-add fleet.ssh=root@127.0.0.1:${port} h2`);
+    const programs = `PATH=${dirname(BINARY)}:${host.layout.engine}/bin:${path}`;
+    const socket = `FLEET_REMOTE_SOCKET=${lab.host("h2").layout.fleetSocket}`;
+    await typed(`${programs} ${socket} fleet stack deploy -d --build-on h2 -c far.yaml far`);
+  });
+  const has = async (name: string) =>
+    (await lab.host(name).docker(["image", "inspect", `${REGISTRY}/far/web`])).code === 0;
+  assert.deepEqual([await has("h1"), await has("h2")], [false, true]);
+  await lab.fleet("h1", "service", "rm", "options_both", "options_staged", "far_web");
+}
+
+interface Descriptor {
+  readonly digest: string;
+  readonly platform?: { readonly architecture: string };
+}
+
+export async function keepsAttestations(lab: FleetLab, folder: string): Promise<void> {
+  const host = lab.host("h1");
+  // The classic image store can keep neither an index nor attestations.
+  if (!await prepare(host, folder)) return;
+  await ownClient(
+    ...[host, folder, "buildx", "build", "--platform", PLATFORMS, "--provenance=true"] as const,
+    ...["--metadata-file", "built.json", "--push", "--tag", `${REGISTRY}/attested:1`, "."],
+  );
+  const read = async (kind: string, digest: string, reference = digest) => {
+    const url = `http://${REGISTRY}/v2/attested/${kind}/${reference}`;
+    const text = await shell(host, folder, `curl -fsS ${url}`);
+    assert.equal(`sha256:${createHash("sha256").update(text).digest("hex")}`, digest);
+    return JSON.parse(text);
+  };
+  const built = JSON.parse(await Deno.readTextFile(`${folder}/built.json`));
+  const parts: Descriptor[] =
+    (await read("manifests", built["containerimage.digest"], "1")).manifests;
+  const architectures = parts.map(({ platform }) => platform?.architecture);
+  assert.deepEqual(architectures, ["arm64", "amd64", "unknown", "unknown"]);
+  for (const { digest } of parts.slice(2)) {
+    const [statement]: Descriptor[] = (await read("manifests", digest)).layers;
+    assert.match((await read("blobs", statement!.digest)).predicateType, /provenance/);
+  }
+  const create = ["service", "create", "-d", "--name", "attested", "--mode", "global"];
+  await lab.fleet("h1", ...create, "--stop-grace-period", "0s", `${REGISTRY}/attested:1`);
+  await lab.converged("attested", lab.lab.hosts.length);
+  await lab.fleet("h1", "service", "rm", "attested");
+}
