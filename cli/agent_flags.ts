@@ -141,7 +141,10 @@ function tcpOptions(
   return { tcp: { address: formatHostPort({ host: host || "0.0.0.0", port }), ca, cert, key } };
 }
 
-/** Shorter ticks waste processor time, longer ones delay the replacement of a dead leader. */
+/**
+ * Allowed length of a raft tick. Shorter ticks would waste CPU time, and longer ticks would delay
+ * the replacement of a dead leader.
+ */
 const TICK_MS = { min: 10, max: 10_000 } as const;
 
 function tickMs(text: string): number {

@@ -43,14 +43,14 @@ export type Query = Readonly<Record<string, string | number | boolean | undefine
 export interface RequestOptions {
   readonly query?: Query;
   readonly body?: unknown;
-  /** A body that is not JSON. */
+  /** A raw request body, for data that is not JSON. */
   readonly bytes?: Uint8Array;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
 }
 
 /**
- * The agent's API as the verbs use it. A request throws an ApiError if the agent refuses it, and a
+ * The CLI's client for the agent's API. A request throws an ApiError if the agent refuses it, and a
  * ConnectError if there is no response.
  */
 export interface ApiClient {
@@ -227,10 +227,7 @@ export function parseHost(host: string): { base: string; socket?: string } {
   );
 }
 
-/**
- * The `user@machine[:port]` in a `--host` value `ssh://user@machine[:port]`; undefined for other
- * hosts.
- */
+/** Extracts `user@machine[:port]` from an `ssh://` host. Returns undefined for other hosts. */
 export function sshDestination(host: string): string | undefined {
   return /^ssh:\/\/((?:[\w.-]+@)?[\w.-]+(?::\d+)?)\/?$/.exec(host)?.[1];
 }
@@ -266,8 +263,8 @@ function causeText(error: unknown): string {
 }
 
 /**
- * Builds the error for a request that got no response. Set `changes` for a write request: if the
- * connection broke, the message then warns that the write may have been applied.
+ * Builds the error for a request that got no response. Set `changes` for a write request, so that
+ * the message for a broken connection warns that the write may have been applied.
  */
 function connectError(host: string, error: unknown, changes = false): ConnectError {
   const cause = causeText(error);

@@ -18,9 +18,9 @@ export function tlsOptions(tls: ClientTls) {
 const FILES = { ca: "ca.pem", cert: "cert.pem", key: "key.pem" } as const;
 
 /**
- * Reads the credentials for an agent on TCP; undefined for other hosts. The files `ca.pem`,
- * `cert.pem` and `key.pem` are in the folder `certPath`, else FLEET_CERT_PATH, else
- * DOCKER_CERT_PATH. With a token, only `ca.pem` is read, and the folder is optional.
+ * Reads the credentials for a TCP host; returns undefined for other hosts. The files `ca.pem`,
+ * `cert.pem` and `key.pem` are read from the folder `certPath`, which defaults to FLEET_CERT_PATH
+ * and then to DOCKER_CERT_PATH. With a token, only `ca.pem` is read, and the folder is optional.
  * @throws FleetError invalid when a file cannot be read, or when there is neither folder nor token
  */
 export async function clientTls(

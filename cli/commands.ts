@@ -2,7 +2,10 @@ import type { Entry } from "./verb.ts";
 
 type Entries = Readonly<Record<string, Entry>>;
 
-/** Verbs for the whole cluster: at the top level, and under `swarm` as in Docker's client. */
+/**
+ * Cluster-wide verbs. They are available at the top level and, as in Docker's client, under
+ * `swarm`.
+ */
 const CLUSTER: Entries = {
   init: { summary: "Start a new cluster on this node", load: () => import("./swarm/init.ts") },
   join: { summary: "Join this node to a cluster", load: () => import("./swarm/join.ts") },

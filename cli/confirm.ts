@@ -24,8 +24,8 @@ export async function confirm(
 }
 
 /**
- * Like {@link confirm}, but continues without a question if there is no terminal. For verbs that
- * Docker's client runs without a question, so that existing scripts keep working.
+ * Like {@link confirm}, but skips the prompt if there is no terminal. Use it for verbs that never
+ * prompt in Docker's client, so that existing scripts keep working.
  * @throws FleetError canceled
  */
 export async function confirmOnTerminal(

@@ -9,8 +9,8 @@ const POLL_MS = 50;
 
 /**
  * Starts an agent in the background if none answers on the local unix socket, and tells the user.
- * @throws FleetError unavailable if no agent answers on another machine or on TCP, timeout if the
- * new agent does not answer
+ * @throws FleetError unavailable if a remote or TCP agent does not answer, timeout if the newly
+ * started agent does not answer
  */
 export async function ensureAgent(context: VerbContext): Promise<void> {
   const { env, client, via } = context;

@@ -3,15 +3,15 @@ import type { LogLevel } from "../src/base/log.ts";
 /** An output stream. Terminals change size, so call `columns` again before each use. */
 export interface OutputStream {
   /**
-   * Writes text with `?` in place of terminal control characters, because text from other nodes
-   * must not control the terminal.
+   * Writes text, replacing terminal control characters with `?`, so that text from other nodes
+   * cannot control the terminal.
    */
   write(text: string): void;
   /** Writes a container's output unchanged. */
   writeBytes(bytes: Uint8Array): void;
   /**
-   * Writes text with fleet's own terminal control sequences. If a stream has no `draw`, callers use
-   * `write`.
+   * Writes text that contains fleet's own terminal control sequences. If a stream has no `draw`,
+   * callers use `write`.
    */
   draw?(text: string): void;
   readonly isTTY: boolean;
@@ -67,8 +67,8 @@ export interface AgentOptions {
    */
   readonly raftTickMs: number;
   /**
-   * The API on TCP, for clients with a certificate or a token; off when absent. `ca`, `cert` and
-   * `key` are paths of PEM files.
+   * If set, the API is also served over TCP, to clients that have a certificate or a token. `ca`,
+   * `cert` and `key` are paths of PEM files.
    */
   readonly tcp?: {
     readonly address: string;
@@ -142,11 +142,14 @@ export interface LabLink {
 export interface LabUpOptions extends LabLink {
   readonly name: string;
   readonly hosts: number;
-  /** Number of managers in the cluster to form; no cluster when absent. */
+  /** Number of managers in the lab's cluster. If absent, no cluster is created. */
   readonly managers?: number;
   /** Serve the dashboard on every agent. */
   readonly ui?: boolean;
-  /** Folders that each contain a Docker Engine in `bin`, assigned to the hosts round-robin. */
+  /**
+   * Docker Engine installations, each with a `bin` folder. They are assigned to the hosts
+   * round-robin.
+   */
   readonly engines?: readonly string[];
 }
 export interface LabOutput {
@@ -184,7 +187,7 @@ export interface CliEnvironment {
    */
   exists(path: string): Promise<boolean>;
   /**
-   * Replaces a whole file on disk, by default readable by its owner only.
+   * Replaces a whole file on disk. By default, only the owner can read the new file.
    * @throws when it cannot be written
    */
   replaceFile(path: string, bytes: Uint8Array, mode?: number): Promise<void>;
@@ -192,12 +195,14 @@ export interface CliEnvironment {
   /** Milliseconds since 1970. */
   now(): number;
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
-  /** Calls `handler` on Ctrl-C (SIGINT) and SIGTERM until the returned function is called. */
+  /**
+   * Calls `handler` on Ctrl-C (SIGINT) and SIGTERM. Returns a function that removes the handler.
+   */
   onInterrupt(handler: () => void): () => void;
   /** Ends this process at once, even during a wait. */
   exit(code: number): void;
   /**
-   * Calls `handler` after each change of the terminal's size until the returned function is called.
+   * Calls `handler` whenever the terminal is resized. Returns a function that removes the handler.
    */
   onResize(handler: () => void): () => void;
   /**
@@ -237,8 +242,8 @@ export interface CliEnvironment {
   /** Opens an SSH tunnel from a local socket to the fleet agent on `user@machine[:port]`. */
   sshTunnel(destination: string): Promise<{ readonly socket: string; close(): void }>;
   /**
-   * Starts an agent that outlives this process. Resolves when the agent's process runs, which is
-   * before the agent answers requests.
+   * Starts an agent that outlives this process. Resolves as soon as the agent's process has
+   * started, without waiting for the agent to answer requests.
    */
   startAgentInBackground(options: AgentOptions): Promise<BackgroundAgent>;
   /** Runs the agent in this process until it stops; resolves to the exit code. */

@@ -39,7 +39,8 @@ Deno.test("every example in the help parses", async () => {
     const [, text = ""] = out.split(/^Examples:$/m);
     for (const line of text.split("\n").filter((line) => /^ {2}\S/.test(line))) {
       const argv = words(line.trim());
-      // Look up the verb from the example itself, because a verb's examples may use other verbs.
+      // Take the verb from the example's own words, because the help of one verb may show examples
+      // of other verbs.
       const named = all.findLast(({ path }) => path.every((word, i) => word === argv[i]));
       assert.ok(named, line);
       const own = argv.slice(named.path.length);
@@ -51,7 +52,7 @@ Deno.test("every example in the help parses", async () => {
       command.action(() => void (ran = true));
       await command.parseAsync(own, { from: "user" });
       assert.ok(ran, line);
-      // A flag that is left among the arguments was not recognised.
+      // Any flag that remains among the positional arguments was not recognised by the parser.
       const rest = own.includes("--") ? command.args.slice(0, 1) : command.args;
       assert.deepEqual(rest.filter((word) => /^-./.test(word)), [], line);
       examples++;

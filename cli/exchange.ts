@@ -39,7 +39,7 @@ export async function dial({ socket, base, tls }: ExchangeHost): Promise<Duplex>
   const { hostname, port } = new URL(base);
   if (!tls) throw new FleetError("invalid", "TCP hosts need FLEET_CERT_PATH");
   return await Deno.connectTls({
-    // URLs put IPv6 addresses in brackets, Deno.connectTls does not.
+    // A URL wraps an IPv6 address in brackets, but Deno.connectTls expects it without them.
     hostname: hostname.replace(/^\[(.*)\]$/, "$1"),
     port: Number(port || 443),
     ...tlsOptions(tls),

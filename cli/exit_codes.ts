@@ -9,7 +9,7 @@ export const EXIT = {
   ok: 0,
   /** The agent refused, could not be reached, or something else failed. */
   failed: 1,
-  /** The command line is wrong, and no change was sent. */
+  /** The command line is invalid. No write request was sent. */
   usage: 2,
   /** The cluster accepted the change but did not reach the desired state. */
   notConverged: 3,

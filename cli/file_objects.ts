@@ -82,8 +82,8 @@ interface UpdateFlags {
 }
 
 /**
- * Without a file, changes only the labels. With a file, replaces the data and updates the services
- * that use the secret or config.
+ * The `update` verb. If no file is given, it changes only the labels. If a file is given, it
+ * replaces the data and updates the services that use the secret or config.
  */
 export function updateVerb(kind: FileKind): Verb<UpdateFlags> {
   return {
@@ -150,7 +150,7 @@ export function listVerb(kind: FileKind): Verb<ListFlags> {
   };
 }
 
-/** The names of the services that use each secret or config, by its id. */
+/** Maps the id of each secret or config to the names of the services that use it. */
 function usersById(kind: FileKind, services: readonly ApiService[]): Map<string, string[]> {
   const users = new Map<string, string[]>();
   for (const { Spec } of services) {
@@ -248,7 +248,10 @@ export function removeVerb(kind: FileKind): Verb<{ readonly yes?: boolean }> {
   };
 }
 
-/** Encodes in pieces, because a function call takes a limited number of arguments. */
+/**
+ * Converts the bytes in chunks, because a function call can only take a limited number of
+ * arguments.
+ */
 export function toBase64(bytes: Uint8Array): string {
   const PIECE = 8192;
   let binary = "";

@@ -10,7 +10,7 @@ export class FleetCommand extends Command {
   #endsAtArgument = false;
   /** Which flags may directly follow the first argument: none, this command's own, or all. */
   #flagsAfterArgument: "none" | "own" | "all" = "none";
-  /** The allowed values of each flag that has a fixed set. */
+  /** The allowed values of each flag that accepts only a fixed set of values. */
   readonly words = new Map<string, readonly string[]>();
 
   /**
@@ -24,7 +24,7 @@ export class FleetCommand extends Command {
     return new FleetCommand(name);
   }
 
-  /** A boolean flag; absent when not given. */
+  /** Adds a boolean flag. Its value is undefined if the flag is not given. */
   flag(flags: string, help: string): this {
     return this.addOption(plain(new Option(flags, help)));
   }
@@ -102,7 +102,7 @@ export class FleetCommand extends Command {
     return above?.parent ? `${above.#words()} ${this.name()}` : this.name();
   }
 
-  /** Moves the flags that follow the first argument in front of it. */
+  /** Reorders `argv` so that flags given after the first argument come before it. */
   #flagsFirst(argv: readonly string[]): string[] {
     const afterFlags = (start: number, ownOnly: boolean) => {
       let i = start;
@@ -135,8 +135,8 @@ export class FleetCommand extends Command {
   }
 
   /**
-   * Splits `--flag=value` as commander expects it. `off` lists the boolean flags that are set to
-   * false.
+   * Splits `--flag=value` into the separate words that commander expects. `off` lists the boolean
+   * flags that are set to false.
    */
   #normalise(argv: string[]): { args: string[]; off: string[] } {
     const args: string[] = [];

@@ -8,12 +8,13 @@ import { answerMore } from "./testing/more_fixture.ts";
 const EVIL = "\x1b[2J\x1b]0;x\x07\x9b1A\r\x7f\u202e";
 const CONTROLS = /(?!\n|\t)[\p{Cc}\p{Bidi_Control}]/u;
 /**
- * Fields that stay unchanged, because verbs base decisions on them: ids, times and enumerations.
+ * Fields that get no escape sequences, because the CLI's logic depends on their values: ids, times
+ * and enumerations.
  */
 const MEANT =
   /ID$|Id$|^(Container|State|DesiredState|Role|Availability|Mode|Type|Protocol)$|Time|At$/;
 
-/** Adds escape sequences to every free text in an answer. */
+/** Adds escape sequences to every free-text field of a response. */
 function hostile(answer: Answer): Answer {
   return (request) => {
     const said = answer(request);

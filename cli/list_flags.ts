@@ -13,7 +13,7 @@ export function addListFlags(command: FleetCommand): FleetCommand {
   );
 }
 
-/** Format flags for short lists, which need no filter. */
+/** Adds only the output format flags. Used for lists that are too short to need a filter. */
 export function addFormatFlags(command: FleetCommand): FleetCommand {
   return command
     .value("--format <string>", "table, 'table TEMPLATE', json, yaml, or a Go template")

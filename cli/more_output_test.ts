@@ -18,7 +18,9 @@ const FILES = {
 };
 const PASS = ["--passphrase-file", "/work/pass"];
 
-/** One user's command lines in sequence; the golden file has their whole output. */
+/**
+ * Command lines that run in sequence, as if typed by one user. The golden file holds their output.
+ */
 const CASES: readonly (readonly string[])[] = [
   ["doctor", "--quiet"],
   ["events", "--since", "1h", "--until", "0s"],
@@ -203,7 +205,10 @@ Deno.test("the output of fleet's own verbs matches the golden file", async () =>
   assertGolden("more_output.txt", text.replaceAll(agent.host, "unix:///run/fleet/fleet.sock"));
 });
 
-/** Every path to a verb; `swarm join` and `join` are two paths to one entry. */
+/**
+ * Lists every verb by its full command path. One verb can have several paths, such as `swarm join`
+ * and `join`.
+ */
 function leafVerbs(): { words: string; entry: Entry }[] {
   const found: { words: string; entry: Entry }[] = [];
   const visit = (entries: Readonly<Record<string, Entry>>, before: string) => {

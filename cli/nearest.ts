@@ -4,8 +4,8 @@ const MAX_DISTANCE = 2;
 const MAX_LENGTH = 64;
 
 /**
- * Ends an error message about the unknown name `word`: suggests the closest name or, failing that,
- * the command `list`.
+ * Returns the suffix of an error message about the unknown name `word`. The suffix suggests the
+ * closest name or, if none is close, the command given in `list`.
  */
 export function orDidYouMean(word: string, names: readonly string[], list: string): string {
   const found = nearest(word, names);
@@ -13,8 +13,8 @@ export function orDidYouMean(word: string, names: readonly string[], list: strin
 }
 
 /**
- * The name that differs least from `word`. At most {@link MAX_DISTANCE} letters may differ, and
- * fewer than half of the longer word's letters.
+ * Finds the name closest to `word`. The edit distance must be at most {@link MAX_DISTANCE}, and
+ * less than half the length of the longer word.
  */
 function nearest(word: string, names: readonly string[]): string | undefined {
   let best: string | undefined;
@@ -30,8 +30,9 @@ function nearest(word: string, names: readonly string[]): string | undefined {
 }
 
 /**
- * Number of letters to insert, remove, change or swap with a neighbour (optimal string alignment).
- * Infinity for words that are too long to compare or differ too much in length.
+ * The edit distance: the number of insertions, deletions, substitutions and swaps of adjacent
+ * letters (optimal string alignment). Infinity for words that are too long to compare or differ too
+ * much in length.
  */
 function distanceOf(a: string, b: string): number {
   if (Math.max(a.length, b.length) > MAX_LENGTH || Math.abs(a.length - b.length) > MAX_DISTANCE) {

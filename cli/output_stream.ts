@@ -3,7 +3,7 @@ import type { OutputStream } from "./environment.ts";
 
 const encoder = new TextEncoder();
 
-/** Adds methods for text to a stream of bytes. */
+/** Wraps a byte stream and adds methods for writing text. */
 export function outputStream(
   stream: Pick<OutputStream, "writeBytes" | "isTTY" | "columns" | "size">,
 ): OutputStream {

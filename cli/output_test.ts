@@ -4,8 +4,8 @@ import { answerFixture } from "./testing/fixture.ts";
 import { assertGolden } from "./testing/golden.ts";
 
 /**
- * Command lines whose whole output is in the golden file. Tables of verbs that Docker also has look
- * like Docker's, except for additional columns.
+ * Command lines whose whole output is in the golden file. Where Docker has the same verb, the table
+ * matches Docker's apart from extra columns.
  */
 const CASES: readonly (readonly string[])[] = [
   ["node", "ls"],

@@ -1,7 +1,7 @@
 import { ApiError } from "./client.ts";
 import type { ApiClient, Query } from "./client.ts";
 
-/** Limit for the attempts of one update. */
+/** Maximum number of attempts per update. */
 const MAX_ATTEMPTS = 5;
 
 /** A service, a node or the cluster, as the API returns it. */

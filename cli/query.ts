@@ -1,6 +1,9 @@
 import { FleetError } from "../src/base/errors.ts";
 
-/** `--filter key=value` pairs as the API's `filters` parameter; undefined without pairs. */
+/**
+ * Converts `--filter key=value` pairs to the API's `filters` parameter. Returns undefined if there
+ * are no pairs.
+ */
 export function filtersText(
   pairs: readonly string[] | undefined,
   more: Readonly<Record<string, readonly string[]>> = {},

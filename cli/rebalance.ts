@@ -16,7 +16,7 @@ interface Move {
   readonly Why: string;
 }
 
-/** Time between two polls of the remaining moves. */
+/** Polling interval while waiting for the remaining task moves. */
 const POLL_MS = 500;
 
 export function addRebalanceFlags(command: FleetCommand): FleetCommand {

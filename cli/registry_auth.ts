@@ -15,7 +15,7 @@ interface DockerConfig {
 
 /**
  * The X-Registry-Auth header for `image`, with the login that `docker login` stored for the
- * registry. Without a stored login, the header's login is empty.
+ * registry. If no login is stored, the header holds empty credentials.
  */
 export async function registryAuth(env: CliEnvironment, image: string): Promise<string> {
   const registry = registryOf(image);

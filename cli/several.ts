@@ -5,8 +5,9 @@ import type { InspectFlags } from "./list_flags.ts";
 import type { VerbContext } from "./verb.ts";
 
 /**
- * Acts on each reference in turn and prints those that succeed. Failures are printed at the end and
- * set the exit code to 1. An unreachable agent ends the loop at once.
+ * Runs an action for each name or id in `references`, and prints the reference if the action
+ * succeeds. Failures are printed at the end and set the exit code to 1. An unreachable agent ends
+ * the loop at once.
  */
 export async function forEachReference(
   context: VerbContext,
@@ -27,7 +28,10 @@ export async function forEachReference(
   return failures.length > 0 ? EXIT.failed : EXIT.ok;
 }
 
-/** Fetches each reference, then prints the objects that were found and the errors of the others. */
+/**
+ * Fetches the object for each name or id. Prints the objects that were found, and an error for each
+ * failed lookup.
+ */
 export async function inspectEach<T>(
   context: VerbContext,
   references: readonly string[],

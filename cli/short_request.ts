@@ -21,8 +21,9 @@ const PLAIN_PATH = /^(?!.*\/\.)\/[\w./~%!$&'()*+,;=:@?-]*$/;
 const encoder = new TextEncoder();
 
 /**
- * Sends a request to a unix socket on a new connection. Loading the platform's `fetch` takes longer
- * than this whole exchange, and most commands send only one or two requests.
+ * Sends a request to a unix socket on a new connection. This avoids the built-in `fetch`, which
+ * takes longer to load than a whole request takes here, and most commands send only one or two
+ * requests.
  * @throws the connection's error
  */
 export async function sendShort(socket: string, request: ShortRequest): Promise<ShortAnswer> {

@@ -11,8 +11,8 @@ const FILES = ":files";
 const FILE_WORDS = /^(file|path|folder|directory)$/;
 
 /**
- * Completes the last of `words`, the words after `fleet` up to the cursor. Returns lines of `value
- * TAB help`, and {@link FILES} where a file name fits.
+ * Completes the last entry of `words`, which holds the command line between `fleet` and the cursor.
+ * Returns one `value<TAB>help` line per candidate, plus {@link FILES} if a file name is also valid.
  */
 export async function complete(words: readonly string[], env: CliEnvironment): Promise<string> {
   const { before, typed } = joined(words);
@@ -23,7 +23,7 @@ export async function complete(words: readonly string[], env: CliEnvironment): P
   return lines.map((line) => `${line}\n`).join("");
 }
 
-/** Matches a word that consists of characters at which bash splits words. */
+/** Matches a word made up entirely of bash's word-break characters. */
 const BREAK = /^[=:@]+$/;
 
 /**

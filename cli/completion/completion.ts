@@ -4,8 +4,8 @@ import type { Verb } from "../verb.ts";
 const SHELLS = ["bash", "zsh", "fish"] as const;
 
 /**
- * Each script asks `fleet __complete` with the words up to the cursor, so names of services and
- * other objects are current.
+ * The completion script for each shell. A script calls `fleet __complete` with the words typed so
+ * far, so the suggested names of services and other objects are always up to date.
  */
 const SCRIPTS: Readonly<Record<(typeof SHELLS)[number], string>> = {
   bash: `# bash completion for fleet

@@ -12,7 +12,7 @@ export interface Candidate {
   readonly help: string;
 }
 
-/** The flags that choose the agent. */
+/** The flags that select which agent to connect to. */
 export interface Chosen {
   host?: string;
   context?: string;
@@ -79,7 +79,10 @@ export function kindOf(word: string): string | undefined {
 /** Contexts come from a local file, not from an agent. */
 const CONTEXT = "context";
 
-/** The names that exist now; none if the agent cannot be asked or does not answer in time. */
+/**
+ * Fetches the names of all objects of one kind. Returns an empty list if the agent cannot be
+ * queried or times out.
+ */
 export async function liveNames(
   kind: string,
   env: CliEnvironment,

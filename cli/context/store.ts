@@ -26,8 +26,8 @@ function path(env: CliEnvironment): string {
 }
 
 /**
- * Returns no contexts if the file does not exist. An unreadable file is an error: ignoring it could
- * send a command to the wrong cluster.
+ * Reads the saved contexts. A missing file means that there are none. An unreadable file is an
+ * error: ignoring it could send a command to the wrong cluster.
  * @throws FleetError invalid for an unreadable or damaged file
  */
 export async function readContexts(env: CliEnvironment): Promise<Contexts> {

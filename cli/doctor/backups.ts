@@ -14,8 +14,8 @@ interface Backups {
 }
 
 /**
- * Returns a warning for each volume whose backups have a problem or a note. If no volume needs a
- * warning, one finding says that the backups are up to date.
+ * Returns a warning for each volume whose backups have a problem or a note. If there are no
+ * warnings, returns a single finding that says the backups are up to date.
  */
 function backupFindings({ Volumes = [] }: Backups): Finding[] {
   const found = Volumes.flatMap(({ Name, Problem, Note }) => {

@@ -8,7 +8,7 @@ import { hostNameNotes } from "../node/host_names.ts";
 import type { Finding } from "./findings.ts";
 import { ok, trouble, warning } from "./findings.ts";
 
-/** Tasks that have had no node for longer than this are reported. */
+/** Tasks that wait longer than this for a node are reported. */
 const PENDING_MS = 5_000;
 const NAMED_TASKS = 3;
 
@@ -43,8 +43,8 @@ export function nodeStates(nodes: readonly ApiNode[], ownId: string | undefined)
   return nodes.map((node) => {
     const name = nodeNameOf(node);
     const { State, Message } = node.Status;
-    // A machine that joined twice has two nodes with the same name, so fixes name the node by its
-    // id.
+    // A machine that joined twice appears as two nodes with the same name. In that case, the
+    // suggested fix refers to the node by its id.
     const isTwin = nodes.some((other) => other !== node && nodeNameOf(other) === name);
     const reference = isTwin ? node.ID : shellWord(name);
     if (State !== "ready") {
@@ -80,7 +80,7 @@ export function hostNames(nodes: readonly ApiNode[]): Finding[] {
   );
 }
 
-/** One finding for each service: whether enough tasks run, and if not, why. */
+/** Reports for each service whether enough tasks are running and, if not, why. */
 export function services(
   list: readonly ApiService[],
   tasks: readonly ApiTask[],
@@ -108,8 +108,8 @@ export function services(
     }
     if (service.Schedule) {
       if (isStopped(service.Spec)) return ok(Name, "it is stopped, with its schedule");
-      // With the restart condition `any`, tasks should run all the time and the schedule only
-      // restarts them. If some are missing, fall through to the warning for ordinary services.
+      // With the restart condition `any`, the tasks should always be running, and the schedule only
+      // restarts them. If tasks are missing, fall through to the warning for ordinary services.
       const isServing = restartPolicyOf(service.Spec).Condition === "any";
       if (!isServing || RunningTasks >= DesiredTasks) return lastRun(Name, service.Schedule, nowMs);
     }
@@ -169,7 +169,7 @@ function lastRun(name: string, { Runs }: ApiSchedule, nowMs: number): Finding {
 
 const time = (task: ApiTask) => Date.parse(task.Status.Timestamp ?? "") || 0;
 
-/** Every node of a cluster should run the same version of fleet. */
+/** Checks that all nodes run the same version of fleet. */
 export function versions(byNode: ReadonlyMap<string, string>): Finding[] {
   const seen = new Map<string, string[]>();
   for (const [node, version] of byNode) seen.set(version, [...seen.get(version) ?? [], node]);

@@ -1,7 +1,7 @@
 /** The result of one check. */
 export interface Finding {
   readonly level: "ok" | "warning" | "error";
-  /** The object of the check, such as a node's name, a service's name or `cluster`. */
+  /** What was checked, such as a node's name, a service's name or `cluster`. */
   readonly subject: string;
   readonly text: string;
   /** How to fix the problem; absent for the level `ok`. */
@@ -23,8 +23,8 @@ export const trouble = (subject: string, text: string, fix: string): Finding => 
 });
 
 /**
- * Problems first, each with its fix below, then the summary. `quiet` leaves out findings that are
- * ok.
+ * Formats the findings: first the problems, each followed by its fix, then the summary. `quiet`
+ * omits findings with the level `ok`.
  */
 export function findingsText(findings: readonly Finding[], quiet = false): string {
   const lines: string[] = [];

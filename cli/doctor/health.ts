@@ -45,8 +45,8 @@ export interface Health {
     /** `ipvs` or `nftables`. */
     readonly Mesh: string;
     /**
-     * How many network settings the agent has had to restore since it started, after other programs
-     * changed them.
+     * Number of network settings that other programs changed and the agent restored, counted since
+     * the agent started.
      */
     readonly Drift: number;
     readonly Problems: Readonly<Record<string, string>>;
@@ -54,8 +54,8 @@ export interface Health {
   readonly Disks: readonly Disk[];
   readonly Mtu: number;
   /**
-   * The node's advertised address, if the machine has lost it; otherwise empty. Older agents omit
-   * this field.
+   * The node's advertised address, if it is no longer assigned to the machine; otherwise empty.
+   * Older agents omit this field.
    */
   readonly LostAddress?: string;
   /** Expiry of the node's certificate, in milliseconds since 1970; 0 outside a cluster. */
@@ -72,8 +72,8 @@ export interface Health {
 const LOW_DISK = 0.1;
 const FULL_DISK = 0.02;
 /**
- * Clock differences to report. Certificates and tokens tolerate minutes, but a few seconds are
- * enough to mix up the logs of several nodes.
+ * Thresholds for reporting clock skew. Certificates and tokens tolerate a skew of minutes, but a
+ * few seconds are enough to put log lines from different nodes out of order.
  */
 const SKEW_MS = { warning: 2_000, error: 60_000 } as const;
 /** Warns this long before expiry when the renewal time is unknown. */

@@ -20,7 +20,7 @@ export interface Report {
     readonly Protocol: string;
     readonly PublishedPort: number;
     readonly State: "open" | "failed" | "idle" | "untried";
-    /** False for the state `failed` only: ports that were not tried count as working. */
+    /** True unless `State` is `failed`, so untested ports count as working. */
     readonly OK: boolean;
     readonly Reason: string;
   }[];
@@ -64,7 +64,7 @@ export function matrix({ Nodes, Results }: Report): string {
 }
 
 /**
- * One line for each failure, then one for each other result that has a reason. Skips the reason
+ * Lists the reasons behind the results, one per line, with failures first. Skips the reason
  * `not tried`, which the table already shows.
  */
 export function reasons({ Nodes, Results }: Report): string[] {

@@ -30,7 +30,7 @@ Deno.test("doctor ingress: only tested ports are ok or FAILED, and idle ports ha
   };
   const [, first, second] = matrix(report).split("\n");
   assert.match(first!, /ok +FAILED +- +not tried$/);
-  // h2 has no results, as when the limit for tested ports is reached.
+  // h2 has no results, which happens when the limit on the number of tested ports is reached.
   assert.match(second!, /^h2 .*ipvs +not tried +not tried +not tried +not tried$/);
   assert.deepEqual(reasons(report), [
     "h1 80/tcp (b): refused",

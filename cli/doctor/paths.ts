@@ -7,7 +7,7 @@ import type { Finding } from "./findings.ts";
 import { ok, trouble, warning } from "./findings.ts";
 
 /**
- * Clusters of up to this many nodes test datagrams between every pair of nodes. In a larger
+ * In a cluster of up to this many nodes, UDP is tested between every pair of nodes. In a larger
  * cluster, each node tests the next {@link NEIGHBOURS} nodes in the list.
  */
 const ALL_PAIRS = 16;

@@ -4,7 +4,7 @@ import type { ListedVolume } from "../../src/model/volume_list.ts";
 import { ok, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 
-/** Copies are late when the newest one is older than this many planned intervals. */
+/** A volume's copies are overdue if the newest is older than this multiple of the copy interval. */
 const LATE = 2;
 
 /**

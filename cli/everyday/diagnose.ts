@@ -71,7 +71,9 @@ function reasonsOf(tasks: readonly ApiTask[]): string[] {
   return [...new Set(sorted.flatMap(({ Status }) => Status?.Err ? [`  ${Status.Err}\n`] : []))];
 }
 
-/** For each container that should run: whether it ran out of memory, and its last health check. */
+/**
+ * Reports out-of-memory kills and the last health check of each container that should be running.
+ */
 async function health(client: ApiClient, tasks: readonly ApiTask[]): Promise<string[]> {
   const found: string[] = [];
   for (const { Status, DesiredState } of tasks) {

@@ -29,7 +29,7 @@ export const verb: Verb<Flags> = {
   async run(context, patterns, { node, all = false, quiet = false }) {
     const services = await chosenServices(context.client, patterns, all);
     const nodeId = node === undefined ? undefined : (await getNode(context.client, node)).ID;
-    // Check every service before restarting the first.
+    // Validate all services before restarting any of them.
     for (const { Spec } of services) restartedSpec(Spec, nodeId);
     for (const [i, { ID, Spec }] of services.entries()) {
       if (await restart(context, ID, nodeId, quiet)) {

@@ -23,7 +23,7 @@ export const verb: Verb<Flags> = {
   },
   async run(context, patterns, { all = false, detach }) {
     const services = await chosenServices(context.client, patterns, all);
-    // Check every service before stopping the first.
+    // Validate all services before stopping any of them.
     const planned = services.map((service) => ({ service, spec: stoppedSpec(service.Spec) }));
     for (const { service, spec } of planned) {
       if (spec) await putService(context, service, spec);

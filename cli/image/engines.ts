@@ -12,7 +12,7 @@ import type { VerbContext } from "../verb.ts";
 
 /** A Docker Engine that builds images and pushes them into the cluster. */
 export interface Builder {
-  /** The engine's address for the docker client. */
+  /** The address at which the docker client reaches the engine. */
   readonly host: string;
   readonly client: ApiClient;
   close(): void;
@@ -98,8 +98,8 @@ async function ownEngine({ client, env }: VerbContext): Promise<Builder | undefi
 }
 
 /**
- * Opens a unix socket that leads to the agent, for programs that cannot use the client's
- * certificate.
+ * Opens a local unix socket that forwards to the agent. It serves programs that cannot use the
+ * client's certificate.
  */
 async function bridgeFolder(client: ApiClient): Promise<{ host: string; close(): void }> {
   const folder = await Deno.makeTempDir({ prefix: "fleet-" });
@@ -114,7 +114,7 @@ async function bridgeFolder(client: ApiClient): Promise<{ host: string; close():
   };
 }
 
-/** Passes each allowed connection on to the agent, until the returned function is called. */
+/** Forwards each allowed connection to the agent. Returns a function that stops forwarding. */
 function forward(
   listener: Deno.Listener,
   client: ApiClient,

@@ -29,8 +29,8 @@ export async function pushImage(
 }
 
 /**
- * Lets the agent read the image from its engine's files, which is faster than a push. Returns
- * undefined if that is not possible.
+ * Asks the agent to read the image directly from the Docker Engine's files, which is faster than a
+ * push. Returns undefined if that is not possible.
  */
 async function importByAgent(
   client: ApiClient,
@@ -51,7 +51,7 @@ async function importByAgent(
 async function pushByEngine(client: ApiClient, name: string, tag: string): Promise<ImportedLayers> {
   const response = await client.request("POST", `/images/${name}/push`, {
     query: { tag },
-    // The cluster's registry needs no login, but the engine wants the header.
+    // The cluster's registry needs no login, but the engine requires this header anyway.
     headers: { "X-Registry-Auth": btoa("{}") },
   });
   let [sent, known] = [0, 0];
@@ -66,7 +66,10 @@ async function pushByEngine(client: ApiClient, name: string, tag: string): Promi
   return { Sent: sent, Known: known };
 }
 
-/** Adds the reason for a refusal, which engines with the containerd store do not show. */
+/**
+ * Appends an explanation to a 403 error, because engines that use the containerd image store omit
+ * the registry's reason.
+ */
 const withReason = (failure: string): string =>
   failure.endsWith("403 Forbidden")
     ? `${failure} (a worker cannot replace an image that was pushed on another node: use a manager)`

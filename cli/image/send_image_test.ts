@@ -6,7 +6,10 @@ const IMAGE = "127.0.0.1:2378/shop/web:1";
 const IMPORT = "/v2/shop/web/import/1";
 const PUSH = "/images/127.0.0.1:2378/shop/web/push";
 
-/** Pushes to an agent that gives `answer` for the import. Returns the requested paths and the output. */
+/**
+ * Pushes an image to a fake agent that responds to the import request with `answer`. Returns the
+ * requested paths and the output.
+ */
 async function pushed(
   answer: Response,
   ofEngine: object = { status: "Pushed" },

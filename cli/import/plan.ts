@@ -23,7 +23,7 @@ export interface FullNetwork {
   readonly Labels?: Readonly<Record<string, string>> | null;
 }
 
-/** The objects read from a cluster, the source or the target of an import. */
+/** A snapshot of the objects in an import's source cluster or target cluster. */
 export interface ClusterPicture {
   readonly networks: readonly FullNetwork[];
   readonly secrets: readonly ApiSecret[];
@@ -72,7 +72,9 @@ export interface ImportPlan {
 const OWN_LABELS = "fleet.";
 /** Networks that exist in every Swarm. */
 const OWN_NETWORKS = new Set(["ingress", "docker_gwbridge"]);
-/** Option with the overlay's VNI in the source cluster; the target cluster assigns its own. */
+/**
+ * The driver option that holds an overlay network's VNI. The target cluster assigns its own VNI.
+ */
 const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
 
 /**
@@ -189,7 +191,10 @@ function serviceSpec(spec: ServiceSpec, from: ClusterPicture, stopped: boolean):
   return stopped && next.Mode?.Replicated ? stoppedSpec(next) ?? next : next;
 }
 
-/** Copies labels to the node with the same host name. Labels that already exist there are kept. */
+/**
+ * Copies each source node's labels to the target node with the same host name. Existing labels on
+ * the target node are kept.
+ */
 function nodeChanges(
   from: readonly ApiNode[],
   to: readonly ApiNode[],

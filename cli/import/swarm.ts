@@ -123,8 +123,8 @@ async function readSecrets(
   if (folder === undefined) return out;
   for (const { Spec: { Name = "" } } of secrets) {
     try {
-      // Names come from the source cluster: a name with a slash could lead to a file outside the
-      // folder.
+      // Validate the name, because it comes from the source cluster. With a slash, it could point
+      // to a file outside the folder.
       checkFileObjectName("secret", Name);
       out.set(Name, toBase64(await env.readFile(`${folder}/${Name}`)));
     } catch (error) {
@@ -135,7 +135,10 @@ async function readSecrets(
   return out;
 }
 
-/** Continues after a refusal, so that one bad service does not block the others. */
+/**
+ * Applies the plan. Continues if an object is rejected, so that one bad service does not block the
+ * others.
+ */
 async function apply(
   context: VerbContext,
   plan: ImportPlan,

@@ -29,7 +29,10 @@ export function hostVerb(act: LabAct, note?: string): Verb<HostFlags> {
   };
 }
 
-/** `cut` or `heal`: disconnects or reconnects one host, or two hosts from each other. */
+/**
+ * The verbs `cut` and `heal`. `cut` disconnects a host from all other hosts, or from one given
+ * host. `heal` reconnects them.
+ */
 export function cutVerb(cut: boolean): Verb<LabFlags> {
   const verb = cut ? "cut" : "heal";
   return {

@@ -17,10 +17,10 @@ interface Flags {
   readonly unsigned?: boolean;
 }
 
-/** Time for a new node to appear in the list of nodes and to report its name. */
+/** How long to wait for a new node to appear in the node list and report its name. */
 const KNOWN_TIMEOUT_MS = 30_000;
 const POLL_MS = 200;
-/** install.sh stores the public key of releases here. */
+/** install.sh stores the public key for verifying releases here. */
 const RELEASE_KEY = "/etc/fleet/release.pem";
 
 export const verb: Verb<Flags> = {
@@ -161,8 +161,8 @@ async function remember(
       await putNode(client, node, { ...node.Spec, Labels });
       return hostname(node);
     } catch (error) {
-      // Try again: the node is not listed yet, or its first report changed the record before this
-      // update.
+      // Try again: the node is not listed yet, or its first status report caused a version
+      // conflict.
       if (!(error instanceof ApiError) || late) throw error;
     }
   }

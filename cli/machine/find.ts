@@ -7,17 +7,17 @@ import type { ApiClient } from "../client.ts";
 import { hostname } from "../upgrade/nodes.ts";
 import { isDestination, parseDestination, SSH_LABEL, sshOf } from "./ssh.ts";
 
-/** A machine that a user has named. */
+/** A machine that the user specified on the command line. */
 export interface Machine {
-  /** The machine's node, if the cluster answers and knows it. */
+  /** The machine's node, if the cluster is reachable and the machine is a member. */
   readonly node?: ApiNode;
   /** `user@machine[:port]`. */
   readonly destination: string;
 }
 
 /**
- * The machine that `text` names: a node by its name or id, or any destination for ssh. Without an
- * answer from the cluster, `text` is taken as a destination.
+ * Resolves `text` to a machine. `text` is a node name, a node id or any SSH destination. If the
+ * cluster does not respond, `text` is treated as an SSH destination.
  * @throws FleetError invalid
  */
 export async function findMachine(client: ApiClient, text: string): Promise<Machine> {

@@ -33,7 +33,7 @@ export const verb: Verb<Flags> = {
         `fleet node update --label-add ${SSH_LABEL}=ann@192.168.10.7:2222 h2`,
       );
   },
-  /** Resolves to the exit code of ssh, which is that of the command. */
+  /** Resolves to the exit code of ssh, which passes on the remote command's exit code. */
   async run({ client, env, via }, [reference = "", ...words], { user, port, tty }) {
     const command = words[0] === "--" ? words.slice(1) : words;
     const node = await getNode(client, reference);

@@ -19,7 +19,7 @@ interface Flags {
   readonly yes?: boolean;
 }
 
-/** Time for a demotion; a leader transfers its leadership first. */
+/** Timeout for demoting a manager. A leader must transfer its leadership first. */
 const DEMOTE_TIMEOUT_MS = 60_000;
 const POLL_MS = 200;
 
@@ -88,9 +88,10 @@ async function refuseOwnManager(client: ApiClient, node: ApiNode): Promise<void>
 }
 
 /**
- * Refuses a machine that turns out to be a manager of this cluster under another name. If it were
- * removed without a demotion, it would still count towards the quorum. The check trusts the node id
- * that the machine reports. That is safe, because the id is not used to change anything.
+ * Refuses to remove a machine that turns out to be one of this cluster's managers, known to the
+ * cluster under another name. If it were removed without a demotion, it would still count towards
+ * the quorum. The check trusts the node id that the machine reports. That is safe, because the id
+ * is not used to change anything.
  * @throws FleetError conflict
  */
 async function refuseUnknownManager({ client, env }: VerbContext, machine: string): Promise<void> {
@@ -108,7 +109,8 @@ async function refuseUnknownManager({ client, env }: VerbContext, machine: strin
 }
 
 /**
- * Makes a manager a worker before it leaves: otherwise it would still count towards the majority.
+ * Demotes a manager before it leaves the cluster. Otherwise it would still count towards the
+ * quorum.
  * @throws FleetError timeout
  */
 async function demote({ client, env, warn }: VerbContext, { ID }: ApiNode): Promise<void> {

@@ -46,7 +46,7 @@ export async function onMachine(
   input: Uint8Array = new Uint8Array(0),
 ): Promise<string> {
   checkDestination(destination);
-  // The login shell may be any shell; the script needs sh.
+  // Run the script with `sh` explicitly, because the user's login shell could be any shell.
   const { code, stdout } = await env.ssh(destination, `sh -c ${quoted(script)}`, input);
   if (code === 0) return stdout;
   throw new FleetError(
@@ -56,8 +56,8 @@ export async function onMachine(
 }
 
 /**
- * Start of a script that needs root: commands run as root with `$sudo`. If the user cannot become
- * root, the script ends here and prints how to fix this.
+ * Preamble for scripts that need root. It defines `$sudo`, a prefix that runs a command as root. If
+ * the user cannot become root, the script ends here and prints how to fix this.
  */
 export const SUDO = `PATH=$PATH:/usr/local/bin:/usr/sbin:/sbin
 if [ "$(id -u)" = 0 ]; then sudo=

@@ -13,7 +13,7 @@ export interface Page {
   readonly version: string;
 }
 
-/** A page of section 1 in roff's man macros (man(7)). */
+/** Renders a section 1 manual page, using the roff macros of man(7). */
 export function manPage(page: Page): string {
   const name = page.path.replaceAll(" ", "-");
   const lines = [

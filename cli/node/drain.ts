@@ -26,7 +26,7 @@ export const verb: Verb<Flags> = {
   async run(context, [reference = ""], flags) {
     const { ID } = await getNode(context.client, reference);
     if (flags.moveVolumes) await moveVolumes(context, ID);
-    // Ignore an error: a manager of an older version has no list of volumes.
+    // Ignore errors, because managers of older versions cannot list volumes.
     const volumes = await volumesInUse(context, ID).catch(() => []);
     if (volumes.length > 0) {
       const names = volumes.map(({ Name }) => Name).join(", ");

@@ -16,10 +16,13 @@ export interface WaitFlags {
 }
 
 const POLL_MS = 500;
-/** Failed polls in a row (a leader change, a restarting agent) before the wait gives up. */
+/**
+ * The wait gives up after this many consecutive failed polls. Polls can fail during a leader change
+ * or an agent restart.
+ */
 const MAX_FAILURES = 60;
 const NS_PER_MS = 1e6;
-/** Tasks to name in a message; the others are only counted. */
+/** A message lists at most this many tasks by name, and gives a count of the rest. */
 const MAX_NAMED = 3;
 const ENDED = new Set(["complete", "shutdown", "failed", "rejected", "remove", "orphaned"]);
 

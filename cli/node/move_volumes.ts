@@ -15,10 +15,13 @@ export async function volumesInUse(
   );
 }
 
-/** Moves the volumes in use on a node to other nodes. @throws FleetError */
+/**
+ * Moves all volumes that a node is using to other nodes.
+ * @throws FleetError
+ */
 export async function moveVolumes(context: VerbContext, nodeId: string): Promise<void> {
-  // Fetch the list again after each move: a move also takes along the other volumes of the same
-  // tasks.
+  // Fetch the list again after each move: moving one volume also moves the other volumes that its
+  // tasks use.
   for (;;) {
     const [volume] = await volumesInUse(context, nodeId);
     if (!volume) return;

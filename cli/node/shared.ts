@@ -7,7 +7,8 @@ import { ownNodeId } from "../fleet_info.ts";
 import type { NodeSpec } from "../../src/model/node.ts";
 
 /**
- * Resolves `self`, which the API does not know, to the id of the connected agent's node.
+ * Replaces the alias `self` with the id of the connected agent's node, because the API does not
+ * accept the alias.
  * @throws FleetError unavailable
  */
 export async function nodeReference(client: ApiClient, reference: string): Promise<string> {
@@ -26,7 +27,7 @@ export async function getNode(client: ApiClient, reference: string): Promise<Api
   return await client.get<ApiNode>(`/nodes/${segment(await nodeReference(client, reference))}`);
 }
 
-/** Replaces the node's spec. Fails if this spec has changed since the node was read. */
+/** Replaces the node's spec. Fails if the stored spec has changed since the node was read. */
 export async function putNode(client: ApiClient, node: ApiNode, spec: NodeSpec): Promise<void> {
   await postUpdate(client, { path: `/nodes/${segment(node.ID)}`, read: node }, { body: spec });
 }

@@ -9,7 +9,10 @@ export const verb: Verb = {
   run: showPolicy,
 };
 
-/** Prints the cluster's policy, which Docker's settings do not include. */
+/**
+ * Prints the cluster's policy. The policy is specific to fleet and is not part of Docker's
+ * settings.
+ */
 export async function showPolicy({ client, env }: VerbContext): Promise<void> {
   const policy = await client.get<Required<Policy>>("/fleet/policy");
   const allowed = (on: boolean) => on ? "allowed" : "refused";

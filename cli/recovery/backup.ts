@@ -56,6 +56,7 @@ export const verb: Verb<Flags> = {
 };
 
 function exists(env: CliEnvironment, file: string): Promise<boolean> {
-  // A folder or another user's file cannot be read, but exists.
+  // Only "not found" means that the path is free: reading also fails for a folder or for another
+  // user's file.
   return env.readFile(file).then(() => true, (error) => kindOf(error) !== "not-found");
 }

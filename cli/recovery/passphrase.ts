@@ -17,7 +17,10 @@ export function addPassphraseFlag(command: FleetCommand): FleetCommand {
   );
 }
 
-/** The passphrase of a backup. A new one is prompted for twice. @throws FleetError invalid */
+/**
+ * Reads a backup's passphrase. When prompting for a new passphrase, asks for it twice.
+ * @throws FleetError invalid
+ */
 export async function passphrase(
   env: CliEnvironment,
   { passphraseFile }: PassphraseFlags,

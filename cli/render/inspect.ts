@@ -3,8 +3,8 @@ import { compileTemplate } from "../../src/base/template/template.ts";
 import { toYaml } from "./yaml.ts";
 
 /**
- * Renders inspected objects as a JSON array, or as `--format` requires: `json` (one line per
- * object), `yaml` or a template.
+ * Renders inspected objects, by default as a JSON array. `--format` selects `json` (one line per
+ * object), `yaml` or a template instead.
  * @throws FleetError invalid for a bad template
  */
 export function renderInspect(objects: readonly unknown[], format: string | undefined): string {

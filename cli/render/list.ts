@@ -4,7 +4,7 @@ import { compileTemplate } from "../../src/base/template/template.ts";
 import { toYaml } from "./yaml.ts";
 import { TemplateRow } from "../../src/base/template/row.ts";
 
-/** The fields of a kind of object, and its default table. */
+/** Describes how one kind of object is listed: its fields and its default table. */
 export interface ListShape {
   /** Column headers by field. */
   readonly headers: Readonly<Record<string, string>>;
@@ -20,8 +20,8 @@ export interface ListOptions {
 }
 
 /**
- * Renders `rows` as the default table, or as `--quiet` and `--format` require: ids, `table …`,
- * `json`, `yaml` or a template.
+ * Renders `rows` as the default table. `--quiet` prints only the ids instead, and `--format`
+ * selects `table …`, `json`, `yaml` or a template.
  * @throws FleetError invalid for a bad format
  */
 export function renderList(

@@ -7,7 +7,9 @@ export interface LogFrame {
 }
 
 const HEADER = 8;
-/** Largest accepted payload of a frame in bytes. Each frame holds one read of a log. */
+/**
+ * Largest accepted payload of a frame in bytes. A frame holds the data from a single read of a log.
+ */
 const MAX_FRAME = 16 * 1024 * 1024;
 
 /** Splits a byte stream into frames. @throws FleetError internal if the bytes are not frames */

@@ -20,7 +20,7 @@ const NODE = "com.docker.swarm.node.id";
 const SERVICE = "com.docker.swarm.service.id";
 const TASK = "com.docker.swarm.task.id";
 
-/** Splits `[timestamp ]details line`, the format of log lines with details. */
+/** Parses a log line that includes details. Its format is `[timestamp ]details line`. */
 export function parseLogLine(line: string, hasTimestamp: boolean): LogLine {
   let rest = line;
   const next = () => {

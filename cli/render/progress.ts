@@ -6,16 +6,17 @@ import { serviceProgress } from "./progress_tasks.ts";
 import { timeText } from "./text.ts";
 
 /**
- * A service has converged when its tasks have run for this long, unless its spec sets another time.
+ * How long a service's tasks must keep running before the service counts as converged. The
+ * service's spec can override this default.
  */
 const DEFAULT_MONITOR_MS = 5_000;
 /**
- * After a rollback, all tasks must run within this time plus the monitor time. Otherwise the
+ * After a rollback, all tasks must be running within this time plus the monitor time. Otherwise the
  * rollback has failed.
  */
 const ROLLED_BACK_LIMIT_MS = 45_000;
 
-/** Computes the next state of the progress display, by the rules of Docker's client. */
+/** Computes the next state of the progress display, following the same rules as Docker's client. */
 export function stepProgress(
   before: ProgressState,
   seen: Observation,

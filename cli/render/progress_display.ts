@@ -2,16 +2,19 @@ import { printableSentence } from "../../src/base/printable.ts";
 import type { OutputStream } from "../environment.ts";
 import type { ProgressLine } from "./progress_state.ts";
 
-/** Width of a bar when there is room, as in Docker's client. */
+/** Width of a progress bar if the terminal is wide enough. Docker's client uses the same width. */
 const BAR_WIDTH = 50;
-/** Narrower bars are omitted. */
+/** A progress bar is omitted if it would be narrower than this. */
 const MIN_BAR_WIDTH = 10;
 
 export interface ProgressDisplay {
   show(lines: readonly ProgressLine[]): void;
 }
 
-/** Redraws bars in place on a terminal; elsewhere prints changed lines without bars. */
+/**
+ * On a terminal, redraws the progress bars in place. Otherwise prints each line when it changes,
+ * without a bar.
+ */
 export function progressDisplay(output: OutputStream): ProgressDisplay {
   return output.isTTY ? terminalDisplay(output) : plainDisplay(output);
 }
@@ -52,7 +55,10 @@ function plainDisplay(output: OutputStream): ProgressDisplay {
   };
 }
 
-/** A line cut to the terminal's width, because a wrapped line would break the redrawing. */
+/**
+ * Formats a line and truncates it to the terminal's width, because a wrapped line would break
+ * redrawing.
+ */
 export function lineText(line: ProgressLine, columns: number): string {
   const head = printableSentence(
     line.text === "" && line.id === "job complete" ? line.id : `${line.id}: ${line.text}`,

@@ -4,7 +4,9 @@ import type { Observation, ProgressState } from "./progress_state.ts";
 import { slotNumbers, taskLine, tasksByNode, tasksBySlot } from "./progress_tasks.ts";
 import { shortId } from "./text.ts";
 
-/** Steps of a task's bar in a job; the bar is full when the task is complete. */
+/**
+ * Number of steps in the progress bar of a job's task. The bar is full when the task is complete.
+ */
 const JOB_STEPS = 10;
 
 /** Whether a scheduled job is idle until its next run: no run is active or has been requested. */

@@ -8,7 +8,7 @@ export interface ProgressLine {
   readonly steps?: number;
 }
 
-/** The cluster's state in one poll. */
+/** The cluster's state, as returned by one poll. */
 export interface Observation {
   readonly service: ApiService;
   /** The tasks made from the service's current spec. */
@@ -30,7 +30,10 @@ export interface ProgressState {
   /** Time in ms when all tasks were first seen running; absent while any task is not running. */
   readonly convergedAt?: number;
   readonly rollback: boolean;
-  /** Display numbers of the slots, from 1, in order of first appearance. */
+  /**
+   * Maps each slot to the number shown for it. Slots are numbered from 1, in order of first
+   * appearance.
+   */
   readonly slots: ReadonlyMap<number, number>;
   /** Message of a completed rollback. The wait goes on until the tasks are stable. */
   readonly rolledBack?: string;

@@ -19,11 +19,11 @@ const STEPS: Readonly<Record<string, number>> = {
   failed: 12,
   rejected: 13,
 };
-/** Steps of a full bar, reached when the task runs. */
+/** Number of steps in a task's progress bar. The bar is full when the task is running. */
 const BAR_STEPS = 9;
-/** States are padded to the longest one, to align the bars. */
+/** State names are padded to this width, so that the progress bars line up. */
 const STATE_WIDTH = "preparing".length;
-/** Longer error messages are cut. */
+/** Error messages longer than this are truncated. */
 const MAX_ERROR = 75;
 
 /** Updates the display for a replicated or global service. */
@@ -61,8 +61,8 @@ function isPastRunning(state: string | undefined): boolean {
 }
 
 /**
- * Picks one task per slot: the task with the earliest desired state, then the earliest observed
- * state, in the order of `STEPS`. Ignores tasks on nodes that are down.
+ * Picks one task per slot: the task whose desired state comes first in `STEPS`. Ties are broken by
+ * the observed state, in the same order. Ignores tasks on nodes that are down.
  */
 export function tasksBySlot(seen: Observation): Map<number, ApiTask> {
   return pickTasks(seen, (task) => task.Slot ?? 0);

@@ -54,7 +54,10 @@ function replicasText(service: ApiService): string {
   return most > 0 && !mode?.Global ? `${count} (max ${most} per node)` : count;
 }
 
-/** Ports published on every node, with adjacent ones as ranges: `*:8080-8081->80-81/tcp`. */
+/**
+ * Formats the ports that are published on every node. Consecutive ports are merged into a range:
+ * `*:8080-8081->80-81/tcp`.
+ */
 export function portsText(ports: readonly PortConfig[]): string {
   const ingress = ports
     .filter((port) => (port.PublishMode ?? "ingress") === "ingress")

@@ -1,7 +1,7 @@
 import { printableSentence } from "../../src/base/printable.ts";
 
 /**
- * Minimum width of a cell and the space between columns in Docker's tables; the last column is not
+ * The minimum cell width and the gap between columns, as in Docker's tables. The last column is not
  * padded.
  */
 const MIN_WIDTH = 10;
@@ -26,7 +26,7 @@ export function renderTable(given: readonly (readonly string[])[]): string {
   ).join("");
 }
 
-/** Counts characters instead of UTF-16 units, like Go. */
+/** Like Go, counts code points rather than UTF-16 code units. */
 function widthOf(text: string): number {
   let width = 0;
   for (const _ of text) width++;

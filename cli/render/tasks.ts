@@ -20,7 +20,7 @@ const TASK_LIST: ListShape = {
   columns: ["ID", "Name", "Image", "Node", "DesiredState", "CurrentState", "Error", "Ports"],
 };
 
-/** Longer errors are cut, unless `--no-trunc` is set. */
+/** Error messages longer than this are truncated, unless `--no-trunc` is set. */
 const MAX_ERROR = 30;
 
 /** Names of services and nodes by id; an unknown id is returned unchanged. */
@@ -78,7 +78,7 @@ function taskRow(
   // `--quiet` prints full ids for scripts, like Docker's client.
   const fullId = full || options.quiet === true;
   const { Err, Message = "" } = task.Status ?? {};
-  // The progress of a pull is never cut, because its percentage comes last.
+  // Never truncate the progress message of an image pull, because the percentage is at its end.
   const isPull = !Err && Message.startsWith(PULLING);
   const error = Err || (isPull || Message.startsWith(RESTART_WAIT) ? Message : "");
   const image = task.Spec?.ContainerSpec?.Image ?? "";

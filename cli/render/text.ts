@@ -48,7 +48,7 @@ export function timeText(time: string | undefined): string {
 export function lifeText(expiry: string, daysLeft: number): string {
   const days = (n: number) => n === 1 ? "1 day" : `${n} days`;
   const when = timeText(expiry);
-  // The number is rounded down: it is -1 for the whole first day after the expiry.
+  // `daysLeft` is rounded down, so it is -1 for the whole first day after the expiry.
   if (daysLeft === -1) return `expired less than a day ago (${when})`;
   if (daysLeft < 0) return `expired ${days(-daysLeft - 1)} ago (${when})`;
   return `${days(daysLeft)} left (until ${when})`;

@@ -89,7 +89,8 @@ export const verb: Verb<Flags> = {
     const path = `/fleet/repos/${segment(name)}`;
     const { Commit } = await client.get<ListedRepo>(path);
     if (Commit !== undefined) return code;
-    // The repository was never read. Remove it, so that the next attempt can use the same name.
+    // The repository could not be read even once. Remove it, so that the next attempt can use the
+    // same name.
     await client.remove(path);
     throw new FleetError("unavailable", "the repository was not added");
   },

@@ -47,7 +47,7 @@ export const verb: Verb<CreateFlags> = {
     }
     if (flags.name !== undefined) checkName("service", flags.name);
     const environment = await environmentOf(env, flags);
-    // `createServiceSpec` checks all flags, so it runs before the first request.
+    // Call `createServiceSpec` before sending any request, because it validates all flags.
     const named = createServiceSpec(flags, image, args, environment);
     const draft = withIds(named, await resolveReferences(client, referencesOf(named)));
     // Hold warnings back until the service exists: after a refusal only the error matters.
@@ -69,7 +69,9 @@ export const verb: Verb<CreateFlags> = {
   },
 };
 
-/** Variables from files, then from `--env`, so that `--env` overrides a file. */
+/**
+ * Collects the variables from `--env-file` and then from `--env`, so that `--env` takes precedence.
+ */
 async function environmentOf(env: CliEnvironment, flags: CreateFlags): Promise<string[]> {
   const variable = (name: string) => env.variable(name);
   const entries: string[] = [];

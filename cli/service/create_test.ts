@@ -6,8 +6,8 @@ import { assertGolden } from "../testing/golden.ts";
 
 /**
  * Arguments of `service create`. The specs in the golden file were compared with those that
- * Docker's client 28.2 sends for the same arguments. The only differences are arguments that fleet
- * refuses before it sends a spec.
+ * Docker's client 28.2 sends for the same arguments. They match, except where fleet rejects the
+ * arguments and sends no spec.
  */
 const CASES: readonly (readonly string[])[] = [
   ["nginx"],

@@ -18,7 +18,7 @@ interface Flags {
 }
 
 const READ_BYTES = 64 * 1024;
-/** Attempts to send the terminal's size, as many as in Docker's client. */
+/** Maximum number of attempts to send the terminal's size. Docker's client uses the same limit. */
 const RESIZE_ATTEMPTS = 5;
 const RESIZE_WAIT_MS = 10;
 /**

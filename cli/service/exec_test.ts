@@ -58,7 +58,7 @@ class ExecAgent implements AsyncDisposable {
     for await (const connection of this.#listener) void this.#serve(connection);
   }
 
-  /** Answers the start of a command itself, and forwards other requests to `agent`. */
+  /** Handles the request that starts a command, and forwards all other requests to `agent`. */
   async #serve(client: Deno.UnixConn) {
     const buffer = new Uint8Array(64 * 1024);
     const count = await client.read(buffer) ?? 0;
@@ -88,7 +88,7 @@ class ExecAgent implements AsyncDisposable {
       const head = encoder.encode(
         "HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n",
       );
-      // Send the first output in the same write as the head of the response.
+      // Send the first output in the same write as the response headers.
       const first = this.start === "raw" ? encoder.encode("out\r\n") : frame(1, "out\n");
       await writeAll(client, new Uint8Array([...head, ...first]));
       const stdin = this.agent.requests.some(({ body }) =>

@@ -138,7 +138,7 @@ function swapBytes(text: string): number {
   return text === "-1" ? -1 : parse.parseBytes(text);
 }
 
-/** The list flags of `create`, with the description of one item. */
+/** The repeatable flags of `create`, each with a help text that describes a single value. */
 export const LISTS: readonly (readonly [flag: string, short: string, what: string])[] = [
   ["env", "-e, ", "Environment variable (NAME=value, or NAME for its value here)"],
   ["label", "-l, ", "Label of the service (key=value)"],

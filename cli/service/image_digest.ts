@@ -8,8 +8,9 @@ import type { VerbContext } from "../verb.ts";
 const LOOKUP_TIMEOUT_MS = 10_000;
 
 /**
- * Pins the image to the registry's digest, and the placement to the image's platforms. If the
- * registry does not answer, prints a warning and returns the spec unchanged.
+ * Pins the image to the digest that the registry reports, and restricts placement to the platforms
+ * that the image supports. If the registry does not answer, prints a warning and returns the spec
+ * unchanged.
  */
 export async function pinImage(context: VerbContext, spec: ServiceSpec): Promise<ServiceSpec> {
   const image = spec.TaskTemplate?.ContainerSpec?.Image ?? "";

@@ -73,7 +73,8 @@ export const verb: Verb<Flags> = {
       return await printFrames(context, readLogBatches(body), flags, names);
     } catch (error) {
       if (controller.signal.aborted) return EXIT.ok;
-      // The service or task exists, so the 404 means that the agent lacks the route.
+      // The service or task is known to exist, so a 404 means that the agent does not support this
+      // endpoint.
       if (error instanceof ApiError && error.status === 404) {
         throw new FleetError("unimplemented", `the agent at ${client.host} serves no service logs`);
       }
@@ -107,8 +108,9 @@ async function findSource(
 }
 
 /**
- * Returns a function that finds a task's `service.slot`, or `service.nodeID` without a slot. If the
- * task is gone, the function returns the service's name. Each task is requested once.
+ * Returns a function that looks up a task's display name: `service.slot`, or `service.nodeID` if
+ * the task has no slot. For a task that no longer exists, the name is just the service's name.
+ * Lookups are cached.
  */
 function placeFinder(client: ApiClient, names: Names) {
   const places = new Map<string, string>();
@@ -200,7 +202,9 @@ function textBytes(payload: Uint8Array, hasTimestamp: boolean): Uint8Array {
 function joinedOutput() {
   let to: OutputStream | undefined;
   let text = "";
-  /** Output before `text`, as bytes because some of it is not valid UTF-8. */
+  /**
+   * Buffered output that precedes `text`. It is kept as bytes, because it may not be valid UTF-8.
+   */
   let parts: Uint8Array[] = [];
   const flush = () => {
     if (text !== "") parts.push(encoder.encode(text));

@@ -86,7 +86,9 @@ function modeLines(out: Blocks, service: ApiService): void {
   }
 }
 
-/** The range of replicas, and the reason for the last scaling decision. */
+/**
+ * Prints the minimum and maximum number of replicas, and the reason for the last scaling decision.
+ */
 function scaling(out: Blocks, { Spec, Scaling: status }: ApiService, nowMs: number): void {
   const range = workingScaling(Spec);
   if (!range) return;

@@ -6,8 +6,8 @@ import { filtersText, segment } from "../query.ts";
 import type { References, ResolvedReferences } from "../../src/core/stack/references.ts";
 
 /**
- * Looks up the ids of networks, secrets and configs by name, requesting only the kinds that are
- * used.
+ * Looks up the ids of networks, secrets and configs by name. Sends no request for a kind of object
+ * that is not referenced.
  * @throws FleetError not-found
  */
 export async function resolveReferences(

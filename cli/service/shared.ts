@@ -5,7 +5,10 @@ import { postUpdate } from "../post_update.ts";
 import { segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
 
-/** A service by name or id. Its spec is as stored, unless `query` sets `insertDefaults`. */
+/**
+ * Fetches a service by name or id. The spec is returned as stored, unless `query` sets
+ * `insertDefaults`.
+ */
 export function getService(
   { client }: VerbContext,
   reference: string,

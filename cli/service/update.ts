@@ -67,7 +67,9 @@ export const verb: Verb<UpdateFlags> = {
   },
 };
 
-/** The `--…-rm` flags, as typed, that match nothing in the service. */
+/**
+ * Returns the `--…-rm` flags that match nothing in the service, in the form the user typed them.
+ */
 function vainRemovals(
   spec: ServiceSpec,
   flags: UpdateFlags,

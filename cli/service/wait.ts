@@ -11,18 +11,21 @@ import type { VerbContext } from "../verb.ts";
 
 /** Time between polls, as in Docker's client. */
 const POLL_MS = 200;
-/** Failed polls in a row (a leader change, a restarting agent) before the wait gives up. */
+/**
+ * The wait gives up after this many consecutive failed polls. Polls can fail during a leader change
+ * or an agent restart.
+ */
 const MAX_FAILURES = 75;
 
 export interface WaitOptions {
   readonly quiet?: boolean;
-  /** Set for a rollback that the user asked for, which counts as a success. */
+  /** True if the user requested the rollback. A completed rollback then counts as a success. */
   readonly rollback?: boolean;
 }
 
 /**
- * Shows a service's progress until the service has converged. Ctrl-C ends the wait but not the
- * deployment; the result is then false.
+ * Shows a service's progress until the service has converged. Returns false if the user presses
+ * Ctrl-C, which stops the wait but not the deployment.
  * @throws NotConvergedError when the update was paused or rolled back
  */
 export async function waitForService(

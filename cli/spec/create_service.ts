@@ -24,9 +24,9 @@ import { shellWords } from "../../src/base/shell_words.ts";
 import { parseUlimit } from "./ulimit.ts";
 
 /**
- * The spec of `service create [flags] IMAGE [COMMAND] [ARG…]`. `args` holds the command and its
- * arguments; `environment` the resolved variables of `--env-file` and `--env`. The spec has the
- * names of networks, secrets and configs; `withIds` adds their ids.
+ * Builds the spec for `service create [flags] IMAGE [COMMAND]
+ * [ARG…]`. `args` holds the command and its arguments. `environment` holds the resolved variables from `--env-file` and `--env`.
+ * The spec refers to networks, secrets and configs by name; `withIds` adds their ids.
  * @throws FleetError invalid
  */
 export function createServiceSpec(
@@ -97,7 +97,8 @@ function containerSpec(
     return { File: fileTarget(file), ConfigName: file.source };
   });
   if (credential?.Config !== undefined) {
-    // The engine reads the credential spec from a config that the service must also list.
+    // The credential spec is stored in a config. The engine can only read that config if the
+    // service also lists it.
     configs.push({ ConfigName: credential.Config, Runtime: {} });
   }
   const secrets = (flags.secret ?? []).map((text) => {

@@ -40,7 +40,7 @@ const LIST_LABEL_OF = { domain: DOMAIN_LABEL, domainLogin: LOGINS_LABEL } as con
 
 /**
  * Adds the values of flags that are stored as labels. An empty schedule removes all schedule
- * labels, and an empty maximum of replicas removes all scaling labels. Removing all domains also
+ * labels, and an empty `--replicas-max` removes all scaling labels. Removing all domains also
  * removes the logins.
  */
 export function withLabelFlags(labels: Labels, flags: ServiceFlags): Labels {

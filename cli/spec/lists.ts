@@ -1,6 +1,6 @@
 /**
- * Removes the items of `now` that `remove` selects, then adds the items of `add`. An added item
- * replaces an item with the same key.
+ * Returns the current list `now` without the items that match `remove`, plus the items in `add`. An
+ * added item replaces an existing item with the same key.
  */
 export function changedList<T>(
   now: readonly T[] | undefined,

@@ -47,7 +47,10 @@ const UPDATE_DEFAULTS: UpdateConfig = {
   Order: "stop-first",
 };
 
-/** The update or rollback settings with the flags applied; undefined without settings and flags. */
+/**
+ * Applies the flags to the update or rollback settings. Returns undefined if there are neither
+ * existing settings nor flags.
+ */
 export function updateConfig(
   kind: "update" | "rollback",
   flags: ServiceFlags,

@@ -18,7 +18,8 @@ export function parsePublish(text: string): PortConfig[] {
 /**
  * Converts the `source=` setting of published ports to labels, because Docker's API has no field
  * for it.
- * @throws FleetError invalid if the published port is missing, because the label's name contains it
+ * @throws FleetError invalid if the published port is missing (the label's name needs the port
+ * number)
  */
 export function sourceLabels(texts: readonly string[]): Record<string, string> {
   const labels: Record<string, string> = {};

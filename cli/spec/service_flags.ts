@@ -99,7 +99,7 @@ export interface CreateFlags extends ServiceFlags {
   readonly genericResource?: readonly string[];
 }
 
-/** The lists with an `--…-add` and an `--…-rm` flag in `service update`. */
+/** The lists that `service update` edits with a pair of flags, `--…-add` and `--…-rm`. */
 export type UpdateList =
   | "env"
   | "label"

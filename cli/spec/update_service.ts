@@ -19,7 +19,10 @@ import type { References, ResolvedReferences } from "../../src/core/stack/refere
 import type { UpdateFlags } from "./service_flags.ts";
 import { updateContainer } from "./update_container.ts";
 
-/** The networks, secrets and configs that `flags` name. @throws FleetError invalid */
+/**
+ * The networks, secrets and configs that the flags refer to.
+ * @throws FleetError invalid
+ */
 export function updateReferencesOf(flags: UpdateFlags): References {
   const credential = flags.credentialSpec ? parts.credentialSpec(flags.credentialSpec) : {};
   return {
@@ -77,7 +80,7 @@ export function updateServiceSpec(
 }
 
 /**
- * The mode with another number of replicas, or of completions for a job.
+ * Returns the mode with a new replica count. For a job, sets the number of completions instead.
  * @throws FleetError invalid for a global mode
  */
 export function withReplicas(mode: ServiceMode | undefined, replicas: number): ServiceMode {

@@ -27,7 +27,7 @@ export function parseRatio(text: string): number {
   return value;
 }
 
-/** A Go duration in nanoseconds, 0 or more. */
+/** Parses a non-negative duration in Go's syntax and returns it in nanoseconds. */
 export function parseNonNegativeDuration(text: string): number {
   const ns = parseDuration(text);
   if (ns < 0) throw new FleetError("invalid", `"${text}" is negative`);
@@ -48,7 +48,7 @@ export function choice<T extends string>(
   return Object.assign(parse, { words });
 }
 
-/** A boolean in a long syntax, where the key alone means true. */
+/** Parses a boolean field in a flag's `key=value,…` syntax. A key without a value means true. */
 export function parseFlagValue(key: string, value: string | undefined): boolean {
   if (value === undefined) return true;
   if (/^(1|t|true)$/i.test(value)) return true;

@@ -50,8 +50,8 @@ export interface BuildFlags {
 }
 
 /**
- * Builds the images of all services with `build:`, stores them in the cluster, and returns their
- * digests and platforms by image. An unchanged image keeps its digest, so that its tasks are not
+ * Builds the images of all services with `build:`, stores them in the cluster, and returns each
+ * image's digest and platforms. An unchanged image keeps its digest, so that its tasks are not
  * replaced.
  * @throws FleetError
  */

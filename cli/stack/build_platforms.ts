@@ -4,7 +4,7 @@ import type { ApiNode } from "../api_types.ts";
 import type { ApiClient } from "../client.ts";
 import type { VerbContext } from "../verb.ts";
 
-/** The engine that builds, and whether the docker client has buildx. */
+/** The Docker Engine that runs the build, and whether the docker client has buildx. */
 interface Tools {
   readonly client: ApiClient;
   readonly hasBuildx: boolean;
@@ -12,9 +12,9 @@ interface Tools {
 
 /**
  * The platforms for which a service's image is built. An image for several platforms needs buildx
- * and the containerd image store. Without them, one platform is enough if the cluster's nodes have
- * none of the others.
- * @throws FleetError invalid, with what the builder lacks
+ * and the containerd image store. If either is missing, the image is built for a single platform,
+ * provided that no node in the cluster uses any of the other requested platforms.
+ * @throws FleetError invalid, naming the feature that the builder lacks
  */
 export async function platformsToBuild(
   { client, warn }: VerbContext,

@@ -48,7 +48,10 @@ export interface DeployFlags extends ComposeFlags {
   readonly withRegistryAuth?: boolean;
 }
 
-/** Options for callers other than the command line, such as deployments from Git. */
+/**
+ * Options for programmatic callers, such as the code that deploys from Git. The command line does
+ * not use them.
+ */
 export interface DeployHooks {
   /**
    * Called before the stack changes, but after its images are built.
@@ -62,13 +65,11 @@ export interface DeployHooks {
    * labels.
    */
   readonly mark?: Readonly<Record<string, string>>;
-  /** Called after the last change, before the wait for the services. */
+  /** Called after all changes are applied, before waiting for the services to converge. */
   readonly changed?: () => void;
 }
 
-/**
- * Time for a deployment to converge before it counts as failed, unless `--timeout` sets another.
- */
+/** Default for `--timeout`. A deployment fails if it has not converged within this time. */
 const DEFAULT_TIMEOUT_NS = 600 * 1e9;
 
 export const verb: Verb<DeployFlags> = {
@@ -98,7 +99,7 @@ export const verb: Verb<DeployFlags> = {
   run: (context, [name], flags) => deployStack(context, name, flags),
 };
 
-/** Deploys a stack; with `dryRun` only prints the changes. */
+/** Deploys a stack. With `dryRun`, only prints what would change. */
 export async function deployStack(
   context: VerbContext,
   name: string | undefined,

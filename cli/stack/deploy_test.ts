@@ -7,7 +7,7 @@ import { runFleet } from "../testing/fake_environment.ts";
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const LOGIN = JSON.stringify({ auths: { "reg.example": { auth: btoa("me:word") } } });
 
-/** A cluster where the stack's only service runs, and a registry that knows every image. */
+/** Mocks a cluster that runs the stack's only service, and a registry that has every image. */
 function withService(request: SeenRequest): Response | unknown {
   if (request.path.startsWith("/distribution/")) {
     return { Descriptor: { digest: DIGEST }, Platforms: [{ architecture: "amd64", os: "linux" }] };

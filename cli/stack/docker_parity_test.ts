@@ -42,7 +42,7 @@ function withoutIntended(written: readonly Written[]): unknown {
     delete copy.body.Labels?.["io.fleet.depends-on"];
     if (container && copy.body.Name === "shop_web") {
       delete container["OomScoreAdj"];
-      // Docker ignores the short tmpfs syntax, and the mode in the long one.
+      // Docker ignores tmpfs mounts in the short syntax. In the long syntax, it ignores `mode`.
       container.Mounts = container.Mounts?.filter((mount) => mount.Target !== "/run") ?? [];
       for (const mount of container.Mounts) delete mount.TmpfsOptions?.Mode;
     }
