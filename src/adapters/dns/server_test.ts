@@ -92,8 +92,8 @@ function overUdp(name: string, ask: Ask = {}): Promise<DecodedPacket> {
 }
 
 /**
- * Asks for all names at once, `times` times, from one socket. Returns the addresses for each
- * question, in the order of the questions.
+ * Queries each name `times` times, sending all questions at once from one socket. Returns the
+ * addresses for each question, in the order of the questions.
  */
 function together(names: readonly string[], times: number): Promise<unknown[][]> {
   return new Promise((resolve, reject) => {
@@ -238,7 +238,10 @@ Deno.test("the name server listens on exactly the given addresses, and reports t
   });
 });
 
-/** A server at SILENT that never answers. With `clock`, each question to it times out at once. */
+/**
+ * A server at SILENT that never answers. With the returned `clock`, each question to this server
+ * times out at once.
+ */
 async function silentServer(): Promise<{ clock: Clock; asked: () => number; close(): void }> {
   const waits = new Set<() => void>();
   const clock: Clock = {

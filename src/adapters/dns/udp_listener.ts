@@ -9,8 +9,8 @@ export interface Listener {
 }
 
 /**
- * Answers queries on this address and port. Deno's socket receives one query, and `batches` then
- * drains the rest of the queue. Without `batches`, Deno's socket receives every query.
+ * Answers queries on this address and port. Each time Deno's socket receives a query, `batches`
+ * reads the other queued queries in bulk. Without `batches`, all queries go through Deno's socket.
  */
 export function listenUdp(
   address: string,
@@ -27,7 +27,7 @@ export function listenUdp(
       if (!(answer instanceof Promise)) return answer;
       answer.then((later) => send(later, from)).catch(() => {});
     } catch {
-      // Without an answer, the client asks again. Other questions still get their answers.
+      // Drop this question: the client will retry, and other questions are not affected.
     }
     return undefined;
   };

@@ -5,7 +5,7 @@ import { listenUdp } from "./udp_listener.ts";
 const HOST = "127.0.0.1";
 const QUESTIONS = 60;
 
-/** Sends `QUESTIONS` questions of one byte. Returns the first `answers` answers, sorted. */
+/** Sends `QUESTIONS` one-byte questions. Waits for `answers` replies and returns them sorted. */
 async function askAll(port: number, answers: number): Promise<number[]> {
   const client = Deno.listenDatagram({ transport: "udp", hostname: HOST, port: 0 });
   try {

@@ -53,7 +53,7 @@ const RCODES = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, RE
 
 /** The limit without EDNS (RFC 1035 4.2.1). */
 const PLAIN_UDP_BYTES = 512;
-/** Answers of this size are not fragmented on a VXLAN path; the value of DNS flag day 2020. */
+/** The size that DNS Flag Day 2020 recommends. Such an answer is not fragmented over VXLAN. */
 const MAX_UDP_BYTES = 1232;
 
 /** Decodes a message; never throws. */
@@ -150,7 +150,7 @@ function withQuestion(message: Uint8Array, question: Uint8Array, records: number
   return whole;
 }
 
-/** Bytes of a record before its data, if its name is empty (RFC 1035 4.1.3). */
+/** Size in bytes of a record's header when the record's name is empty (RFC 1035 4.1.3). */
 const RECORD_HEAD = 11;
 /** A pointer to the first name after the header (RFC 1035 4.1.4). */
 const QUESTION_NAME = 0xc000 | HEADER_BYTES;
@@ -166,7 +166,10 @@ const EDNS = {
   options: [],
 };
 
-/** Encodes an error without the question, for a message that {@link decodeQuery} did not accept. */
+/**
+ * Encodes the error response to a message that {@link decodeQuery} rejected. The response has no
+ * question section.
+ */
 export function encodeError(request: Uint8Array, rcode: Rcode): Uint8Array {
   const answer = new Uint8Array(HEADER_BYTES);
   answer.set(request.subarray(0, 2));
@@ -175,7 +178,7 @@ export function encodeError(request: Uint8Array, rcode: Rcode): Uint8Array {
   return answer;
 }
 
-/** Shuffles the records of an answer from {@link encodeAnswer} in place. */
+/** Shuffles the records of an answer in place. The answer must come from {@link encodeAnswer}. */
 export function shuffleRecords(answer: Uint8Array, random: Random): void {
   const count = word(answer, 6);
   if (count < 2) return;
@@ -211,13 +214,12 @@ export function withId(message: Uint8Array, id: number): Uint8Array {
 
 /**
  * Whether `response` answers `request`: it has the same id, is a response, and repeats the question
- * byte for byte, except for upper and lower case. The caller must ignore all other messages (RFC
- * 5452 section 9.1).
+ * byte for byte, ignoring case. The caller must ignore all other messages (RFC 5452 section 9.1).
  */
 export function answers(request: Uint8Array, response: Uint8Array): boolean {
   if (response.length < HEADER_BYTES || !(word(response, 2) & RESPONSE)) return false;
   if (word(response, 0) !== word(request, 0)) return false;
-  // An error may come without the question, when the server refuses the whole message.
+  // A server that refuses the whole message may omit the question from its error response.
   if (word(response, 4) === 0) return rcodeOf(response) !== RCODES.NOERROR;
   const end = questionEnd(request);
   if (end === undefined || response.length < end) return false;

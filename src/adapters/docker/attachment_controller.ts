@@ -62,7 +62,7 @@ export class AttachmentController implements Controller {
       return (await engineJson<unknown[]>(engine, "GET", path, { signal })).length > 0;
     } catch (error) {
       signal.throwIfAborted();
-      // An error of the engine does not mean that the container is gone, so try again later.
+      // An engine error does not mean that the container is gone, so try again later.
       const isAway = error instanceof FleetError && error.kind === "unavailable";
       if (isAway || error instanceof EngineError) {
         throw new TemporaryError(error.message);

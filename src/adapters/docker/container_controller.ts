@@ -34,7 +34,7 @@ const FACTS_TIMEOUT_MS = 10_000;
  * Exit code of a killed program; also reported for containers that were removed or did not start.
  */
 const KILLED = 137;
-/** How long to wait for a port that other tasks hold: they have to drain and stop first. */
+/** How long to wait for a port that is in use by other tasks, which must drain and stop first. */
 const PORT_WAIT_MS = 60_000;
 /** How many times a stopped container is checked, in case it is being restarted. */
 const RESTART_LOOKS = 8;
@@ -71,7 +71,8 @@ export class ContainerController implements Controller {
   readonly #parts: ContainerParts;
   #id: string | undefined;
   /**
-   * True between creating the container and starting it, so that `start` can skip the inspection.
+   * True if the container was just created and not yet started; `start` can then skip inspecting
+   * it.
    */
   #fresh = false;
   /** When the wait for ports held by other tasks began. */
@@ -124,8 +125,8 @@ export class ContainerController implements Controller {
   }
 
   /**
-   * Connects the remaining networks after a crash between creating the container and connecting
-   * them.
+   * Connects the container to any missing networks. Networks can be missing if the agent crashed
+   * just after creating the container.
    */
   async #finishMaking(found: Inspection, signal: AbortSignal): Promise<void> {
     if (found.State.Status !== "created") return;
@@ -202,7 +203,8 @@ export class ContainerController implements Controller {
   }
 
   /**
-   * Resolves when the container has ended, unless it is started again at once (`docker restart`).
+   * Resolves when the container has ended. Keeps waiting if the container is started again at once
+   * (`docker restart`).
    */
   async wait(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<Exit> {
     for (;;) {

@@ -20,8 +20,8 @@ export interface ContainerEndpoint {
 }
 
 /**
- * The node's networks as the executor needs them; `src/roles/agent/network_sync.ts` implements this
- * interface.
+ * The executor's interface to the node's overlay networks. Implemented by
+ * `src/roles/agent/network_sync.ts`.
  */
 export interface OverlayNetworks {
   /**

@@ -22,8 +22,8 @@ type Json = Record<string, unknown>;
 
 /**
  * Builds the body of `POST /containers/create` for a task as Swarm's agent does, and also applies
- * the labels `fleet.devices` and `fleet.privileged`. With `several`, the body names all networks,
- * otherwise only the first.
+ * the labels `fleet.devices` and `fleet.privileged`. If `several` is true, the body lists all
+ * networks; otherwise it lists only the first.
  */
 export function containerRequest(
   task: Task,
@@ -127,7 +127,7 @@ function hostConfig(
     Memory: limits?.MemoryBytes,
     MemorySwap: swap === undefined ? undefined : swap < 0 ? -1 : (limits?.MemoryBytes ?? 0) + swap,
     MemorySwappiness: task.Spec.Resources?.MemorySwappiness,
-    // A service's 0 means "no limit". This is also the engine's default, so leave the field out.
+    // In a service's spec, 0 means "no limit". That is the engine's default, so omit the field.
     PidsLimit: limits?.Pids || undefined,
     // Without a driver name, the options go to the engine's default driver.
     LogConfig: log && { Type: log.Name ?? "", Config: log.Options ?? {} },

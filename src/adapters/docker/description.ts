@@ -28,8 +28,8 @@ export function labelsFiles({ SecurityOptions }: EngineInfo): boolean {
 }
 
 /**
- * The host user that root in a container maps to. An engine with `userns-remap` reports this user
- * only in the name of its data folder (`/var/lib/docker/100000.100000`).
+ * Returns the host user to which a container's root user is mapped. An engine with `userns-remap`
+ * reveals this user only in the name of its data folder (`/var/lib/docker/100000.100000`).
  */
 export function containerRoot({ SecurityOptions, DockerRootDir }: EngineInfo): HostUser {
   const isMapped = SecurityOptions?.some((option) => /^name=userns\b/.test(option));
@@ -38,8 +38,8 @@ export function containerRoot({ SecurityOptions, DockerRootDir }: EngineInfo): H
 }
 
 /**
- * A node's description for the managers, as the engine reports it. Labels and plugins are sorted,
- * so that equal nodes compare equal.
+ * Builds the node's description for the managers from the engine's info. Labels and plugins are
+ * sorted, so that descriptions with the same content compare equal.
  */
 export function describeEngine(info: EngineInfo, hostname: string | undefined): NodeDescription {
   const plugins = Object.entries(info.Plugins ?? {}).flatMap(([Type, names]) =>

@@ -5,8 +5,8 @@ import type { EngineEvent } from "./event_stream.ts";
 import type { Inspection } from "./inspection.ts";
 
 /**
- * Signals, by number, that usually make a program reload settings, report or redraw, but do not end
- * it. Some images choose one of them as their stop signal.
+ * Signals that usually do not end a program, keyed by number. They make it reload its settings,
+ * report its status or redraw. Some images still use one of them as their stop signal.
  */
 const NO_END = new Map([["1", "HUP"], ["10", "USR1"], ["12", "USR2"], ["28", "WINCH"]]);
 

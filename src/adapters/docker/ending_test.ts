@@ -3,7 +3,7 @@ import type { EngineApi } from "./engine.ts";
 import { endedBy } from "./ending.ts";
 import type { Inspection } from "./inspection.ts";
 
-/** What ended a container that got these signals, as `endedBy` names it. */
+/** Returns the result of `endedBy` for a container that received these signals. */
 async function endOf(signals: readonly number[], StopSignal?: string): Promise<string> {
   const events = [
     ...signals.map((signal) => ({

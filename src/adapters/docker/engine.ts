@@ -9,7 +9,10 @@ const OLDEST_API = [1, 41] as const;
  */
 const NEWEST_API = [1, 51] as const;
 const DEFAULT_SOCKET = "/var/run/docker.sock";
-/** Idle connections kept to the engine, for the parallel calls when many tasks start or stop. */
+/**
+ * Maximum number of idle connections to the engine. The pool serves the parallel calls that occur
+ * when many tasks start or stop.
+ */
 const MAX_IDLE_CONNECTIONS = 16;
 const IDLE_TIMEOUT_MS = 30_000;
 /** An engine that hangs for this long counts as unreachable. */
@@ -37,14 +40,15 @@ export interface EngineCall {
 }
 
 /**
- * The engine's HTTP API as this folder uses it; `tests/support/fake_engine.ts` is an in-memory fake
- * of it.
+ * The interface to the engine's HTTP API that the modules in this folder use.
+ * `tests/support/fake_engine.ts` has an in-memory fake.
  */
 export interface EngineApi {
   /** Path of the socket, for messages. */
   readonly socket: string;
   /**
-   * Sends one request; `path` has no version. The caller must read or cancel the body.
+   * Sends one request; `path` must not include the API version prefix. The caller must read or
+   * cancel the body.
    * @throws EngineError for a status of 400 and above, FleetError unavailable when the engine does
    * not answer, forbidden without permission on the socket, invalid for a path that the engine
    * would resolve to another one
@@ -55,8 +59,8 @@ export interface EngineApi {
 }
 
 /**
- * From this version on, a container can be created on several networks at once, with its MAC
- * addresses.
+ * From this API version on, a create request can attach a container to several networks, and set
+ * its MAC address on each.
  */
 const ALL_NETWORKS_API = [1, 44] as const;
 
@@ -69,7 +73,7 @@ export async function takesAllNetworks(engine: EngineApi): Promise<boolean> {
 }
 
 /**
- * Returns the path in a `unix://` address, or the default path without an address.
+ * Returns the socket path of a `unix://` address, or the default path if no address is given.
  * @throws FleetError invalid for any other address
  */
 export function socketPath(dockerHost: string | undefined): string {
@@ -169,7 +173,7 @@ export class Engine implements EngineApi {
 
   #prefix(): Promise<string> {
     const asked = this.#version ??= this.#negotiate();
-    // A failed negotiation is not kept: the next call tries again.
+    // Do not cache a failed negotiation, so that the next call retries.
     asked.catch(() => {
       if (this.#version === asked) this.#version = undefined;
     });

@@ -6,8 +6,8 @@ import { Engine } from "./engine.ts";
 const ELSEWHERE = "/v1.41/containers/json";
 
 /**
- * Starts an engine that redirects every path ending in `/moved`, as a real engine redirects a path
- * that it cleans up.
+ * Starts an engine that redirects every path ending in `/moved`, just as a real engine redirects a
+ * request to the normalized form of its path.
  */
 async function withSocket(use: (engine: Engine, asked: string[]) => Promise<void>): Promise<void> {
   const folder = await Deno.makeTempDir({ prefix: "fleet-engine-" });
@@ -73,8 +73,8 @@ Deno.test("an engine that is upgraded between two requests gets the version that
   const answer = async () => await (await engine.request("GET", "/info")).text();
   try {
     assert.equal(await answer(), "/v1.43/info");
-    // An upgraded engine accepts other API versions. No connection fails, because systemd keeps the
-    // socket open while the engine restarts.
+    // Simulate an upgrade, which changes the range of API versions that the engine accepts. No
+    // connection fails, because systemd keeps the socket open while the engine restarts.
     [oldest, newest] = ["1.44", "1.51"];
     assert.equal(await answer(), "/v1.51/info");
     [oldest, newest] = ["1.12", "1.41"];

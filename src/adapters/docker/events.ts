@@ -15,7 +15,7 @@ const EVENTS = ["start", "die", "destroy", "health_status", "oom"];
  */
 const SAFETY_LOOK_MS = 30_000;
 
-/** The key of watchers for all containers. */
+/** The map key for watchers that watch every container. */
 const ALL = "";
 
 /**
@@ -32,8 +32,8 @@ export class ContainerEvents {
   #count = 0;
 
   /**
-   * `label` (`key=value`) selects the containers, all of them by default; `events` selects event
-   * names.
+   * `label` (`key=value`) filters the containers; by default all containers are watched. `events`
+   * lists the names of the events to subscribe to.
    */
   constructor(
     engine: EngineApi,
@@ -85,8 +85,8 @@ export class ContainerEvents {
   }
 
   /**
-   * Calls `wake` when a container was started by anything but its task, and when events may have
-   * been missed.
+   * Calls `wake` when something other than a container's own task starts the container, and when
+   * events may have been missed.
    */
   watchStarts(wake: () => void): () => void {
     this.#onStart.add(wake);

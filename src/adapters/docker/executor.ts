@@ -26,8 +26,8 @@ import { limiter } from "./limiter.ts";
 import type { TaskFiles } from "./task_files.ts";
 
 /**
- * Parallel creates and starts on one engine; more would only slow each of them down (measured:
- * DESIGN.md).
+ * Maximum numbers of parallel create and start calls to the engine. More would only slow each call
+ * down (see the measurements in DESIGN.md).
  */
 const MAX_CREATING = 4;
 const MAX_STARTING = 4;
@@ -43,7 +43,7 @@ const INFO_TIMEOUT_MS = 10_000;
 export interface DockerExecutorOptions {
   readonly engine: EngineApi;
   readonly logger: Logger;
-  /** Labels the node's containers; containers without this label are never touched. */
+  /** The value of the owner label on this node's containers. Other containers are never touched. */
   readonly nodeId: string;
   /** The node's host name, if it differs from the one that the engine reports. */
   readonly hostname: string | undefined;
@@ -52,13 +52,13 @@ export interface DockerExecutorOptions {
   readonly files: TaskFiles;
   /** The node's overlay networks; without them, tasks that need one are rejected. */
   readonly overlays?: OverlayNetworks;
-  /** The node's support for overlay networks, for its description. */
+  /** Returns the overlay network support to report in the node's description. */
   readonly overlaySupport?: (signal: AbortSignal) => Promise<OverlaySupport>;
-  /** The node's support for images of the cluster, for its description. */
+  /** Returns the support for cluster images to report in the node's description. */
   readonly imageSupport?: () => ImageSupport;
-  /** The node's support for moving and copying volumes, for its description. */
+  /** Returns the support for moving and copying volumes to report in the node's description. */
   readonly volumeSupport?: () => VolumeSupport;
-  /** The cluster's images and logins for registries. */
+  /** Gives access to the cluster's images and its registry logins. */
   readonly imageSources?: ImageSources;
 }
 

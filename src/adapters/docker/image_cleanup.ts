@@ -6,7 +6,7 @@ import { followEvents } from "./event_stream.ts";
 import type { EngineEvent } from "./event_stream.ts";
 
 /**
- * A cleanup goes on until disk use is this far below the limit, so that the next image does not
+ * A cleanup continues until disk use is this far below the limit, so that the next image does not
  * start another cleanup.
  */
 const MARGIN_PERCENT = 5;
@@ -43,8 +43,8 @@ export async function cleanImages(
       await removeImage(engine, image, signal);
       removed.push(RepoTags?.[0] ?? RepoDigests?.[0] ?? Id);
     } catch (error) {
-      // Keep an image that the engine refuses to remove: a new container uses it, or another image
-      // is based on it.
+      // Skip the image if the engine refuses to remove it. That happens when a new container uses
+      // the image, or another image is based on it.
       if (!(error instanceof EngineError)) throw error;
     }
   }
@@ -72,8 +72,9 @@ async function removeImage(
 }
 
 /**
- * Calls `onPull` with the image's name after each pull of the engine, until `signal` is aborted.
- * Pull events are the only way to notice that a user has pulled an image that was already present.
+ * Calls `onPull` with the image's name each time the engine pulls an image, until `signal` is
+ * aborted. Pull events are the only way to notice that a user has pulled an image that was already
+ * present.
  */
 export async function followPulls(
   engine: EngineApi,

@@ -22,10 +22,10 @@ export type PullProblem = "not-found" | "unauthorized" | "unreachable" | "platfo
 /** The pull of an image failed, and this node has no copy of the image. */
 export class PullError extends Error {
   override readonly name = "PullError";
-  /** `login` describes the login of the pull; undefined if the pull had none. */
+  /** `login` describes the credentials that the pull used; undefined for an anonymous pull. */
   constructor(readonly problem: PullProblem, image: string, sentence: string, login?: string) {
     const meaning = meaningOf(problem, registryOf(image), login);
-    // Starts like Docker's own message, because scripts look for it.
+    // Begin with the same words as Docker's own message, because scripts search for them.
     super(`No such image: ${image}: cannot pull it: ${meaning}${sentence}`);
   }
 }
@@ -63,8 +63,8 @@ interface PullLine {
 }
 
 /**
- * Interval between progress reports of a long pull. It is long because every manager stores each
- * report.
+ * Interval between progress reports during a pull. Reports are infrequent because every manager
+ * stores each report.
  */
 const REPORT_MS = 10_000;
 
@@ -84,7 +84,7 @@ interface Attempt {
   finishedAt: number;
 }
 
-/** The cluster's logins for registries, and its own copies of images. */
+/** Gives access to the cluster's registry logins and to the images that the cluster stores. */
 export interface ImageSources {
   /** The cluster's login for the registry of an image. */
   login(
@@ -153,7 +153,7 @@ export class Images {
       return await abortable(attempt.done, signal);
     } finally {
       attempt.reports.delete(report);
-      // A pull that no task waits for any more (the service was removed) is cancelled.
+      // Cancel the pull if no task is waiting for it any more, as when the service was removed.
       if (--attempt.waiters === 0 && attempt.finishedAt === Infinity) attempt.abort.abort();
     }
   }
@@ -242,9 +242,11 @@ export class Images {
   }
 
   /**
-   * If `ensure` found the image under another name (`found`), returns its original `name:tag`
-   * instead, and tags the image if necessary. Returns `found` if that tag belongs to a different
-   * image. Call this just before creating the container, because tags can move at any time.
+   * Returns the image name to create a container with. `found` is the local name that `ensure`
+   * returned. If `found` differs from `image`, this method prefers the `name:tag` part of `image`,
+   * and creates that tag if it is missing. It falls back to `found` if the tag belongs to a
+   * different image. Call this just before creating the container, because tags can move at any
+   * time.
    */
   async familiarName(image: string, found: string, signal: AbortSignal): Promise<string> {
     if (found === image) return found;
@@ -349,7 +351,8 @@ export function pullProblem({ status, message }: { status: number; message: stri
   if (/unauthorized|access denied|denied:|no basic auth|authentication required/i.test(message)) {
     return "unauthorized";
   }
-  // Amazon ECR answers an expired login with status 403, and engines may show only that.
+  // Amazon ECR answers an expired login with status 403, and the engine's message may contain
+  // nothing but that status.
   if (/403 Forbidden|HTTP 403/.test(message)) return "unauthorized";
   if (/no matching manifest for|no match for platform|specified platform/i.test(message)) {
     return "platform";

@@ -53,7 +53,8 @@ export function publishedPorts({ NetworkSettings }: Inspection): PortConfig[] {
   const ports: PortConfig[] = [];
   for (const [key, bindings] of Object.entries(NetworkSettings.Ports ?? {})) {
     const [target, protocol] = key.split("/");
-    // IPv4 and IPv6 have one binding each; their ports differ only when the engine chose both.
+    // There is one binding for IPv4 and one for IPv6. Their host ports can differ only if the
+    // engine picked them.
     for (const published of new Set((bindings ?? []).map(({ HostPort }) => Number(HostPort)))) {
       if (!published) continue;
       ports.push({

@@ -1,7 +1,9 @@
 import { taskName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 
-/** Swarm's container labels, by which dashboards and log collectors find a service's containers. */
+/**
+ * Swarm's container labels. Dashboards and log collectors use them to find a service's containers.
+ */
 export const LABEL = {
   task: "com.docker.swarm.task",
   taskId: "com.docker.swarm.task.id",

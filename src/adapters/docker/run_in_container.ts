@@ -33,7 +33,9 @@ export async function runInContainer(
   return { code: await exitCode(engine, Id, signal), output };
 }
 
-/** The engine may report the exit code a moment after the output has ended. */
+/**
+ * Polls for the exit code, which the engine may report only a moment after the output has ended.
+ */
 async function exitCode(engine: EngineApi, exec: string, signal: AbortSignal): Promise<number> {
   for (let look = 1; look <= EXIT_LOOKS; look++) {
     const { ExitCode, Running } = await engineJson<
@@ -48,7 +50,7 @@ async function exitCode(engine: EngineApi, exec: string, signal: AbortSignal): P
 
 /**
  * Returns the end of a command's output, without the 8-byte header that the engine puts before each
- * piece.
+ * chunk.
  */
 async function lastWords(response: Response): Promise<string> {
   let text = "";

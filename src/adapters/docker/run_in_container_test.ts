@@ -29,7 +29,7 @@ Deno.test("a command's exit code is known although the engine reports it after t
 });
 
 Deno.test("the end of a long output has no part of the engine's headers", async () => {
-  // The limit of 8,192 characters falls into the second header.
+  // Keeping only the last 8,192 characters would cut through the second header.
   const header = "\x01\0\0\0\0\0\x1f\x20";
   const text = `${header}${"a".repeat(10)}${header}${"b".repeat(8_189)}`;
   const engine = engineWith(text, [{ Running: false, ExitCode: 1 }]);

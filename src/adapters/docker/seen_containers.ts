@@ -4,7 +4,7 @@ import { engineCall, EngineError, engineJson } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { ContainerEvents } from "./events.ts";
 
-/** Events after which a container has started or stopped running. */
+/** Events that signal that a container has started or stopped. */
 const CHANGES = ["die", "start"];
 
 interface ListedContainer {

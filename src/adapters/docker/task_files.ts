@@ -20,8 +20,8 @@ interface Content {
 }
 
 /**
- * Provides an extra folder to certain tasks. Unlike secrets and configs, its files can change while
- * the task runs.
+ * Provides an extra folder to certain tasks. Unlike secrets and configs, the files in this folder
+ * can change while the task runs.
  */
 export interface TaskFolders {
   isFor(task: Task): boolean;
@@ -45,12 +45,13 @@ interface Wanted {
   /** The name of the secret or config in the service's spec. */
   readonly name: string | undefined;
   readonly file: { Name?: string; UID?: string; GID?: string; Mode?: number } | undefined;
-  /** The container's folder for relative file names. */
+  /** The folder in the container against which a relative file name is resolved. */
   readonly folder: string;
 }
 
 /**
- * Files with the secrets and configs of tasks, in a tmpfs folder: clear text never reaches a disk.
+ * Writes the secrets and configs of tasks to files in a tmpfs folder, so that clear text never
+ * reaches a disk.
  */
 export class TaskFiles {
   readonly #folder: string;
@@ -71,8 +72,8 @@ export class TaskFiles {
 
   /**
    * Writes the task's secrets and configs. Idempotent. `root` is the host user that the container's
-   * root maps to. The owner ids in the spec are offset by it, so that they are correct inside the
-   * container.
+   * root maps to. That user's ids are added to the owner ids in the spec, so that they are correct
+   * inside the container.
    * @throws FleetError not-found when a secret or config has not arrived, unavailable without a
    * tmpfs, invalid for an owner that is not a number or a template that cannot be expanded
    */
@@ -107,8 +108,8 @@ export class TaskFiles {
   }
 
   /**
-   * Expands a template. The template can include other secrets and configs of the task by their
-   * targets; their content is inserted without expansion.
+   * Expands a template. The template can include other secrets and configs of the task by target
+   * name; the included content is inserted without expansion.
    */
   #expanded(
     { name, data }: Content,

@@ -25,9 +25,9 @@ const LOCAL = "local";
 const STACK_LABEL = "com.docker.stack.namespace";
 
 /**
- * Refuses a volume that was created with other options. The engine applies a mount's options only
- * when it creates the volume. Without this check, an NFS volume whose address has changed would
- * silently keep using the old server.
+ * Rejects an existing volume whose options differ from those of the task's mount. The engine
+ * applies a mount's options only when it creates the volume. Without this check, an NFS volume
+ * whose address has changed would silently keep using the old server.
  * @throws Error naming the volume, the node, the difference and the fix
  */
 export async function checkVolumes(
@@ -71,7 +71,7 @@ function differenceOf({ VolumeOptions }: WantedMount, volume: Volume): string | 
   const driver = Name || LOCAL;
   const hasOptions = Object.keys(Options).length > 0;
   // A mount without a driver or options normally accepts any existing volume. But if the volume
-  // belongs to the same stack, it must match the compose file.
+  // belongs to the same stack as the mount, the volume must match the compose file.
   const own = stackOf(VolumeOptions) !== undefined && stackOf(VolumeOptions) === stackOf(volume);
   if (!Name && !hasOptions && !own) return undefined;
   if (driver !== volume.Driver) return `driver ${volume.Driver}, not ${driver}`;

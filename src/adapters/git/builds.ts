@@ -47,7 +47,7 @@ export class BuildOutput {
 
   /**
    * Replaces "see above" at the end of the error's message with the last lines of the build's
-   * output, because nobody would see the output otherwise.
+   * output, because that output is not shown anywhere else.
    */
   explained(error: unknown): unknown {
     const message = messageOf(error);

@@ -7,7 +7,7 @@ Deno.test("a new leader may report to GitLab again that a commit waits", async (
     { port: 0, hostname: "127.0.0.1", onListen() {} },
     async (request) => {
       const { state } = await request.json() as { state: string };
-      // Reject a repeated state like GitLab ("Cannot transition status via :enqueue from
+      // Reject a repeated state, as GitLab does ("Cannot transition status via :enqueue from
       // :pending").
       if (state === states.at(-1)) return new Response(null, { status: 400 });
       states.push(state);

@@ -9,7 +9,7 @@ const CONNECT_S = 15;
 /** A transfer that stays below this rate for a minute is cancelled. */
 const SLOW = { bytesPerSecond: 1_000, seconds: 60 };
 const TIMEOUT_MS = 10 * 60_000;
-/** This process's environment variables that git inherits: proxies, CA certificates and `PATH`. */
+/** Environment variables that are passed on to git: proxies, CA certificates and `PATH`. */
 const PASSED = /^((https?|no|all)_proxy|SSL_CERT_(FILE|DIR)|GIT_SSL_CAINFO|PATH)$/i;
 
 /**
@@ -128,8 +128,8 @@ const HELPER =
   `!f() { test "$1" = get && printf 'username=%s\\npassword=%s\\n' "$GIT_LOGIN_USER" "$GIT_LOGIN_TOKEN"; }; f`;
 
 /**
- * Environment variables with the login and the settings for git. The token is not an argument,
- * because all users of the machine can read a program's arguments.
+ * Environment variables with the login and the settings for git. The token is not passed on the
+ * command line, because all users of the machine can read a program's command line.
  */
 function tokenVariables(url: string, token: string | undefined): Variables {
   const { origin, username } = new URL(url);
@@ -154,7 +154,7 @@ function tokenVariables(url: string, token: string | undefined): Variables {
 }
 
 /**
- * Runs git without the settings of the machine or its users.
+ * Runs git, ignoring the system-wide and per-user git configuration.
  * @throws FleetError with git's error message
  */
 async function git(
@@ -194,7 +194,8 @@ async function git(
 }
 
 /**
- * Turns the error output of git or ssh into a sentence, which names the fix for common failures.
+ * Turns the error output of git or ssh into a sentence. For common failures, the sentence also says
+ * how to fix the problem.
  */
 function reason(text: string): string {
   if (/Host key verification failed/.test(text)) {

@@ -26,7 +26,7 @@ Deno.test("a repository opens with its token or key only, and the server's key i
     await assert.rejects(closed, /needs a token that may read it/);
     await assert.rejects(newestCommit({ ...http, branch: "next" }, signal), /no branch next/);
 
-    // A branch whose name merely ends with the wanted one has no effect.
+    // A branch whose name merely ends with the requested branch's name is ignored.
     await server.push({ "web/compose.yaml": "other" }, "a/refs/heads/main");
     assert.equal((await newestCommit({ ...http, branch: "main" }, signal)).commit, first);
 

@@ -90,9 +90,9 @@ interface Edit {
 }
 
 /**
- * Decrypts the values in place, preserving the rest of the file. sops stores a file that it
- * encrypted as a whole as a JSON object with the single value `data`. That form is recognised only
- * with `mayBeWhole`, which is set if the file name indicates neither YAML nor JSON.
+ * Decrypts the values in place, preserving the rest of the file. When sops encrypts a whole file,
+ * it writes a JSON object with the single value `data`. That form is recognised only if
+ * `mayBeWhole` is true, that is, if the file name indicates neither YAML nor JSON.
  */
 function ofTree(text: string, decrypt: Decrypt, mayBeWhole: boolean): Uint8Array {
   const { contents: root, errors } = parseDocument(text);
@@ -114,7 +114,10 @@ function ofTree(text: string, decrypt: Decrypt, mayBeWhole: boolean): Uint8Array
   return new TextEncoder().encode(plain + text.slice(end));
 }
 
-/** Removes the metadata of sops, with the comma that separates it from the rest. */
+/**
+ * Returns the edit that removes the sops metadata, including the comma that separates it from the
+ * other entries.
+ */
 function metadataCut({ items, flow }: YAMLMap, at: number, text: string): Edit {
   const startOf = (i: number) => (items[i]?.key as Node | undefined)?.range?.[0];
   const endOf = (i: number) => (items[i]?.value as Node | undefined)?.range?.[1];

@@ -3,9 +3,9 @@ import type { FoundStacks } from "../../model/repo.ts";
 const COMPOSE_FILE = /^(docker-)?compose\.ya?ml$|^docker-stack\.yml$/;
 
 /**
- * Finds a repository's stacks by the paths of its files. Each folder with a compose file is a
- * stack, together with all folders inside it. Hidden folders are skipped, because they are for
- * other programs.
+ * Finds the stacks in a repository, given the paths of all its files. Each folder with a compose
+ * file is one stack, which includes all its subfolders. Hidden folders are skipped, because they
+ * are for other programs.
  */
 export function stackFolders(
   paths: readonly string[],

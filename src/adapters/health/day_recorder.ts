@@ -14,7 +14,7 @@ const TIMEOUT_MS = 60_000;
 
 type Figures = Readonly<Record<DayKind, number>>;
 
-/** Counters of the machine or a container, which grow until it restarts. */
+/** Cumulative counters for the machine or a container. A restart resets them. */
 interface Counters {
   /** Monotonic time. */
   readonly atMs: number;
@@ -102,7 +102,8 @@ export class DayRecorder {
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   /**
-   * For the node itself, measures the disk that holds `folder` and the network card with `address`.
+   * The node's own figures cover the disk that holds `folder` and the network card that has
+   * `address`.
    */
   constructor(
     engine: EngineApi,
@@ -119,7 +120,7 @@ export class DayRecorder {
       const rest = DAY_STEP_MS - Date.now() % DAY_STEP_MS;
       this.#timer = setTimeout(() => {
         this.look(Date.now()).catch(() => {
-          // Without an engine, nothing is recorded.
+          // Nothing is recorded while the engine is unreachable.
         }).finally(next);
       }, rest < DAY_STEP_MS / 2 ? rest + DAY_STEP_MS : rest);
       Deno.unrefTimer(this.#timer);
@@ -139,7 +140,7 @@ export class DayRecorder {
   }
 
   /**
-   * Measures once, and records the use since the last measurement. The first call records nothing.
+   * Takes a sample and records the usage since the previous sample. The first call records nothing.
    */
   async look(wallMs: number, atMs: number = performance.now()): Promise<void> {
     const signal = AbortSignal.timeout(TIMEOUT_MS);

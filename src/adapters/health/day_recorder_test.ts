@@ -54,7 +54,7 @@ Deno.test("a service's use is the sum of its tasks, for a day", async () => {
   const { Cpu } = day.of("web", START + 3 * DAY_STEP_MS);
   assert.deepEqual(Cpu.slice(-4), [-1, 0.6e9, -1, 0.05e9]);
   assert.equal(day.of("web", START + (DAY_STEPS + 3) * DAY_STEP_MS).Cpu.at(0), -1);
-  // After a missed measurement, the next one counts from the last known counters, not from 0.
+  // After a missed sample, usage is computed from the last known counters, not from 0.
   silent.add("c1");
   await look(START + 4 * DAY_STEP_MS);
   silent.clear();

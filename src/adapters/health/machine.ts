@@ -28,7 +28,7 @@ export function mtuOf(address: string): number {
   return 1500;
 }
 
-/** Whether the kernel has the features that networks and images need, by feature. */
+/** For each kernel feature that networks and images need, reports whether the kernel has it. */
 export function kernelFeatures(): Readonly<Record<string, boolean>> {
   const has = (path: string) => {
     try {

@@ -5,7 +5,7 @@ const REACH_TIMEOUT_MS = 3_000;
 const PROBE_TIMEOUT_MS = 700;
 /** Single datagrams can get lost, so {@link probe} sends each up to this many times. */
 const PROBE_ATTEMPTS = 3;
-/** A node's {@link echo} closes after this time without datagrams. */
+/** The {@link echo} server closes after this long without a datagram. */
 const ECHO_IDLE_MS = 5_000;
 /** Bytes of the IPv4 and UDP headers. */
 const HEADER_BYTES = 28;
@@ -34,7 +34,7 @@ export async function reach(
   }
 }
 
-/** UDP ports of the open echoes, by local address. */
+/** Ports of the running UDP echo servers, by local address. */
 const echoes = new Map<string, number>();
 
 /**
@@ -69,7 +69,7 @@ export function echo(address: string, wanted: number): { readonly port: number }
         const [bytes, from] = await socket.receive();
         clearTimeout(timer);
         timer = setTimeout(close, ECHO_IDLE_MS);
-        // An answer that cannot be sent is lost, and the sender tries again.
+        // Ignore a failed reply, because the sender retries.
         await socket.send(bytes, from).catch(() => {});
       }
       clearTimeout(timer);
@@ -82,8 +82,8 @@ export function echo(address: string, wanted: number): { readonly port: number }
 }
 
 /**
- * Sends a small datagram and one that fills `mtu` to another machine's {@link echo}, and returns
- * which came back unchanged.
+ * Sends two datagrams to another machine's {@link echo} server: a small one, and one that fills
+ * `mtu`. Reports which of them came back unchanged.
  */
 export async function probe(
   from: string,

@@ -11,7 +11,7 @@ Deno.test("incoming connections are counted in every state that can lose data", 
     row("0300000A:0050", "0200000A:C001", "01") +
     row("0300000A:0050", "0200000A:C002", "08") +
     row("0300000A:0050", "0200000A:C003", "06") +
-    // These do not count: a connection of the health check, and an outgoing one.
+    // Not counted: the health check's loopback connection, and an outgoing connection.
     row("0100007F:0050", "0100007F:C004", "01") +
     row("0300000A:C005", "0500000A:1538", "01");
   assert.equal(countInbound(parseSockets(text)), 2);

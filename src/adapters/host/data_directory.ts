@@ -6,8 +6,8 @@ import { RecordKeys } from "../crypto/record_keys.ts";
 const OTHERS = 0o077;
 
 /**
- * Creates the folder for this user only, or checks that nobody else can use an existing one.
- * `allowLooseModes` accepts wider permissions.
+ * Creates a folder that only this user can access. If the folder exists, checks that no other user
+ * can access it. `allowLooseModes` accepts wider permissions.
  * @throws FleetError forbidden if another user owns or can use the folder (with the command that
  * fixes it), or if it cannot be created; invalid if the path is not a folder
  */
@@ -80,7 +80,7 @@ export function lockDirectory(path: string): { release(): void } {
 
 /** Small files of the data directory. */
 export interface StateFiles {
-  /** @throws FleetError forbidden for a key that others can read */
+  /** @throws FleetError forbidden for a key file that other users can read */
   read(name: string): string | undefined;
   /**
    * Replaces the file atomically.
@@ -163,8 +163,8 @@ export const DATA_KEY = "data.key";
 
 /**
  * Reads the key that encrypts this node's databases, plus the previous key during a key rotation. A
- * missing key is created only with `mayCreate`, which callers set if nothing has been encrypted
- * yet.
+ * missing key is created only if `mayCreate` is true. Callers set this option if nothing has been
+ * encrypted yet.
  * @throws FleetError corrupt if the key is damaged, or missing without `mayCreate`; others as
  * `parseDataKey`
  */
@@ -189,7 +189,7 @@ export function dataKeys(
   return new RecordKeys(key);
 }
 
-/** The current key of {@link dataKeys}. */
+/** Like {@link dataKeys}, but returns only the current key. */
 export function dataKey(
   files: StateFiles,
   options: { mayCreate: boolean; unlockKey?: Uint8Array },

@@ -33,8 +33,8 @@ Deno.test("a data directory is created for its user only, and wider permissions 
   }));
 
 /**
- * Starts a process that tries to lock `folder` and prints the result. With the lock, the process
- * runs until it is killed.
+ * Starts a process that tries to lock `folder` and prints the result. If the process gets the lock,
+ * it runs until it is killed.
  */
 function locker(folder: string): Deno.ChildProcess {
   const module = new URL("./data_directory.ts", import.meta.url).href;

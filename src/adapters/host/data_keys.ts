@@ -30,7 +30,7 @@ export class DataKeys {
   #keys: RecordKeys | undefined;
   #working: Promise<void> = Promise.resolve();
 
-  /** `paths` are the paths of all databases that the key can encrypt. */
+  /** `paths` lists every database file that may be encrypted with the key. */
   constructor(options: {
     readonly files: StateFiles;
     readonly paths: readonly string[];
@@ -54,8 +54,8 @@ export class DataKeys {
   }
 
   /**
-   * After the node has left its cluster, removes its databases if their key is missing or damaged.
-   * Unreadable databases would only prevent the node from joining another cluster. The key is lost,
+   * Removes the databases if their key is missing or damaged. Called after the node has left its
+   * cluster, when unreadable databases would only prevent it from joining another. The key is lost,
    * for example, when a node leaves while it is locked.
    */
   forgetUnreadable(remove: (path: string) => void): void {
@@ -79,8 +79,8 @@ export class DataKeys {
   }
 
   /**
-   * Rotates the key. Resolves when no record uses the old key any more. Also resolves after a
-   * failure, or if a database is closed; in those cases both keys are kept.
+   * Rotates the key, and resolves when no record uses the old key any more. If the rotation fails
+   * or a database is closed, the promise still resolves, and both keys are kept.
    */
   rotate(): Promise<void> {
     return this.#then(async () => {

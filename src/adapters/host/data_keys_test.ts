@@ -5,8 +5,8 @@ import type { StateFiles } from "./data_directory.ts";
 import { DataKeys } from "./data_keys.ts";
 
 /**
- * The node's files in memory, and the paths of its existing databases in `present`. Each `start`
- * acts like a new process on the same files.
+ * Simulates the node's files in memory. `present` holds the paths of the databases that exist. Each
+ * call to `start` acts like a new process on the same files.
  */
 function world() {
   const texts = new Map<string, string>();
@@ -65,7 +65,7 @@ Deno.test("after a crash, the replacement continues when the databases are open 
   await first.rotate();
   const { current, previous } = stored();
   assert.notEqual(previous, undefined);
-  // A second replacement must not begin before the first has ended: the oldest key would be lost.
+  // A second rotation must wait for the first to finish, or the oldest key would be lost.
   await first.rotate();
   assert.deepEqual(stored(), { current, previous });
   const second = start();

@@ -67,7 +67,8 @@ function addressOf(flag: string, address: string): HostPort {
 }
 
 /**
- * The server's URL for other machines. `ownAddress`, if it is not empty, replaces 0.0.0.0 or `::`.
+ * Returns the URL at which other machines reach the server. A wildcard host (0.0.0.0 or `::`) is
+ * replaced with `ownAddress`, unless `ownAddress` is empty.
  */
 export function reachableUrl(url: string, ownAddress: string): string {
   const { protocol, hostname, port } = new URL(url);

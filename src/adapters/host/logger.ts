@@ -49,8 +49,9 @@ function text(fields: LogFields): string {
 const quoted = (text: string) => `"${text.replaceAll('"', '\\"')}"`;
 
 /**
- * Escapes control characters, line separators and characters that change the direction of text. So
- * logged text from outside cannot end a line, imitate another line or move a terminal's cursor.
+ * Escapes control characters, line separators and characters that change the direction of text.
+ * This ensures that untrusted text in a log cannot end a line, imitate another line or move a
+ * terminal's cursor.
  */
 export function oneLine(text: string): string {
   // deno-lint-ignore no-control-regex

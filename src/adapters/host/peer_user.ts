@@ -8,7 +8,7 @@ const MAX_NAMES = 256;
 
 const decoder = new TextDecoder();
 
-/** The user of a connection, as the audit log names them. */
+/** The user at the other end of a connection, as named in the audit log. */
 export interface PeerUser {
   readonly name: string;
   /** Call this when the connection is closed, because the kernel can then reuse its descriptor. */
@@ -17,9 +17,9 @@ export interface PeerUser {
 
 /**
  * Finds the user at the other end of a unix socket connection, with the kernel's SO_PEERCRED
- * (unix(7)). Deno does not expose a connection's file descriptor, so this class looks for a
- * descriptor that this process did not have before. Call `whoConnected` for every accepted
- * connection before the next one is accepted.
+ * (unix(7)). Deno does not expose a connection's file descriptor, so this class finds the
+ * descriptor by searching for one that was newly opened in this process. Call `whoConnected` for
+ * every accepted connection before the next one is accepted.
  *
  * The kernel always assigns the lowest free descriptor. So only a small range must be searched:
  * from the lowest free descriptor before the connection was accepted to the lowest free descriptor
@@ -159,7 +159,7 @@ function userName(uid: number): string | undefined {
       if (name && Number(id) === uid && id !== "") return name;
     }
   } catch {
-    // Without the file, the user is shown as `unknown user` with the uid.
+    // If the file cannot be read, the user is shown as `unknown user`, followed by the uid.
   }
   return undefined;
 }

@@ -13,7 +13,7 @@ const MAX_PROCESSES = 50_000;
 
 /**
  * Finds the programs that listen on these ports of this machine. Returns a map from `protocol/port`
- * to `name (pid 7)`, without the unused ports. SCTP ports are not checked, because the kernel lists
+ * to `name (pid 7)`; unused ports are omitted. SCTP ports are not checked, because the kernel lists
  * them elsewhere.
  *
  * The agent (pid `own`) is reported as `fleet itself`, but only for TCP ports outside the routing

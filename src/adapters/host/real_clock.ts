@@ -27,7 +27,10 @@ export const realInterfaces = {
     );
   },
 
-  /** This machine's address on the route to `remote`; undefined if no server answers there. */
+  /**
+   * The local address from which this machine connects to `remote`; undefined if no server answers
+   * there.
+   */
   async towards(remote: string): Promise<string | undefined> {
     const { host, port } = parseHostPort(remote, 0);
     try {

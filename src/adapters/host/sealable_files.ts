@@ -3,8 +3,8 @@ import { open, seal } from "../crypto/sealing.ts";
 import type { StateFiles } from "./data_directory.ts";
 
 /**
- * The files with the node's keys. With an unlock key, they are encrypted together in one file, so
- * that a single rename changes the unlock key for all of them.
+ * The files with the node's keys. When an unlock key is set, they are encrypted together in one
+ * file, so that a single rename changes the unlock key for all of them.
  */
 const SEALABLE = ["data.key", "node.key"] as const;
 const SEALED_FILE = "keys.sealed";
@@ -14,9 +14,9 @@ const CONTEXT = "the sealed keys";
 type Keys = Readonly<Record<string, string>>;
 
 /**
- * State files that encrypt the node's keys once an unlock key is set. After a restart, the node is
- * then locked until it gets the unlock key. A locked node cannot read its databases or prove its
- * identity.
+ * A {@link StateFiles} that encrypts the node's keys once an unlock key is set. After a restart,
+ * the node is then locked until it gets the unlock key. A locked node cannot read its databases or
+ * prove its identity.
  */
 export class SealableFiles implements StateFiles {
   readonly #files: StateFiles;

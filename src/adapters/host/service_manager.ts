@@ -38,7 +38,7 @@ export class ServiceManager {
     if (this.#socket && microseconds > 0) this.#interval = microseconds / 1_000 / BEATS;
   }
 
-  /** Reports that the API answers, and starts the watchdog keep-alives. */
+  /** Tells systemd that the API is ready, and starts the watchdog keep-alives. */
   async ready(status: string): Promise<void> {
     await this.#say("READY=1", `STATUS=${oneLine(status)}`, "WATCHDOG=1");
     this.#feed();

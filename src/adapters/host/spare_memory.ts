@@ -38,8 +38,8 @@ export interface ProcessMemory {
 
 /**
  * Gives memory back to the system once an agent is idle again: after a start, a join, a change of
- * role or a burst of requests. V8 and the C library would keep it until the process ends: up to 60
- * MiB after the first start of a new build.
+ * role or a burst of requests. Otherwise V8 and the C library would keep that memory until the
+ * process ends. It amounts to as much as 60 MiB after the first start of a new build.
  */
 export class SpareMemory {
   readonly #clock: Clock;
@@ -57,7 +57,7 @@ export class SpareMemory {
     this.#planLook();
   }
 
-  /** Releases memory {@link CALM_MS} after the last call. */
+  /** Schedules a release of memory after {@link CALM_MS}. Another call restarts the delay. */
   releaseSoon(): void {
     this.#cancel();
     this.#cancel = this.#clock.after(CALM_MS, () => this.#release());
@@ -98,7 +98,7 @@ const ownMemory: ProcessMemory = {
   },
   release() {
     if (typeof gc === "function" && Deno.memoryUsage().heapUsed <= MAX_HEAP_BYTES) {
-      // Only this kind of collection also empties V8's own store of free pages.
+      // Only this kind of collection also empties V8's own pool of free pages.
       gc({ type: "major", flavor: "last-resort" });
     }
     try {

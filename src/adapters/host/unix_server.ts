@@ -5,9 +5,9 @@ import { PeerUsers } from "./peer_user.ts";
 const GROUP = "fleet";
 
 /**
- * Listens on a unix socket that only root and the group `fleet` (if it exists) can use, because the
- * socket's users have root's power on the cluster's machines. `serve` gets each connection with the
- * name of its user. A socket file that no process listens on is replaced.
+ * Listens on a unix socket that only root and the group `fleet` (if it exists) can use. Access is
+ * restricted because the socket grants root privileges on the cluster's machines. `serve` is called
+ * with each connection and the name of the connecting user. A stale socket file is replaced.
  * @throws FleetError conflict if another process listens on the socket
  */
 export async function serveUnixSocket(

@@ -4,11 +4,11 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/image.ts";
 import { largePieces } from "./large_pieces.ts";
 
-/** Bytes of a file that are read at a time. */
+/** Size in bytes of each read from a file. */
 const READ_BYTES = 1024 * 1024;
 /**
- * Bytes that are written at a time. Engines send pieces of 32 KiB, and each write wakes up another
- * thread and the nodes that copy the upload.
+ * Size in bytes of each write. Engines send chunks of only 32 KiB, which are batched because each
+ * write wakes another thread, as well as the nodes that are copying the upload.
  */
 const WRITE_BYTES = 1024 * 1024;
 /**
@@ -16,11 +16,11 @@ const WRITE_BYTES = 1024 * 1024;
  * a push would wait until all nodes have synced the whole layer.
  */
 const SYNC_BYTES = 16 * 1024 * 1024;
-/** Uploads at the same time, interrupted ones included. */
+/** Maximum number of open uploads, including interrupted ones. */
 const MAX_UPLOADS = 64;
 /** An interrupted upload can be continued for this long. */
 const KEEP_UPLOAD_MS = 60 * 60_000;
-/** An upload that has been idle for this long ends if a new upload needs its place. */
+/** An upload that has been idle for this long may be dropped to make room for a new upload. */
 const IDLE_MS = 60_000;
 /** Space that images leave free for the node's other programs. */
 const MIN_FREE_BYTES = 256 * 1024 * 1024;
@@ -33,16 +33,16 @@ interface Upload {
   touchedMs: number;
   /** True while a request writes to the upload. */
   isBusy: boolean;
-  /** Set when no more bytes come. */
+  /** How the upload ended; undefined while more bytes can arrive. */
   end?: "whole" | "abandoned";
   /** Wakes the readers that follow the upload. */
   readonly followers: Set<() => void>;
 }
 
 /**
- * Stores the files of images on this node's disk, each once, named by their digest. An upload goes
- * to a temporary file and is hashed on the way. The file gets its final name when it is complete
- * and its digest is right.
+ * Stores image blobs on this node's disk. Each blob is stored once, in a file named after its
+ * digest. An upload goes to a temporary file and is hashed on the way. The file gets its final name
+ * when it is complete and its digest is right.
  */
 export class BlobStore {
   readonly #folder: string;
@@ -51,8 +51,8 @@ export class BlobStore {
   readonly #onFull: () => void;
   readonly #uploads = new Map<string, Upload>();
   /**
-   * Start of the current period in which at least one upload was always open. Has no meaning while
-   * no upload is open.
+   * The time since which at least one upload has been open without a break. Meaningless while no
+   * upload is open.
    */
   #busySinceMs = 0;
   /** Complete uploads that are still being written to disk, by digest. */
@@ -185,7 +185,7 @@ export class BlobStore {
       }
       return upload.size;
     } catch (error) {
-      // End {@link follow} with an error, because the engine may never continue this upload.
+      // Make the readers in {@link follow} fail, because the engine may never resume this upload.
       end(upload, "abandoned");
       const isFull = error instanceof DiskFullError || /os error 28/.test(messageOf(error));
       if (!isFull) throw error;
@@ -215,8 +215,8 @@ export class BlobStore {
           `digest mismatch: ${digest} was announced, but the ${upload.size} bytes have ${found}`,
         );
       }
-      // End {@link follow} first, so that other nodes can write their copies to disk at the same
-      // time.
+      // Let the readers in {@link follow} finish before the sync, so that other nodes can write
+      // their copies to disk in parallel.
       end(upload, "whole");
       const ending = upload.file.syncData()
         .then(() => Deno.rename(upload.path, this.#path(found)));
@@ -287,8 +287,8 @@ export class BlobStore {
 
   /**
    * Removes the files that are older than `minAgeMs` and not in `keep`. Returns the freed bytes.
-   * While uploads are open, files that were stored since the uploads began also stay, because they
-   * can belong to the same push.
+   * While uploads are open, files stored since those uploads began are kept too, because they may
+   * belong to the same push.
    */
   async sweep(keep: ReadonlySet<string>, minAgeMs: number): Promise<number> {
     await this.#dropOld();
@@ -322,9 +322,7 @@ export class BlobStore {
     }
   }
 
-  /**
-   * Ends the upload that has been idle for the longest time, if that is more than {@link IDLE_MS}.
-   */
+  /** Drops the least recently used upload if it has been idle for more than {@link IDLE_MS}. */
   async #dropIdle(): Promise<void> {
     const [oldest] = [...this.#uploads].filter(([, { isBusy }]) => !isBusy)
       .sort(([, a], [, b]) => a.touchedMs - b.touchedMs);
@@ -346,13 +344,13 @@ export class BlobStore {
   }
 }
 
-/** Uses a handle of its own, because Deno runs the calls on one handle one after the other. */
+/** Syncs the file through a separate handle, because Deno serializes all calls on one handle. */
 async function syncEarly(path: string): Promise<void> {
   try {
     using file = await Deno.open(path);
     await file.syncData();
   } catch {
-    // The sync at the end of the upload reports a failing disk.
+    // Ignore the error. If the disk is failing, the final sync of the upload will report it.
   }
 }
 

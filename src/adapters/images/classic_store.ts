@@ -21,10 +21,10 @@ export type Pack = (layer: StoredLayer, signal: AbortSignal) => AsyncIterable<Ui
 export class ClassicStore {
   readonly #engine: EngineApi;
   readonly #pack: Pack;
-  /** For each layer id, the digest of the compressed file that the cluster got for it. */
+  /** Maps each layer id to the digest of that layer's compressed archive in the cluster. */
   readonly #digests: SavedMap<string>;
 
-  /** `digestsFile` is where this node remembers the layers that it has stored in the cluster. */
+  /** `digestsFile` records which layers this node has uploaded to the cluster. */
   constructor(engine: EngineApi, digestsFile: string, pack: Pack) {
     this.#engine = engine;
     this.#pack = pack;
@@ -60,7 +60,8 @@ export class ClassicStore {
       rootfs: { diff_ids?: readonly string[] | null };
     };
     const layers: LocalLayer[] = [];
-    // The engine names a layer after its id and the ids of all layers below it.
+    // The engine stores a layer under its chain id, which is derived from the layer's own id and
+    // the ids of all layers below it.
     let chainId: string | undefined;
     for (const id of rootfs.diff_ids ?? []) {
       chainId = chainId === undefined ? id : digestOf(`${chainId} ${id}`);
@@ -88,7 +89,10 @@ export class ClassicStore {
   }
 }
 
-/** The digests under which the engine itself has pushed a layer to the cluster, or pulled it. */
+/**
+ * Returns the digests that the engine recorded for a layer when it pushed the layer to the cluster
+ * or pulled it from there.
+ */
 async function engineDigests(database: string, layerId: string): Promise<string[]> {
   try {
     const path = `${database}/distribution/v2metadata-by-diffid/${pathOf(layerId)}`;

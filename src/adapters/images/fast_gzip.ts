@@ -4,11 +4,17 @@ import { largePieces } from "./large_pieces.ts";
 
 /** Each block is compressed separately, as one member of the gzip file (RFC 1952, section 2.2). */
 const BLOCK_BYTES = 1024 * 1024;
-/** Twice as fast as the usual level 6; a layer of programs and libraries gets 10 % larger. */
+/**
+ * Level 2 is twice as fast as the usual level 6. The output for a layer of programs and libraries
+ * is 10 % larger.
+ */
 const LEVEL = 2;
 const SAMPLES = 8;
 const SAMPLE_BYTES = 2048;
-/** A block is stored uncompressed if its samples keep more than this share of their size. */
+/**
+ * A block is stored uncompressed if samples of it compress to more than this fraction of their
+ * original size.
+ */
 const INCOMPRESSIBLE = 0.97;
 
 /**

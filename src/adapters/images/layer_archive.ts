@@ -31,7 +31,8 @@ const MAX_LINE = 4 * 1024 * 1024;
 
 /**
  * Yields the archive. Each piece is only valid until the next one is requested. Files are read
- * synchronously, because a layer can have 100,000 small ones; do not call this in the agent.
+ * synchronously, because a layer can have 100,000 small files. So do not call this in the agent
+ * process.
  * @throws FleetError corrupt if the archive does not match the layer's id. This is only known after
  * the last piece.
  */
@@ -74,9 +75,9 @@ function* contentOf(
   buffer: Uint8Array,
 ): Generator<Uint8Array> {
   if (size === 0) return;
-  // The outline gives such a name in base64, and Deno cannot open the file.
+  // The outline stores a name that is not UTF-8 in base64. Deno cannot open such a file.
   if (name === undefined) throw new FleetError("invalid", `a name in ${folder} is not UTF-8`);
-  // An image can come from anywhere, and its links must not lead to files of the host.
+  // Images are untrusted, so their symlinks must not lead to files on the host.
   const path = Deno.realPathSync(`${folder}/${name}`);
   if (!path.startsWith(`${folder}/`) || !Deno.statSync(path).isFile) {
     throw new FleetError("corrupt", `${name} is not a file in ${folder}`);

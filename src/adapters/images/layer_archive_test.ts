@@ -7,7 +7,10 @@ import { layerArchive } from "./layer_archive.ts";
 const raw = (text: string) => ({ type: 2, payload: btoa(text) });
 const file = (name: string, size: number) => ({ type: 1, name, size });
 
-/** A folder for a layer's files, and a function that rebuilds the archive that should be `expected`. */
+/**
+ * Creates a folder for a layer's files, and a function that rebuilds the layer's archive. The
+ * function's `expected` argument is the content that the archive should have.
+ */
 async function world() {
   const root = await Deno.makeTempDir();
   const folder = `${root}/diff`;

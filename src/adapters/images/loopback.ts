@@ -17,8 +17,8 @@ export interface LoopbackRegistry {
 const ADDRESSES = ["127.0.0.1", "::1"];
 
 /**
- * Serves the registry to this machine's engine. Programs of users other than root are refused: they
- * could push an image, and so replace the program of a service.
+ * Serves the registry to this machine's engine. Connections from users other than root are refused,
+ * because pushing an image would let those users replace a service's code.
  */
 export async function serveLoopback(
   port: number,
@@ -47,7 +47,8 @@ export async function serveLoopback(
   return {
     problem,
     close: async () => {
-      // Cancel transfers: they can take long, and clients repeat them.
+      // Cancel running transfers instead of waiting: they can take a long time, and clients retry
+      // them.
       await Promise.all(servers.map((server) => server.close()));
     },
   };

@@ -7,7 +7,7 @@ import { serveLoopback } from "./loopback.ts";
 const encoder = new TextEncoder();
 const MIB = 1024 * 1024;
 const HEAD = "PATCH /v2/ HTTP/1.1\r\nHost: r\r\nTransfer-Encoding: chunked\r\n\r\n";
-/** The registry refuses all other users. */
+/** These tests need root, because the registry refuses all other users. */
 const ignore = Deno.uid() !== 0;
 
 async function served(answer: (request: Request) => Response | Promise<Response>) {
@@ -18,7 +18,7 @@ async function served(answer: (request: Request) => Response | Promise<Response>
   return { port, registry, [Symbol.asyncDispose]: () => registry.close() };
 }
 
-/** `bytes` of a body in chunks of 16 KiB. */
+/** Returns `bytes` bytes of body data in HTTP chunked encoding, 16 KiB per chunk. */
 const chunks = (bytes: number) =>
   encoder.encode(`4000\r\n${"x".repeat(0x4000)}\r\n`.repeat(bytes / 0x4000));
 

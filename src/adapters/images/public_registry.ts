@@ -19,7 +19,8 @@ const upstream = new Upstream();
 
 /**
  * Opens an image's registry with the settings that this node's engine has for it.
- * @throws FleetError unavailable when only the engines can pull the image
+ * @throws FleetError unavailable if the cluster cannot fetch the image, so that each engine must
+ * pull it directly
  */
 export async function openPublic(
   engine: EngineApi,

@@ -18,8 +18,8 @@ export interface StreamingServer {
 
 /**
  * Serves HTTP, and reads a request's body only as fast as the handler consumes it. `Deno.serve`
- * does not do so for a body in chunks: if the sender is faster than the disk, its buffer grows
- * without limit, and it moves the whole buffer for each chunk.
+ * applies no such backpressure to a chunked body. If the sender is faster than the disk, Deno's
+ * buffer grows without limit, and Deno moves the whole buffer for each chunk.
  * @throws Error if the address cannot be used
  */
 export async function serveStreaming(
@@ -29,7 +29,8 @@ export async function serveStreaming(
 ): Promise<StreamingServer> {
   // No time limits: a layer can take hours, and engines reuse idle connections for uploads.
   const server = createServer({ requestTimeout: 0, keepAliveTimeout: 0 }, (incoming, outgoing) => {
-    // After a failure, only a broken connection can tell the client that the answer is incomplete.
+    // On failure, drop the connection: it is the only way to tell the client that the response is
+    // incomplete.
     answer(incoming, outgoing, handler).catch(() => outgoing.destroy());
   });
   await new Promise<void>((resolve, reject) => {
@@ -53,7 +54,8 @@ async function answer(
   outgoing.once("close", () => ended.abort());
   const { remoteAddress: hostname = "", remotePort: port = 0 } = incoming.socket;
   const response = await handler(requestOf(incoming, ended.signal), { hostname, port });
-  // Discard the rest of a refused body, because some clients read the answer only after sending.
+  // Drain any unread part of the request body, because some clients read the response only after
+  // they have sent the whole request.
   incoming.resume();
   outgoing.statusCode = response.status;
   for (const [name, value] of response.headers) outgoing.setHeader(name, value);
@@ -72,7 +74,7 @@ function byteReader(body: ReadableStream<Uint8Array>): ReadableStreamBYOBReader 
   }
 }
 
-/** Sends a body through one buffer. A new buffer for each piece would double the CPU time. */
+/** Sends a response body, reusing one buffer. A new buffer per chunk would double the CPU time. */
 async function send(
   reader: ReadableStreamBYOBReader,
   outgoing: ServerResponse,
@@ -101,7 +103,8 @@ function requestOf(incoming: IncomingMessage, signal: AbortSignal): Request {
   const { method = "GET", url = "/", rawHeaders } = incoming;
   const headers = new Headers();
   for (let i = 0; i < rawHeaders.length; i += 2) headers.append(rawHeaders[i]!, rawHeaders[i + 1]!);
-  // The connection stays open if the handler stops reading, so that the client gets the reason.
+  // Keep the connection open if the handler stops reading the body, so that the client can still
+  // receive the error response.
   async function* pieces(): AsyncGenerator<Uint8Array> {
     yield* incoming.iterator({ destroyOnReturn: false });
   }

@@ -32,9 +32,9 @@ export interface FetchedManifest {
 /** Reads images from registries outside the cluster, as an engine does. */
 export class Upstream {
   /**
-   * The last `Authorization` header for each repository, by registry and name, with the login that
-   * it belongs to. A new header replaces it after a status 401, because tokens expire after some
-   * minutes.
+   * Caches each repository's `Authorization` header, together with the login that produced it. The
+   * key is the registry and the repository name. Tokens expire after some minutes, so a 401
+   * response causes the header to be replaced.
    */
   readonly #authorization = new Map<string, { readonly login: string; readonly header: string }>();
 
@@ -171,7 +171,7 @@ function clientFor(registry: string): Deno.HttpClient | undefined {
     certificates = [...Deno.readDirSync(folder)].filter(({ name }) => name.endsWith(".crt"))
       .map(({ name }) => Deno.readTextFileSync(`${folder}/${name}`));
   } catch {
-    // Most registries need no folder, because they have certificates from public authorities.
+    // The folder is usually missing, because most registries have certificates from public CAs.
   }
   const client = certificates.length > 0
     ? Deno.createHttpClient({ caCerts: certificates })

@@ -103,7 +103,8 @@ export async function ownExecutable(
 }
 
 /**
- * The settings for the host's own `daemon.json`, which its engine reads instead of the machine's.
+ * Settings for the lab host's `daemon.json`. The host's engine reads this file instead of the real
+ * machine's `daemon.json`.
  */
 export function engineConfig(
   lab: LabLayout,
@@ -117,7 +118,7 @@ export function engineConfig(
     "hosts": [`unix://${host.engineSocket}`],
     "bip": host.engineSubnet,
     "cgroup-parent": host.cgroup,
-    // The host has no systemd, which the systemd driver needs.
+    // The systemd cgroup driver cannot be used, because a lab host does not run systemd.
     "exec-opts": ["native.cgroupdriver=cgroupfs"],
     // Registries in tests use plain HTTP on the underlay network.
     "insecure-registries": [lab.subnet],

@@ -30,7 +30,7 @@ export interface AgentStart {
   readonly args: readonly string[];
 }
 
-/** Long, because the first engine on a machine is read from a cold disk. */
+/** A long timeout, because the first engine to start on a machine loads with a cold disk cache. */
 const START_TIMEOUT_MS = 120_000;
 /**
  * At shutdown, the engine allows 10 s for its containers and 5 s more for itself. A busy disk makes
@@ -127,7 +127,7 @@ export class LabHost {
     await this.#start("dockerd", ["dockerd", "--config-file", config], engineSocket, {}, options);
   }
 
-  /** Runs the stock client on the engine itself, not through fleet. */
+  /** Runs the standard `docker` CLI directly against this host's engine, bypassing fleet. */
   docker(args: readonly string[], options: CaptureOptions = {}): Promise<Output> {
     return capture(["docker", "-H", `unix://${this.layout.engineSocket}`, ...args], options);
   }
@@ -141,8 +141,8 @@ export class LabHost {
   }
 
   /**
-   * Starts the agent and waits until it answers. `args` follow the flags that every agent in a lab
-   * gets.
+   * Starts the agent and waits until it answers. `args` are appended to the flags that every agent
+   * in a lab gets.
    */
   async startAgent(
     binary: readonly string[] = this.#agent.binary,
@@ -169,7 +169,7 @@ export class LabHost {
     await this.#start("agent", argv, fleetSocket, environment, signal ? { signal } : {});
   }
 
-  /** Signals a daemon and waits for its end. @throws FleetError timeout when it does not end */
+  /** Signals a daemon and waits for it to exit. @throws FleetError timeout if it does not exit */
   async stop(
     daemon: Daemon,
     signal: Deno.Signal = "SIGTERM",
@@ -214,7 +214,7 @@ export class LabHost {
 
   /**
    * Kills everything on the host, as a power cut would. `boot` and the start methods bring the host
-   * back with the data on disk.
+   * back; its data on disk is preserved.
    */
   async crash(): Promise<void> {
     await killAll(() => this.processes());
@@ -228,7 +228,9 @@ export class LabHost {
     return this.#inside(argv, options);
   }
 
-  /** Like `exec`, with this process's terminal and working directory; resolves to the exit code. */
+  /**
+   * Like `exec`, but uses this process's terminal and working directory; resolves to the exit code.
+   */
   async execInteractively(argv: readonly string[]): Promise<number> {
     const [command, ...args] = this.#enter(["env", "-C", Deno.cwd(), "--", ...argv]);
     const { code } = await new Deno.Command(command!, {
@@ -293,8 +295,8 @@ export class LabHost {
   }
 
   /**
-   * Variables that `fleet` and `docker` need on this host, also for an agent that `fleet init`
-   * starts.
+   * Environment variables that `fleet` and `docker` need on this host. They also apply to an agent
+   * that `fleet init` starts.
    */
   #environment(): Record<string, string> {
     const { dataDir, fleetSocket, engineSocket, name } = this.layout;

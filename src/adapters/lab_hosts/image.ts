@@ -50,7 +50,7 @@ export function imageArchive(options: ImageOptions): Uint8Array {
 }
 
 /**
- * `busybox:latest` with the machine's busybox.
+ * Builds a `busybox:latest` image from this machine's busybox binary.
  * @throws FleetError unavailable if the machine's busybox needs shared libraries
  */
 export async function busyboxImage(): Promise<Uint8Array> {

@@ -19,7 +19,10 @@ import { claim, labNames, readState, withLab } from "./state.ts";
 import type { LabState } from "./state.ts";
 import { createSwitch, cuts, impair, separate } from "./switch.ts";
 
-/** Short, because `up` must fail, not wait, while another process creates the same lab. */
+/**
+ * A short timeout, so that `up` fails instead of waiting while another process creates the same
+ * lab.
+ */
 const UP_LOCK_TIMEOUT_MS = 500;
 
 export interface LabOptions {
@@ -40,12 +43,12 @@ export interface LabOptions {
   /** More settings for every engine's `daemon.json`. */
   readonly engineSettings?: Readonly<Record<string, unknown>>;
   /**
-   * Folders with a Docker Engine in `bin`; they are assigned to the hosts round-robin. Default:
-   * `FLEET_LAB_ENGINE`.
+   * Docker Engine installations, each a folder with the binaries in `bin`. They are assigned to the
+   * hosts round-robin. Default: `FLEET_LAB_ENGINE`.
    */
   readonly engines?: readonly string[];
   readonly onProgress?: (line: string) => void;
-  /** Stops the creation and removes everything. */
+  /** Aborting this signal cancels the creation of the lab and removes everything created so far. */
   readonly signal?: AbortSignal;
 }
 
@@ -87,7 +90,7 @@ export class Lab {
     return found;
   }
 
-  /** Creates a lab. If anything fails, nothing remains. @throws FleetError */
+  /** Creates a lab. On failure, removes everything created so far. @throws FleetError */
   static async up(options: LabOptions): Promise<Lab> {
     const { name, hosts } = options;
     checkLabName(name);
@@ -209,8 +212,8 @@ export class Lab {
 }
 
 /**
- * Waits for all of `work`, even after a failure: nothing may still run when a failed lab is
- * removed.
+ * Waits for all promises in `work`, even if one rejects, so that nothing is still running when a
+ * failed lab is removed.
  */
 async function settleAll(work: readonly Promise<unknown>[]): Promise<void> {
   const failed = (await Promise.allSettled(work)).filter((result) => result.status === "rejected");
