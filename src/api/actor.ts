@@ -1,8 +1,8 @@
 import type { Backend } from "./backend.ts";
 
 /**
- * `backend` for one user. Its calls carry the user's name as the audit log shows it:
- * `root (uid 0)`, `certificate alice`, `dashboard (operator of root (uid 0))`.
+ * Wraps `backend` for one user. Its calls carry the user's name as the audit log shows it: `root
+ * (uid 0)`, `certificate alice`, `dashboard (operator of root (uid 0))`.
  */
 export function asActor(backend: Backend, actor: string): Backend {
   return withCall(

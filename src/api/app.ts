@@ -62,7 +62,10 @@ export interface AppOptions {
   readonly networks: () => LocalNetworks | undefined;
 }
 
-/** fleet's part of the Engine API, with and without version prefix, for one user. */
+/**
+ * Creates the app that serves fleet's part of the Engine API to one user. Paths work with or
+ * without a version prefix.
+ */
 export function createApp(
   node: Backend,
   engine: EngineFetch,
@@ -83,7 +86,7 @@ export function createApp(
   };
 }
 
-/** The routes of {@link createApp}, without its checks of the path. */
+/** The routes of {@link createApp}, without the path validation. */
 export function createRoutes(
   node: Backend,
   anyEngine: EngineFetch,
@@ -143,8 +146,8 @@ function routePath(request: Request): string {
 }
 
 /**
- * Checks a request's path. Its ids and names become parts of requests to the engine and to other
- * nodes.
+ * Validates a request's path, because the ids and names in it are inserted into requests to the
+ * engine and to other nodes.
  * @throws FleetError invalid for a path that the engine or another node could read differently
  */
 function checkPath(target: string): void {

@@ -16,7 +16,7 @@ export interface LocalState {
   /** Whether a manager runs here and is ready. */
   readonly manager: boolean;
   readonly error: string;
-  /** When this node's certificate expires; only set on a member. */
+  /** When this node's certificate expires; only set while the node is in a cluster. */
   readonly certificateNotAfterMs?: number;
   readonly remoteManagers: readonly { readonly NodeID: string; readonly Addr: string }[];
 }
@@ -32,8 +32,8 @@ export interface ManagerState {
     readonly voter: boolean;
   }[];
   /**
-   * Nodes that have just lost their connection and are not marked down yet; only the leader knows
-   * them.
+   * Nodes that have just lost their connection and are not marked down yet; only the leader has
+   * this information.
    */
   readonly silentNodes?: readonly string[];
 }
@@ -81,8 +81,8 @@ export interface AttachRequest {
 }
 
 /**
- * A container's attachment to a network, with the id `taskId`. `gateway` is this node's address on
- * the network, where fleet's name server answers.
+ * A container's attachment to a network. `taskId` is the attachment's id. `gateway` is this node's
+ * address on the network, where fleet's name server answers.
  */
 export interface AttachedPlace {
   readonly taskId: string;
@@ -114,7 +114,7 @@ export interface Backend {
 
   /** Returns the cluster's state as one sealed file. @throws FleetError unavailable on a worker */
   backup(passphrase: string): Promise<Uint8Array>;
-  /** Returns facts about a backup and changes nothing. */
+  /** Inspects a backup without restoring it. */
   backupFacts(file: Uint8Array, passphrase: string): Promise<BackupFacts>;
   /**
    * Makes this node the only manager of the backup's cluster.
@@ -146,7 +146,7 @@ export interface Backend {
   /** Answers a request about this node itself. Also works when the node is not in a cluster. */
   answerSelf(path: string, signal: AbortSignal): Promise<HttpAnswer>;
   /**
-   * Addresses on cluster networks for containers that a user runs on this node. Also available on
+   * Manages the cluster network addresses of standalone containers on this node. Also available on
    * workers.
    */
   readonly attachments: {
@@ -169,16 +169,16 @@ export interface Backend {
     ): Promise<void>;
   };
   /**
-   * The cluster's login for the registry of an image: the header `X-Registry-Auth`, and the name of
-   * the user or credential helper. A worker only gets logins for registries that its own tasks use.
+   * The cluster's login for an image's registry. It consists of the value of the header
+   * `X-Registry-Auth`, and the name of the user or credential helper. A worker only gets logins for
+   * registries that its own tasks use.
    */
   registryLogin(
     image: string,
     signal: AbortSignal,
   ): Promise<{ readonly auth: string; readonly name: string } | undefined>;
   /**
-   * The account of a client on TCP. Undefined for a client without an account, and outside a
-   * cluster.
+   * The account of a TCP client. Undefined for a client without an account, and outside a cluster.
    * @throws FleetError unavailable when no manager answers
    */
   findPerson(proof: Proof): Promise<FoundPerson | undefined>;

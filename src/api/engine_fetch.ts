@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 
-/** Sends one request to the engine, for routes that fleet answers itself. */
+/** Sends one request to the engine. Used by the routes that fleet handles itself. */
 export type EngineFetch = (
   target: string,
   init: {

@@ -18,7 +18,7 @@ export class EngineWords {
     this.#engine = engine;
   }
 
-  /** Remembers the headers of an engine's answer. */
+  /** Caches the headers from a response of the engine. */
   note(headers: Headers): void {
     const found = HEADERS.flatMap((name) => {
       const value = headers.get(name);
@@ -27,7 +27,7 @@ export class EngineWords {
     if (found.length > 0) this.#headers = new Map(found);
   }
 
-  /** Adds the engine's headers to an answer of fleet. */
+  /** Adds the engine's headers to one of fleet's own responses. */
   sign(response: Response): Response {
     for (const [name, value] of this.#headers) {
       if (!response.headers.has(name)) response.headers.set(name, value);

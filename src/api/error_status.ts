@@ -20,7 +20,7 @@ const STATUS: Readonly<Record<ErrorKind, number>> = {
   internal: 500,
 };
 
-/** The answer for an error: Docker's status and JSON body. */
+/** Builds the response for an error, with the status and JSON body that Docker would send. */
 export function errorResponse(error: unknown): Response {
   const known = error instanceof FleetError;
   return Response.json({ message: messageOf(error) }, {

@@ -1,6 +1,6 @@
 import { apiPath } from "./front/route_choice.ts";
 
-/** Fixed words of the API that can follow the first path segment, as opposed to object names. */
+/** Literal path segments, as opposed to object names, that can follow the first segment. */
 const WORDS = new Set([
   ..."create update logs json top stats resize join init leave unlock unlockkey".split(" "),
   ..."connect disconnect prune info ping ui links audit tokens backup policy rotate".split(" "),

@@ -308,7 +308,7 @@ Deno.test("changed, truncated and missing records are named", () =>
     }, /is damaged/);
   }));
 
-/** Copies the files of a running log, as if the machine had stopped now. */
+/** Copies the files of an open log, to simulate a crash of the machine at this moment. */
 function image(path: string, folder: string, name: string): string {
   const copy = `${folder}/${name}`;
   for (const suffix of ["", "-wal", "-mark"]) Deno.copyFileSync(path + suffix, copy + suffix);
@@ -336,7 +336,7 @@ Deno.test("a lost, truncated or damaged write-ahead log is detected", () =>
     wal[Math.floor(wal.length / 2)]! ^= 1;
     Deno.writeFileSync(`${changed}-wal`, wal);
     assert.throws(() => RaftLogStore.open(changed, KEY), older);
-    // Without its write mark, a log opens although changes are missing.
+    // Without its write mark, the log opens even though it has lost writes.
     Deno.removeSync(WriteMark.pathOf(changed));
     const accepted = RaftLogStore.open(changed, KEY);
     assert.ok(accepted.lastIndex() < 20);

@@ -4,7 +4,9 @@ import type { RecordKeys } from "../crypto/record_keys.ts";
 import type { Database } from "./database.ts";
 import type { RaftSchema } from "./schema.ts";
 
-/** Snapshots are stored in parts of this size, so that heartbeats are not delayed. */
+/**
+ * Snapshots are stored in parts of this size, so that writing a snapshot does not delay heartbeats.
+ */
 export const PART_BYTES = 1024 * 1024;
 
 /** The content of the row in `raft_state`. */
@@ -28,9 +30,9 @@ const NOTHING = new Uint8Array(0);
 const MEMORY_PLACE = "record of the other members";
 
 /**
- * Reads and writes the rows of a raft log. Each record is encrypted for its own row. A read fails
- * if the record was changed, truncated, moved to another row or encrypted with another key. The
- * error names the record.
+ * Reads and writes the rows of a raft log. The encryption binds each record to its row. A read
+ * fails if the record was changed, truncated, moved to another row or encrypted with another key.
+ * The error names the record.
  */
 export class RaftRows {
   readonly #keys: RecordKeys;
@@ -166,7 +168,7 @@ export class RaftRows {
     this.#saveMemory.run(1, this.#keys.seal(bytes, MEMORY_PLACE));
   }
 
-  /** The record about the other members; undefined if none was saved. */
+  /** Loads what this member has saved about the other members; undefined if nothing was saved. */
   loadMemory(): unknown {
     const row = this.#loadMemory.get() as unknown as RaftSchema["raft_memory"] | undefined;
     if (!row) return undefined;
@@ -232,7 +234,9 @@ export class RaftRows {
     return { index: row.idx, part: row.part };
   }
 
-  /** Renews the seal that detects changes of the snapshot's metadata, with the current key. */
+  /**
+   * Recomputes the seal with the current key. The seal detects changes to the snapshot's metadata.
+   */
   resealSnapshot(): void {
     const row = this.#loadSnapshot.get() as unknown as RaftSchema["raft_snapshot"] | undefined;
     if (!row) return;

@@ -14,8 +14,8 @@ const RECENT_MAX_BYTES = 32 * 1024 * 1024;
 const EVICT_TO = 0.75;
 
 /**
- * The newest entries of the log in memory, without gaps and with a limit in bytes. The last entry
- * always stays, even if it is larger than the limit.
+ * An in-memory cache of the newest log entries, contiguous and limited in bytes. The last entry is
+ * never evicted, even if it is larger than the limit.
  */
 export class RecentEntries {
   readonly #maxBytes: number;

@@ -36,13 +36,16 @@ export interface WorkerSchema {
   worker_task: { id: string; record: Uint8Array; status: Uint8Array | null };
 }
 
-/** One step in a schema's history. Never change a released step: existing files have run it. */
+/**
+ * One step in a schema's history. Never change a released step: it has already been applied to
+ * existing files.
+ */
 export type Migration = (schema: SchemaModule) => readonly Compilable[];
 
 export interface FileFormat {
   /** SQLite's application_id, which identifies the kind of file. */
   readonly applicationId: number;
-  /** The kind of file, for messages. */
+  /** What error messages call this kind of file. */
   readonly what: string;
   /** The file's user_version is the number of applied migrations. */
   readonly migrations: readonly Migration[];

@@ -1,6 +1,6 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 
-/** The error for a file that cannot be trusted, with ways to recover. */
+/** The error for a file that cannot be trusted. Its message suggests ways to recover. */
 export function untrusted(path: string, what: string, cause?: unknown): FleetError {
   return new FleetError(
     "corrupt",
@@ -23,7 +23,7 @@ export function guarded<T>(path: string, run: () => T): T {
   try {
     return run();
   } catch (error) {
-    // Failed assertions and fleet's own errors pass unchanged.
+    // Failed assertions and fleet's own errors are rethrown unchanged.
     if (!(error instanceof Error) || !("code" in error)) throw error;
     throw translated(path, error);
   }

@@ -93,8 +93,8 @@ export class WorkerTaskStore {
   }
 
   /**
-   * Adds or replaces the tasks in `put` and removes others, in one transaction. A replaced task
-   * keeps its status.
+   * Adds or replaces the tasks in `put` and deletes the tasks in `removed`, in one transaction. A
+   * replaced task keeps its status.
    * @throws FleetError unavailable (disk full)
    */
   replace(put: readonly Task[], removed: readonly string[]): void {

@@ -11,7 +11,10 @@ const KEY = new Uint8Array(32).fill(9);
 const task = (ID: string, word = "x") => ({ ID, Spec: { word } }) as unknown as Task;
 const status = (Message: string) => ({ State: "running", Message }) as unknown as TaskStatus;
 
-/** Checks what all task stores must do. `again` reopens the store, as a restarted agent does. */
+/**
+ * Checks the contract that every task store must meet. `again` reopens the store, as a restarted
+ * agent does.
+ */
 async function contract(store: TaskStore, again: () => TaskStore): Promise<void> {
   store.replace([task("b"), task("a")], []);
   store.setStatuses([{ id: "a", status: status("one") }, { id: "gone", status: status("?") }]);

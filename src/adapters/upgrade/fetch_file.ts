@@ -1,7 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { realClock } from "../host/real_clock.ts";
 
-/** Limit for a download. fleet's executable is smaller. */
+/** Maximum size of a download. fleet's executable is smaller. */
 const MAX_BYTES = 512 * 1024 * 1024;
 /** A download fails after this time without data. There is no overall timeout. */
 const SILENCE_MS = 60_000;

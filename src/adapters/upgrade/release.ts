@@ -3,7 +3,7 @@ import { basename } from "node:path";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { fetchFile } from "./fetch_file.ts";
 
-/** What to install: a release server's folder or URL, or a single executable. */
+/** What to install: `source` is a release server's folder or URL, or a single executable. */
 export interface ReleaseRequest {
   readonly source: string;
   /** By default, the newest version of the channel. */
@@ -19,7 +19,7 @@ export interface ReleaseMachine {
   readonly releaseKey: string | undefined;
 }
 
-/** The release that matches a request, before the executable is fetched. */
+/** Describes the release that matches a request. Its executable has not been fetched yet. */
 export interface Offer {
   /**
    * The version in the signed file `RELEASE`. If the signature is not checked, this is the version
@@ -44,9 +44,9 @@ const VERSION = /^[0-9A-Za-z.+-]{1,64}$/;
 const UNSIGNED = "give --unsigned to accept it anyway";
 
 /**
- * Finds the release for a request. Checks its signature, as `install.sh` does, unless `unsigned` is
- * set. A release contains the executables, the file `RELEASE` (its version, and a checksum for each
- * platform), and the release key's signature of that file.
+ * Finds the release for a request. Verifies the release's signature, as `install.sh` does, unless
+ * `unsigned` is set. A release contains the executables, the file `RELEASE` (its version, and a
+ * checksum for each platform), and the release key's signature of that file.
  * @throws FleetError unavailable (not found), forbidden (no valid signature, or signed for another
  * version), invalid
  */
@@ -83,7 +83,7 @@ function checkVersion(place: string, signed: string, wanted: string): void {
 }
 
 /**
- * Finds the release for a request, fetches its executable and compares the checksum.
+ * Finds the release for a request, fetches its executable and verifies the checksum.
  * @throws FleetError as {@link findOffer}; forbidden for a wrong checksum
  */
 export async function obtain(request: ReleaseRequest, machine: ReleaseMachine): Promise<Release> {
@@ -115,7 +115,10 @@ async function resolveVersion({ source, ...request }: ReleaseRequest): Promise<s
   return version;
 }
 
-/** The text of a folder's `RELEASE` after checking its signature. @throws FleetError forbidden */
+/**
+ * Verifies the signature of a folder's `RELEASE` file, and returns the file's text.
+ * @throws FleetError forbidden
+ */
 async function signedRelease(folder: string, key: string | undefined): Promise<string> {
   if (!key) {
     throw new FleetError(

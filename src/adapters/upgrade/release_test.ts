@@ -14,7 +14,9 @@ async function withReleases(
   run: (site: {
     folder: string;
     keys: ReturnType<typeof releaseKeys>;
-    /** Creates a release whose executable leaves a file when it runs. `ran` looks for this file. */
+    /**
+     * Creates a release whose executable writes a marker file when run. `ran` checks for this file.
+     */
     release: (version: string, more?: { key?: string }) => Promise<void>;
     ran: () => Promise<boolean>;
     upgrader: Upgrader;

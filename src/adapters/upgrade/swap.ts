@@ -5,7 +5,7 @@ import { quoted } from "../../base/shell_words.ts";
 /** Number of failed starts of a new executable before the old one is restored. */
 export const TRIAL_STARTS = 3;
 
-/** Files next to the executable. */
+/** Paths of the files that an upgrade keeps next to the executable. */
 export const placesOf = (executable: string) => ({
   previous: `${executable}.previous`,
   /** Contains `VERSION STARTS` while a new executable is on trial. */
@@ -42,8 +42,8 @@ exit 0
 const STAGED = ".fleet-new-";
 
 /**
- * Writes a new executable next to the old one and resolves to its path. Remains of an interrupted
- * upgrade are removed first; nothing else would remove them.
+ * Writes a new executable next to the old one and resolves to its path. Files left over from an
+ * interrupted upgrade are removed first; nothing else would remove them.
  */
 export async function stage(executable: string, bytes: Uint8Array): Promise<string> {
   const dir = dirname(executable);
@@ -59,8 +59,8 @@ export async function stage(executable: string, bytes: Uint8Array): Promise<stri
 }
 
 /**
- * The version that an executable prints. @throws FleetError invalid if it does not run on this
- * machine or prints no version
+ * Runs an executable with `--version`, and returns the version that it prints.
+ * @throws FleetError invalid if it does not run on this machine or prints no version
  */
 export async function versionOf(path: string): Promise<string> {
   // If the file cannot be started, `Deno.Command` throws at once, before it returns a promise.

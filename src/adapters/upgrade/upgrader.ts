@@ -26,7 +26,7 @@ export interface UpgradeRequest extends Partial<ReleaseRequest> {
 }
 
 const RELEASE_KEY = "/etc/fleet/release.pem";
-/** Time to send the answer to the upgrade request before the process ends. */
+/** Delay before the process exits, so that the response to the upgrade request can be sent. */
 const STOP_DELAY_MS = 300;
 
 /** Replaces this agent's executable and restarts the agent. */
@@ -62,7 +62,8 @@ export class Upgrader {
   }
 
   /**
-   * Checks a request without upgrading. Returns the present version and the new one.
+   * Validates an upgrade request without performing it. Returns the current version and the new
+   * one.
    * @throws FleetError
    */
   async check(request: UpgradeRequest): Promise<{ from: string; to: string }> {
@@ -74,7 +75,7 @@ export class Upgrader {
 
   /**
    * Fetches the new executable, checks it, and replaces the old one. This process ends soon after.
-   * @throws FleetError without replacing the executable
+   * @throws FleetError; the executable has then not been replaced
    */
   async upgrade(request: UpgradeRequest): Promise<{ from: string; to: string }> {
     const { executable, dataDir, version, logger, stop } = this.#options;

@@ -27,9 +27,9 @@ interface Listed {
 }
 
 /**
- * Runs the commands that labels define for `moment`, in the running containers that use the volume.
+ * Runs the label-defined commands for `moment` in each running container that uses the volume.
  * Returns the number of commands.
- * @throws FleetError conflict with the end of the command's output if a command fails
+ * @throws FleetError conflict if a command fails; the message includes the tail of its output
  */
 export async function runCommands(
   engine: EngineApi,

@@ -10,7 +10,10 @@ const TICKET_BYTES = 32;
 /** How long a ticket is valid, and how long a new connection may take to send its ticket. */
 const TICKET_MS = 30_000;
 const CONNECT_MS = 10_000;
-/** Limit for connections that have sent no ticket yet. Further ones are closed at once. */
+/**
+ * Maximum number of connections that have not sent a ticket yet. Further connections are closed at
+ * once.
+ */
 const MAX_STRANGERS = 32;
 /**
  * The host name in every node's certificate. The connecting node checks this name, whatever the
@@ -18,7 +21,7 @@ const MAX_STRANGERS = 32;
  */
 const NAME = "127.0.0.1";
 
-/** The data that another node needs to connect once. */
+/** The details that another node needs to open a single connection. */
 export interface Ticket {
   readonly port: number;
   readonly ticket: string;

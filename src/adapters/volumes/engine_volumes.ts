@@ -22,7 +22,9 @@ interface EngineVolume {
   readonly Options?: Readonly<Record<string, string>> | null;
 }
 
-/** The engine's messages for a container that needs no change, or that has ended. */
+/**
+ * Matches the engine's errors for a container that is already in the wanted state, or has exited.
+ */
 const NOTHING_TO_DO = /is not running|is not paused|is already being removed/;
 const ALREADY_PAUSED = /is already paused/;
 
@@ -33,7 +35,10 @@ export class EngineVolumes {
     this.#engine = engine;
   }
 
-  /** The volumes with data in the engine's own folder, except anonymous volumes. */
+  /**
+   * Lists the named volumes whose data is in the engine's own folder. Anonymous volumes are left
+   * out.
+   */
   async list(signal: AbortSignal): Promise<LocalVolume[]> {
     const path = `/volumes?${filtersQuery({ driver: ["local"] })}`;
     const { Volumes } = await engineJson<{ Volumes: EngineVolume[] | null }>(
@@ -63,7 +68,7 @@ export class EngineVolumes {
     throw new FleetError("invalid", `volume ${name} has its data elsewhere, so every node has it`);
   }
 
-  /** The volume with this name, which is created if there is none. */
+  /** Returns the volume with this name, creating it first if necessary. */
   async ensure(
     name: string,
     labels: Readonly<Record<string, string>>,
@@ -75,7 +80,7 @@ export class EngineVolumes {
     );
   }
 
-  /** Returns false while a container, running or not, refers to the volume. */
+  /** Removes a volume. Returns false if a container, running or not, still refers to it. */
   async remove(name: string, signal: AbortSignal): Promise<boolean> {
     try {
       await engineCall(this.#engine, "DELETE", `/volumes/${encodeURIComponent(name)}`, { signal });
@@ -112,8 +117,8 @@ export class EngineVolumes {
   }
 
   /**
-   * Pauses or unpauses a container. An ended container is ignored. Returns `was-paused` if the
-   * container to pause was paused already.
+   * Pauses or unpauses a container. Does nothing if the container has exited. A `pause` returns
+   * `was-paused` if the container was already paused.
    */
   async freeze(
     id: string,

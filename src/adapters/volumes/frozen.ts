@@ -99,7 +99,7 @@ export class FrozenContainers {
 
   /**
    * Unfreezes containers, and tries again until the engine has unpaused all of them. `isStirred`
-   * means that {@link stirProcesses} may have frozen processes without the engine's knowledge.
+   * means that {@link stirProcesses} may have left processes frozen without the engine's knowledge.
    */
   async #thaw(ids: readonly string[], isStirred = false): Promise<void> {
     await Promise.all(ids.map(async (id) => {

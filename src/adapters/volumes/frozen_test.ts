@@ -29,7 +29,7 @@ Deno.test("no container stays frozen when another one cannot be frozen", async (
   }
 });
 
-/** The volumes of an engine whose paused containers are in `paused`. */
+/** Creates an `EngineVolumes` on a fake engine that tracks its paused containers in `paused`. */
 function engineWith(paused: Set<string>): EngineVolumes {
   const request: EngineApi["request"] = (_method, path) => {
     const [, , id = "", verb] = path.split("/");
@@ -48,7 +48,7 @@ Deno.test("a container that a person has paused stays paused", async (t) => {
   const path = `${folder}/frozen.json`;
   const paused = new Set(["by-hand"]);
   const containers = new FrozenContainers(engineWith(paused), path, silentLogger);
-  // A container that mounts the volume twice is named twice.
+  // A container that mounts the volume twice appears twice in the list.
   const during = (work: () => Promise<void>) => containers.during(["by-hand", "db", "db"], work);
   try {
     await t.step("after the work", async () => {

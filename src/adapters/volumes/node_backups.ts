@@ -19,7 +19,10 @@ const CLUSTER_TAG = "fleet-cluster-";
 const clusterTag = (id: string) => `${CLUSTER_TAG}${id.replace(/[^0-9a-z]/g, "")}`;
 const clusterTags = ({ cluster }: RepositoryAccess) =>
   cluster === undefined ? [] : [clusterTag(cluster)];
-/** Prefix of the tag for a snapshot's node: a volume can have different data on each node. */
+/**
+ * Prefix of the tag that records which node a snapshot came from. The tag is needed because a
+ * volume can have different data on each node.
+ */
 const NODE_TAG = "fleet-node-";
 const nodeTag = () => `${NODE_TAG}${Deno.hostname().replaceAll(",", "")}`;
 /**
@@ -107,8 +110,8 @@ export class NodeBackups {
   }
 
   /**
-   * Ends the restic processes that an earlier agent left, because they keep the repository locked.
-   * Also removes their temporary files.
+   * Kills the restic processes that an earlier agent left running, because they keep the repository
+   * locked. Also removes their temporary files.
    */
   async start(): Promise<void> {
     endOrphans(this.#cache);
@@ -169,8 +172,8 @@ export class NodeBackups {
   /**
    * Saves a point-in-time snapshot, either while the containers are frozen or after they have
    * stopped.
-   * @throws FleetError conflict if containers would be frozen for too long, or if a container uses
-   * data that must be unused; invalid if files cannot be read
+   * @throws FleetError conflict if containers would be frozen for too long, or if `quiet` is
+   * `unused` but a container uses the volume; invalid if files cannot be read
    */
   async save(
     { access, name }: Backup,
@@ -224,8 +227,8 @@ export class NodeBackups {
         frozen.addEventListener("abort", () => stop.abort(frozen.reason), { once: true });
         await gate.open();
         const done = await saving;
-        // If `frozen` is the caller's own signal, `read` found no container to freeze, so there was
-        // no pause.
+        // If `frozen` is the caller's own signal, `read` found no container to freeze, so the pause
+        // is 0.
         const pauseMs = frozen === signal ? 0 : Math.round(performance.now() - beganMs);
         return { ...done, pauseMs };
       }, signal);
@@ -260,7 +263,7 @@ export class NodeBackups {
     const args = ["backup", "--json", "--host", name, "--tag", tags];
     if (parent !== "") args.push("--parent", parent);
     if (gate !== undefined) args.push("--exclude-file", gate);
-    // Name the folder without its path, because the path differs from node to node.
+    // Pass only the folder's base name, because its full path differs from node to node.
     const unread = await this.#restic(access).command([...args, basename(folder)], {
       cwd: dirname(folder),
       signal,
@@ -376,8 +379,8 @@ export class NodeBackups {
     caller: AbortSignal,
   ): Promise<number> {
     const restic = this.#restic(access);
-    // Count repeated data, such as holes and equal files, only once. Otherwise a restore that fits
-    // on the disk could be refused.
+    // Count duplicate data, such as holes and identical files, only once. Otherwise a restore that
+    // fits on the disk could be refused.
     const size = ["stats", "--no-lock", "--mode", "raw-data", snapshot];
     const { total_size: least } = await restic.json<{ total_size: number }>(size, {
       signal: caller,
@@ -394,9 +397,7 @@ export class NodeBackups {
     }, caller);
   }
 
-  /**
-   * Reads all data of a snapshot from the repository. restic compares the data with its checksums.
-   */
+  /** Verifies a snapshot by reading all its data, which makes restic validate the checksums. */
   async check(
     access: RepositoryAccess,
     snapshot: string,

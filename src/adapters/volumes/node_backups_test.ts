@@ -74,7 +74,7 @@ const EMPTY = (async () => {
   return access.url;
 })();
 
-/** Counts the locks of a repository. restic writes each one under a temporary name first. */
+/** Counts the locks of a repository. restic writes each lock file under a temporary name first. */
 const locksIn = (repository: string) =>
   [...Deno.readDirSync(`${repository}/locks`)].filter(({ name }) => /^[0-9a-f]{64}$/.test(name))
     .length;

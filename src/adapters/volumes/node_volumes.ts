@@ -13,7 +13,7 @@ import { receiveFolder, sendFolder } from "./rsync.ts";
 
 /** How long the containers of a volume may be frozen while its last changes are copied. */
 const MAX_FROZEN_MS = 30_000;
-/** Free space that a transfer leaves on the disk. */
+/** Disk space that must remain free after a transfer. */
 const SPARE_BYTES = 256 * 1024 * 1024;
 /**
  * Timeout for measuring how much of the data this node already has. It is short, because the
@@ -25,7 +25,7 @@ const HELD_TIMEOUT_MS = 10_000;
  */
 const SIZE_TIMEOUT_MS = 10_000;
 
-/** The system's message for a full disk, as rsync repeats it. */
+/** The operating system's error text for a full disk, which appears in rsync's output. */
 const DISK_FULL = "No space left on device";
 
 /**
@@ -35,15 +35,15 @@ const DISK_FULL = "No space left on device";
 export type Quiet = "use" | "freeze" | "unused";
 
 /**
- * Where received data is stored: `incoming` is for moves and restores, `copies` for copies that
- * take over if the node with the data is lost.
+ * Where received data is stored: `incoming` is for moves and restores, and `copies` is for standby
+ * copies, which are used if the node with the data is lost.
  */
 export type Store = "incoming" | "copies";
 
 /** A node's description of the data that it offers. */
 interface Offer {
   readonly bytes: number;
-  /** Whether files have holes; also true if this was not measured. */
+  /** Whether any file is sparse (has holes). Also true if the files were not checked. */
   readonly holes: boolean;
   readonly labels: LocalVolume["labels"];
   /** Names of containers that use the volume and belong to no task. */
@@ -55,7 +55,7 @@ export interface Fetch {
   readonly store: Store;
   readonly address: string;
   readonly ticket: Ticket;
-  /** Size of the data, to check the free space first; 0 if it was not measured. */
+  /** Size of the data, used to check for enough free space first; 0 if it was not measured. */
   readonly bytes: number;
   readonly holes: boolean;
   /** Whether this node's copy is an older state of the same data. */
@@ -76,7 +76,7 @@ export class NodeVolumes {
   readonly engine: EngineVolumes;
   readonly #door: VolumeDoor;
   readonly #frozen: FrozenContainers;
-  /** Running operations on received data, by store and volume name. */
+  /** The operations in progress on received data, keyed by store and volume name. */
   readonly #receiving = new Map<
     string,
     { readonly stop: AbortController; readonly over: Promise<void> }
@@ -97,7 +97,7 @@ export class NodeVolumes {
     await this.#frozen.close();
   }
 
-  /** Names of the volumes that running containers use, or that are not empty. */
+  /** Names of the volumes that either are used by a running container or are not empty. */
   async withData(signal: AbortSignal): Promise<string[]> {
     const [volumes, users] = await Promise.all([
       this.engine.list(signal),
@@ -153,7 +153,9 @@ export class NodeVolumes {
     return { ...ticket, bytes: bytes ?? 0, holes, labels: volume.labels, strangers };
   }
 
-  /** @throws FleetError conflict if a container that the cluster cannot stop uses the volume */
+  /**
+   * @throws FleetError conflict if the volume is used by a container that the cluster cannot stop
+   */
   async refuseStrangers(name: string, signal: AbortSignal): Promise<void> {
     const [stranger] = await this.engine.strangers(name, signal);
     if (stranger === undefined) return;
@@ -187,8 +189,8 @@ export class NodeVolumes {
   }
 
   /**
-   * Calls `work` with an empty folder, in which it must create one subfolder with the volume's
-   * data. {@link adopt} then moves this data into the volume. `bytes` is the least space that the
+   * Calls `work` with an empty folder, in which `work` must create one subfolder with the volume's
+   * data. {@link adopt} then moves this data into the volume. `bytes` is the minimum space that the
    * data needs. Returns the data's size on disk.
    * @throws FleetError unavailable without enough space
    */
@@ -221,7 +223,7 @@ export class NodeVolumes {
   }
 
   /**
-   * Gets a volume's data from another node. Continues an interrupted transfer.
+   * Gets a volume's data from another node. Resumes an interrupted transfer, if there is one.
    * @throws FleetError unavailable without enough space, or when the transfer fails; invalid if the
    * data fills the disk
    */
@@ -281,8 +283,9 @@ export class NodeVolumes {
    * Prepares to receive a volume's data. If this node's copy is an older state of the same data
    * (`continues`), the received data is hard-linked to the copy's files.
    *
-   * Otherwise no files may be shared, and the marker file `.separate` records this. If the marker
-   * is missing, data from an interrupted transfer may contain such links, so it is removed first.
+   * Otherwise the received data must not be hard-linked to the copy, and the marker file
+   * `.separate` records that it is not. If the marker is missing, data from an interrupted transfer
+   * may contain such links, so that data is removed first.
    */
   async #beginMove(place: string, continues: boolean): Promise<void> {
     const separate = `${place}.separate`;
@@ -308,8 +311,8 @@ export class NodeVolumes {
   }
 
   /**
-   * Makes received data the volume's data on this node. The volume's old data is set aside. Can be
-   * repeated after an interruption.
+   * Replaces the volume's data on this node with the received data. The old data is set aside. Safe
+   * to retry after an interruption.
    * @throws FleetError conflict while a container uses the volume; not-found without received data
    */
   async adopt(
@@ -361,9 +364,9 @@ export class NodeVolumes {
   }
 
   /**
-   * Runs one operation at a time on the data that is received for a volume. A new call cancels the
-   * running operation, because it means that a new leader has taken over the previous leader's
-   * work.
+   * Ensures that only one operation at a time works on a volume's received data. A new call cancels
+   * the running operation, because such a call comes from a new leader that has taken over the
+   * previous leader's work.
    */
   async #alone<T>(
     name: string,
@@ -393,14 +396,14 @@ export class NodeVolumes {
     await flush((await this.#find(name, signal)).folder);
   }
 
-  /** Removes a copy or unfinished data. */
+  /** Removes the volume's data from `store`: either a copy, or an unfinished transfer. */
   async drop(name: string, store: Store, signal: AbortSignal): Promise<void> {
     await removeTree(await this.#place(store, name, signal));
   }
 
   /**
-   * Removes a volume with its data. If an ended container still refers to the volume, an empty
-   * volume stays.
+   * Removes a volume with its data. If a stopped container still refers to the volume, the volume
+   * is only emptied.
    * @throws FleetError conflict while a running container uses it
    */
   async remove(name: string, signal: AbortSignal): Promise<void> {
@@ -435,14 +438,14 @@ export class NodeVolumes {
     for (const { folder } of this.#unfinished(own)) await removeTree(folder);
   }
 
-  /** Data of interrupted moves, restores and first copies on this node. */
+  /** Lists the data left on this node by an interrupted move, restore or initial copy. */
   #unfinished(own: string): { readonly name: string; readonly folder: string }[] {
     const foldersOf = (store: Store) =>
       namesIn(`${own}/${store}`).filter((name) => !this.#receiving.has(`${store} ${name}`))
         .map((name) => ({ name, folder: `${own}/${store}/${name}` }));
     return [
       ...foldersOf("incoming").filter(({ folder }) => !isEmpty(folder)),
-      // Leave out unfinished data beside a complete copy: the next copy replaces it.
+      // Skip unfinished data if a complete copy also exists: the next copy replaces that data.
       ...foldersOf("copies").filter(({ folder }) =>
         exists(`${folder}/next`) && !firstFolder(`${folder}/current`, `${folder}/old`)
       ),
@@ -514,7 +517,7 @@ async function removeTree(path: string): Promise<void> {
   await new Deno.Command("rm", { args: ["-rf", "--", path] }).output();
 }
 
-/** Renames a folder, or copies it if the engine's volumes are on a file system of their own. */
+/** Renames a folder, or copies it if the engine's volumes are on a separate file system. */
 async function move(from: string, to: string): Promise<void> {
   const { success, stderr } = await new Deno.Command("mv", {
     args: ["-T", "--", from, to],
@@ -531,7 +534,7 @@ async function hasHoles(folder: string, signal: AbortSignal): Promise<boolean> {
   const ended = new AbortController();
   try {
     const find = new Deno.Command("find", {
-      // Print the blocks of 512 bytes that each file takes, and its size in bytes.
+      // For each file, print the number of 512-byte blocks it occupies, and its size in bytes.
       args: [folder, "-type", "f", "-size", "+0", "-printf", "%b %s\n"],
       stdout: "piped",
       stderr: "null",
@@ -554,7 +557,10 @@ async function hasHoles(folder: string, signal: AbortSignal): Promise<boolean> {
   }
 }
 
-/** Bytes on disk, without holes; undefined if measuring fails or takes too long. */
+/**
+ * A folder's disk usage in bytes, not counting holes; undefined if measuring fails or takes too
+ * long.
+ */
 async function sizeOf(folder: string, signal: AbortSignal): Promise<number | undefined> {
   if (signal.aborted) return undefined;
   try {

@@ -101,7 +101,7 @@ Deno.test("a new copy replaces the one before, and can become the volume's data"
     assert.equal(await Deno.readTextFile(`${place}/current/file`), "second");
     await node.adopt("data", "copies", {}, never());
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "second");
-    // Calling `adopt` again succeeds, but data that never arrived is an error.
+    // Calling `adopt` again succeeds, but adopting data that never arrived fails.
     await node.adopt("data", "copies", {}, never());
     await assert.rejects(node.adopt("other", "copies", {}, never()), /has received no data/);
   });
@@ -245,7 +245,7 @@ Deno.test("a node lists its volumes in time, also if their sizes take long to me
   });
 });
 
-/** The texts of all files in data that was set aside, sorted. */
+/** The contents of all files that were set aside, sorted. */
 const textsAside = (root: string) => {
   const aside = `${root}/fleet-volumes/aside`;
   return namesIn(aside).map((id) => Deno.readTextFileSync(`${aside}/${id}/data/file`)).sort();
@@ -310,7 +310,8 @@ Deno.test("data that fills its new node's disk is removed there, and the move en
         await fill(`${from}/volumes/data/_data`, "x".repeat(20_000_000));
         const { bytes: _, holes, ...ticket } = await source.offer("data", "unused", never());
         const request = { name: "data", store: "incoming", address: "127.0.0.1", ticket } as const;
-        // `bytes` is 0, because the sending node measures no size during the pause of a move.
+        // `bytes` is 0, because the sending node does not measure the size while tasks are down for
+        // a move.
         const more = { bytes: 0, holes, continues: false, first: false, compare: false };
         const fetching = target.fetch({ ...request, ...more }, () => {}, never());
         await assert.rejects(fetching, { kind: "invalid", message: /^the disk is full/ });

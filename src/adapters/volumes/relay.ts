@@ -4,15 +4,16 @@ import type { Duplex } from "../../base/duplex.ts";
 const BUFFER_BYTES = 256 * 1024;
 
 /**
- * Copies bytes, and reads more during each write. TLS delivers at most 16 KiB per read, so the
- * bytes that arrive during one write are batched into the next write.
+ * Copies bytes from `from` to `write`, and keeps reading while a write is in progress. TLS delivers
+ * at most 16 KiB per read, so the bytes that arrive during one write are batched into the next
+ * write.
  */
 export async function relay(
   from: { read(buffer: Uint8Array): Promise<number | null> },
   write: (bytes: Uint8Array) => Promise<void>,
 ): Promise<void> {
   const ring = new Uint8Array(BUFFER_BYTES);
-  /** Total bytes so far. */
+  /** Total bytes read and written so far. */
   let [read, written] = [0, 0];
   let hasEnded = false;
   let change = Promise.withResolvers<void>();
@@ -53,7 +54,7 @@ export async function relay(
 }
 
 /**
- * Copies a program's output to a connection, then ends the connection's sending side. Alternates
+ * Copies a program's output to a connection, then closes the connection for writing. Alternates
  * between two buffers, because allocating one per chunk would take longer than encrypting the
  * chunk.
  */

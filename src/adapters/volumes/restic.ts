@@ -6,9 +6,12 @@ import type { RepositoryAccess } from "../../model/volume_backup.ts";
 const INCOMPLETE = 3;
 const MAX_ERROR_CHARS = 4_000;
 const MAX_LINE = 4 * 1024 * 1024;
-/** How long restic has to remove its lock after it was told to end. */
+/** Grace period in which restic can remove its lock after being told to exit. */
 const END_MS = 10_000;
-/** restic's exit codes since version 0.17. Older versions are recognised by their messages. */
+/**
+ * restic's exit codes since version 0.17. With older versions, these errors are recognised by their
+ * message text.
+ */
 const NO_REPOSITORY = 10;
 const LOCKED = 11;
 const WRONG_PASSWORD = 12;
@@ -19,13 +22,16 @@ interface Run {
   readonly signal: AbortSignal;
   /** Receives each line that restic prints. */
   readonly onLine?: (line: string) => void;
-  /** For output of any length: receives the size of each piece, and `onLine` is not called. */
+  /**
+   * Use this for output of unbounded length. It receives the size of each chunk, and `onLine` is
+   * then not called.
+   */
   readonly onBytes?: (count: number) => void;
 }
 
 class LockedError extends FleetError {}
 
-/** Runs restic, as a child of the agent, on one repository. */
+/** Runs restic commands against one repository, as child processes of the agent. */
 export class Restic {
   readonly #access: RepositoryAccess;
   readonly #cache: string;

@@ -19,7 +19,7 @@ const OPTIONS = [
 ];
 
 export interface Receiving {
-  /** The folder that becomes equal to the sender's. */
+  /** The destination folder, which becomes an exact copy of the sender's folder. */
   readonly folder: string;
   /**
    * A reference folder on this node. Identical files in it are hard-linked instead of transferred.
@@ -37,8 +37,9 @@ export interface Receiving {
 }
 
 /**
- * Makes a folder equal to the one that {@link sendFolder} serves at the other end of a connection.
- * rsync connects to a port of this machine, and the agent passes the bytes on to the connection.
+ * Makes a local folder an exact copy of the folder that {@link sendFolder} serves at the other end
+ * of a connection. rsync connects to a port of this machine, and the agent passes the bytes on to
+ * the connection.
  * @throws FleetError unavailable with rsync's message, or with the first difference
  */
 export async function receiveFolder(connection: Duplex, receiving: Receiving): Promise<void> {
@@ -70,7 +71,8 @@ export async function receiveFolder(connection: Duplex, receiving: Receiving): P
 }
 
 /**
- * Relays bytes between the local rsync and the other node. Connections of other users are refused.
+ * Relays bytes between the local rsync and the other node. Connections from other Unix users are
+ * refused.
  */
 async function join(
   listener: Deno.TcpListener,
@@ -123,7 +125,7 @@ export async function sendFolder(
         await writer.close();
       }
     })().catch(() => {});
-    // Keep the connection's error until rsync has ended: rsync's own message takes precedence.
+    // Hold back a connection error until rsync has exited: rsync's own message takes precedence.
     const broken = await relayStream(child.stdout, connection)
       .then(() => undefined, (error: unknown) => ({ error }));
     const { code } = await child.status;
@@ -165,7 +167,7 @@ async function firstText(stream: ReadableStream<Uint8Array>): Promise<string> {
   return text.slice(0, MAX_ERROR_CHARS);
 }
 
-/** An error with the lines before rsync's summary, because these lines name the files. */
+/** Builds an error from the output lines before rsync's summary, because they name the files. */
 function failure(text: string): FleetError {
   const lines = text.split("\n").filter((line) => line.trim() !== "");
   const told = lines.filter((line) => !line.startsWith("rsync error:"));

@@ -51,7 +51,7 @@ Deno.test("a folder is copied unchanged, a link to the outside stays a link, and
 Deno.test("a receiver gets no file outside the sender's folder, by a link or by a path", async () => {
   const root = await Deno.makeTempDir({ prefix: "rsync-" });
   const door = new VolumeDoor(quiet);
-  /** Requests one file with links followed. Returns its text, or undefined if no file arrives. */
+  /** Requests one file, following symlinks. Returns its text, or undefined if no file arrives. */
   const ask = async (path: string): Promise<string | undefined> => {
     const ticket = door.admit((connection) => sendFolder(connection, `${root}/from`, signal));
     const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });

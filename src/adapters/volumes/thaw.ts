@@ -1,5 +1,5 @@
 const CGROUPS = "/sys/fs/cgroup";
-/** A program that was frozen while it started gets this time to finish its start. */
+/** How long to thaw a program that was frozen during startup, so that it can finish starting. */
 const START_MS = 200;
 
 /**

@@ -10,11 +10,11 @@ import type { EngineApi } from "../docker/engine.ts";
 import { runInContainer } from "../docker/run_in_container.ts";
 import { ask } from "./runtime_socket.ts";
 
-/** Limit for the remembered proxy tasks of this node; at most two exist at a time. */
+/** Maximum number of this node's proxy tasks to remember. At most two exist at a time. */
 const MAX_TASKS = 16;
 const RELOAD_TIMEOUT_MS = 20_000;
 const RELOAD_LOOK_MS = 100;
-/** Limit for commands in one message, because HAProxy reads at most 16 KiB at once. */
+/** Maximum number of commands per message, because HAProxy reads at most 16 KiB at once. */
 const MAX_COMMANDS = 50;
 
 export interface HaproxyOptions {
@@ -25,9 +25,9 @@ export interface HaproxyOptions {
 }
 
 /**
- * Configures HAProxy while it runs. Changes of tasks and renewed certificates are sent to the
- * running process, and end no connection. New domains need a reload: the old process finishes its
- * open connections.
+ * Configures HAProxy while it runs. Task changes and renewed certificates are applied to the
+ * running process without closing any connection. New domains need a reload: the old process
+ * finishes its open connections.
  */
 export class Haproxy {
   readonly #options: HaproxyOptions;
@@ -73,7 +73,10 @@ export class Haproxy {
     await tidy(folder, (file) => kept.has(file) || this.#checked.includes(file));
   }
 
-  /** @throws FleetError if HAProxy refuses the new configuration; the last good one stays */
+  /**
+   * @throws FleetError if HAProxy refuses the new configuration; the last good configuration
+   * remains in use
+   */
   async #change(
     folder: string,
     task: ProxyTask,
@@ -208,13 +211,16 @@ async function replaceCertificate(folder: string, id: string, pem: string): Prom
 }
 
 interface Named extends ProxyFiles {
-  /** The hash of `structure`, the part of the configuration whose changes need a reload. */
+  /** The hash of `structure`, the part of the configuration that can only change with a reload. */
   readonly name: string;
 }
 
 const fileOf = (id: string): string => `certificate-${id}.pem`;
 
-/** Whether the error means that no process listens on the socket, or that it has just ended. */
+/**
+ * Whether the error means that no process listens on the socket, or that the process has just
+ * exited.
+ */
 const isNobody = (error: unknown): boolean =>
   error instanceof Deno.errors.NotFound || error instanceof Deno.errors.ConnectionRefused ||
   error instanceof Deno.errors.ConnectionReset || error instanceof Deno.errors.BrokenPipe;
@@ -261,7 +267,7 @@ async function tidy(folder: string, isKept: (file: string) => boolean): Promise<
   }
 }
 
-/** HAProxy's first alert, without the text before the reason. */
+/** Extracts the reason from HAProxy's first alert by stripping the alert's prefix. */
 function reasonIn(output: string): string {
   const alert = output.split("\n").find((line) => line.includes("[ALERT]")) ?? output;
   return messageOf(

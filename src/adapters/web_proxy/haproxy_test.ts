@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { EngineApi } from "../docker/engine.ts";
 import { Haproxy } from "./haproxy.ts";
 
-/** Answers as HAProxy's socket does, for a process with an older configuration. */
+/** Fakes the socket of an HAProxy process that runs an older configuration. */
 async function serve(listener: Deno.UnixListener): Promise<void> {
   for await (const connection of listener) {
     const buffer = new Uint8Array(1_000);

@@ -45,8 +45,8 @@ export async function ask(
 }
 
 /**
- * Connects to a socket in the folder by a short path in `/proc`. The kernel takes at most 107 bytes
- * as a socket's path, and the path of a data directory can be longer.
+ * Connects to a socket in the folder, using a short alias path in `/proc`. The kernel takes at most
+ * 107 bytes as a socket's path, and the path of a data directory can be longer.
  */
 async function connect(folder: string, socket: string): Promise<Deno.UnixConn> {
   const place = openSync(folder, "r");

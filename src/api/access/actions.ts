@@ -1,22 +1,25 @@
 import type { Role } from "../../model/roles.ts";
 
-/** The objects that an action may concern: all, those of the person's stacks, or none. */
+/** The objects that a role may apply an action to: all, those of the person's stacks, or none. */
 export type Reach = "all" | "stacks" | "none";
 
 /** An action that account holders can be allowed to perform, and the API routes that it covers. */
 export interface Action {
   readonly what: string;
   readonly reach: { readonly [R in Exclude<Role, "administrator">]: Reach };
-  /** Method and path; `:x` is one segment and `:x+` the rest. */
+  /**
+   * Each route is a method and a path. `:x` matches one path segment, and `:x+` matches the rest of
+   * the path.
+   */
   readonly routes: readonly string[];
 }
 
 const EVERYONE = { viewer: "all", maintainer: "all", deployer: "all" } as const;
 
 /**
- * What people with accounts may do. Requests that are missing here are for administrators only. The
- * table in `docs/watching.md` has the same rows; a test compares them, and sends every request of
- * the API for every role.
+ * What people with accounts may do. Requests that are not listed here are for administrators only.
+ * The table in `docs/watching.md` has the same rows; a test compares them, and tries every API
+ * request with every role.
  */
 export const ACTIONS: readonly Action[] = [
   {
@@ -131,7 +134,7 @@ const ROUTES: readonly Route[] = ACTIONS.flatMap((action) =>
 );
 
 /**
- * The action of a request. `path` has no version prefix and no query.
+ * Finds the action that covers a request. `path` has no version prefix and no query.
  * @returns undefined for requests that only administrators may send
  */
 export function actionOf(method: string, path: string): Action | undefined {

@@ -13,7 +13,7 @@ import type { Client } from "./identify.ts";
 
 type App = (request: Request) => Promise<Response>;
 
-/** What {@link admit} needs to know about a connection on TCP. */
+/** What {@link admit} needs to know about a TCP connection. */
 export interface AdmissionOptions {
   readonly backend: Backend;
   readonly api: (user: string, person?: Person) => App;
@@ -29,9 +29,9 @@ export interface AdmissionOptions {
 }
 
 /**
- * Identifies the client that sends a request on TCP, by its token or the connection's certificate,
- * and returns the API for this client. Refuses requests that the client may not send, including
- * those for the engine.
+ * Identifies a TCP client by its token or the connection's certificate, and returns the API for
+ * this client. Refuses requests that the client may not send, including requests that would be
+ * forwarded to the engine.
  * @throws FleetError unauthorized, forbidden, unavailable when no manager can identify the client
  */
 export async function admit(
@@ -74,7 +74,7 @@ async function clientOf(
   } catch (error) {
     if (kindOf(error) !== "unavailable") throw error;
     // While no manager can look up accounts, allow only requests that every account may send, and
-    // the request that unlocks a manager: a locked manager knows no accounts.
+    // the request that unlocks a manager: a locked manager cannot read the accounts.
     const isHarmless = actionOf(head.method, path)?.reach.viewer === "all" ||
       (head.method === "POST" && path === "/swarm/unlock");
     if (isHarmless) return { actor: `certificate ${name}` };
@@ -88,7 +88,7 @@ async function clientOf(
 }
 
 /**
- * Whether any account has a token, so that clients without a certificate must be accepted. False on
+ * Whether any account has a token. If so, clients without a certificate must be accepted. False on
  * nodes that are not managers.
  */
 export async function hasTokens(backend: Backend): Promise<boolean> {

@@ -157,8 +157,9 @@ function isUpkeep(before: ServiceSpec, after: ServiceSpec): boolean {
 }
 
 /**
- * A service's spec without the parts that a restart or scaling changes. The result includes the
- * defaults, because clients get them with a service and send them back.
+ * A service's spec without the fields that change when the service is restarted or scaled. Defaults
+ * are filled in, because clients receive them when they read a service, and send them back in an
+ * update.
  */
 function withoutUpkeep(given: ServiceSpec): ServiceSpec {
   const { Backoff: _, Mode, ...spec } = serviceSpecJson(given) as ServiceSpec;

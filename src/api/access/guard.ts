@@ -104,8 +104,8 @@ export function guardRoutes(
 }
 
 /**
- * Checks the person's rights to the stack that a request changes, or to the secret or config that
- * it compares.
+ * Checks the person's rights to the target of a request: either the stack being changed, or the
+ * secret or config being compared.
  */
 async function checkTarget(
   backend: Backend,

@@ -7,8 +7,9 @@ import type { View } from "../../model/view.ts";
 const LOG_DRIVERS = new Set(["", "json-file", "local", "journald", "none"]);
 
 /**
- * How a service gets access to its hosts, as a phrase for messages; undefined if it has none. With
- * such access, the author of the service can become root on the hosts.
+ * Returns a phrase for error messages that says what gives a service access to its hosts, or
+ * undefined if the service has no such access. With such access, the author of the service can
+ * become root on the hosts.
  */
 export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined {
   const { ContainerSpec: container = {}, LogDriver, Runtime = "", Networks = [] } =
@@ -33,7 +34,8 @@ export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined 
     if ((network?.Spec.Name ?? Target) === "host") return "the network of its hosts";
   }
   const { Name: driver = "", Options = {} } = LogDriver ?? {};
-  // Other log drivers can write to the host's sockets and read its files if an option names them.
+  // Other log drivers can write to the host's sockets and read its files if an option contains
+  // their path.
   const isInside = (text: string) => !/^\/|^unix/i.test(text.trim());
   if (!LOG_DRIVERS.has(driver) && !Object.values(Options).every(isInside)) {
     return `files of its hosts in the options of the log driver ${driver}`;
@@ -42,8 +44,8 @@ export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined 
 }
 
 /**
- * How a mount gives access to the host; undefined if it gives none. A volume of the driver `local`
- * can mount any folder of the host with the option `device`.
+ * Describes how a mount gives access to the host; undefined if it does not. A volume of the driver
+ * `local` can mount any folder of the host with the option `device`.
  */
 function ofMount({ Type = "bind", Source = "", VolumeOptions }: Mount): string | undefined {
   if (Type === "tmpfs" || Type === "image") return undefined;

@@ -13,8 +13,8 @@ export interface Client {
 export const TOKEN_PREFIX = "fleet_";
 
 /**
- * The token in an `Authorization` header; undefined without a token. Other kinds of logins in the
- * header are ignored, because a proxy may have added them.
+ * The token in an `Authorization` header; undefined without a token. Other kinds of credentials in
+ * the header are ignored, because a proxy may have added them.
  */
 export function tokenIn(header: string | null | undefined): string | undefined {
   return /^bearer +(fleet_\S*)$/i.exec(header?.trim() ?? "")?.[1];
@@ -35,8 +35,8 @@ export async function clientOfToken(backend: Backend, token: string): Promise<Cl
 }
 
 /**
- * The client of a certificate. A client without an account has administrator's rights, because the
- * user's own CA has signed the certificate.
+ * Identifies a client by the name in its certificate. A client without an account has administrator
+ * rights, because the user's own CA has signed the certificate.
  * @throws FleetError forbidden for a disabled account, unavailable when no manager answers
  */
 export async function clientOfCertificate(backend: Backend, name: string): Promise<Client> {
@@ -46,7 +46,7 @@ export async function clientOfCertificate(backend: Backend, name: string): Promi
     : { actor: `certificate ${name || "without a name"}` };
 }
 
-/** Whether a client still has the same rights; true while no manager answers. */
+/** Whether a client still has the same rights; assumes that it does if no manager answers. */
 export async function isStanding(
   again: () => Promise<Client>,
   before: Person | undefined,
@@ -65,7 +65,7 @@ function clientOf({ person, disabled }: FoundPerson, way: string): Required<Clie
   return { actor: `${person.name} (${way})`, person };
 }
 
-/** Records the use of a token, once a day for each token. Failures are ignored. */
+/** Records that a token was used, at most once a day per token. Failures are ignored. */
 function recordUse(backend: Backend, { person, unrecorded }: FoundPerson): void {
   if (unrecorded === undefined) return;
   void backend.call("user.token-used", { id: person.id, token: unrecorded }).catch(() => {});

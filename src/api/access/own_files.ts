@@ -45,7 +45,10 @@ export function checkAuthor({ name }: Person, { Labels }: Named): void {
   );
 }
 
-/** @throws FleetError forbidden for a config that is, or would become, a kept compose file */
+/**
+ * @throws FleetError forbidden if the config is, or would become, the stored compose file of a
+ * deployment
+ */
 export function checkNotKept({ name }: Person, ...labels: Labels[]): void {
   if (!labels.some(isKept)) return;
   throw new FleetError(
@@ -58,8 +61,8 @@ const isKept = (labels: Labels): boolean =>
   labels?.[VERSION_LABEL] !== undefined || labels?.[AUTHOR_LABEL] !== undefined;
 
 /**
- * Refuses to change a secret or config if a service that uses it has access to its hosts. Such a
- * service may execute the content, so the change could give the person root rights.
+ * Refuses to change a secret or config if it is used by a service with host access. Such a service
+ * may execute the content, so the change could give the person root rights.
  * @throws FleetError forbidden
  */
 export function checkReaders(

@@ -2,12 +2,13 @@ import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
 import { humanDuration } from "../../base/duration.ts";
 
-/** Hashes passwords slowly, a few at a time. */
+/** Hashes passwords with a deliberately slow function, only a few at a time. */
 export interface PasswordHasher {
   /** @throws FleetError unavailable when too many passwords wait to be hashed */
   hash(password: string): Promise<string>;
   /**
-   * Whether the password is right. Without a hash, takes just as long and returns false.
+   * Whether the password is right. If `hash` is undefined, takes as long as a real check and
+   * returns false.
    * @throws FleetError unavailable when too many passwords wait to be checked
    */
   matches(password: string, hash: string | undefined): Promise<boolean>;
@@ -21,11 +22,11 @@ export const MAX_WRONG_PER_NAME_AND_ADDRESS = 10;
 export const MAX_WRONG_PER_ADDRESS = 30;
 export const MAX_WRONG_PER_NAME = 100;
 export const WINDOW_MS = 15 * 60_000;
-/** The first waiting time once a limit is reached; each further wrong password doubles it. */
+/** The initial lockout time once a limit is reached; each further wrong password doubles it. */
 export const FIRST_WAIT_MS = 5_000;
 /**
- * Size limit of two maps: the failure counters, and the known pairs of account and address. Beyond
- * it, the oldest entries are evicted.
+ * Maximum size of the map of failure counters, and of the map of known account/address pairs.
+ * Beyond this size, the oldest entries are evicted.
  */
 const MAX_COUNTED = 10_000;
 /**
@@ -120,7 +121,7 @@ export class Passwords {
     }
   }
 
-  /** @throws FleetError unavailable while attempts have to wait */
+  /** @throws FleetError unavailable while attempts for this key are throttled */
   #count(key: string, max: number, whose: string): Count {
     const now = this.#clock.monotonic();
     const known = this.#counts.get(key);
@@ -139,7 +140,8 @@ export class Passwords {
 }
 
 /**
- * Sets an entry as the newest of the map, and removes the oldest ones beyond {@link MAX_COUNTED}.
+ * Inserts an entry as the map's newest, and evicts the oldest entries if there are more than
+ * {@link MAX_COUNTED}.
  */
 function keep<T>(map: Map<string, T>, key: string, value: T): void {
   map.delete(key);

@@ -19,8 +19,8 @@ const MAX_PEOPLE = 1_000;
 let notes = 0;
 const people = new Map<string, { readonly sinceMs: number; count: number }>();
 /**
- * Refusals that need no further entry in the audit log. The error of a refused change also fails
- * the whole request, and would otherwise be recorded twice.
+ * Refusals that have already been handled. The error of a refused change also fails the whole
+ * request, so without this set it would be recorded twice in the audit log.
  */
 const noted = new WeakSet<object>();
 
@@ -40,8 +40,8 @@ export function noteRefusedChange<M extends ControlMethod>(
 }
 
 /**
- * Records that a person had no right to a request. Read-only requests are not recorded, because
- * programs send them over and over.
+ * Records that a person's request was refused for lack of rights. Read-only requests are not
+ * recorded, because programs send them over and over.
  */
 export function noteRefusedRequest(
   backend: Backend,

@@ -31,7 +31,7 @@ export function whileStanding(
   };
 }
 
-/** Returns `source` as a stream that also ends when its reader loses their rights. */
+/** Wraps `source` in a stream that ends early if the client loses its rights. */
 export function standingStream(
   clock: Pick<Clock, "after">,
   isStanding: () => boolean | Promise<boolean>,

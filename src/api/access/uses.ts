@@ -12,8 +12,8 @@ import type { View } from "../../model/view.ts";
 type Labels = Readonly<Record<string, string>> | undefined;
 
 /**
- * Label of a secret, config or network: comma-separated patterns for the names of other stacks that
- * may use it.
+ * Label of a secret, config or network: it lists the other stacks that may use the object, as
+ * comma-separated name patterns.
  */
 const SHARED_LABEL = "fleet.stacks";
 
@@ -22,7 +22,7 @@ export const stackOf = (labels: Labels): string => labels?.[STACK_LABEL] ?? "";
 
 /**
  * Checks that a service only uses objects and volumes that the person or the service's stack is
- * allowed to use. Those that the service already uses are not checked.
+ * allowed to use. Objects and volumes that the service already uses are not checked.
  * @throws FleetError forbidden
  */
 export function checkUses(
@@ -80,7 +80,7 @@ function checkVolumeReaders(view: View, person: Person, name: string): void {
 }
 
 /**
- * Refuses the secret of a Git repository to everybody but administrators. The secret belongs to no
+ * Checks that only administrators use the secret of a Git repository. The secret belongs to no
  * stack, and cannot be shared with one.
  * @throws FleetError forbidden
  */
@@ -132,7 +132,7 @@ function volumesOf({ TaskTemplate }: ServiceSpec): string[] {
 
 /**
  * Whether a person may use a volume. Volumes have no owner, so the decision depends on the volume's
- * name, and on the services that mount it or mounted it before they were removed.
+ * name, and on the services that mount it, including removed services.
  */
 function isFreeVolume(view: View, person: Person, stack: string, name: string): boolean {
   if (!name.startsWith(`${stack}_`) || name.includes("{{")) return false;
@@ -153,10 +153,10 @@ function isFreeVolume(view: View, person: Person, stack: string, name: string): 
 }
 
 /**
- * Decides by name whether a removed service belonged to `stack`, when its stack was not recorded.
- * Names can be ambiguous: the service `shop_db_web` with the volume `shop_db_data` can belong to
- * the stack `shop` or `shop_db`. The result is false if the names also match a longer stack name
- * that the person has no rights to.
+ * Infers from the names whether a removed service belonged to `stack`. Used when the service's
+ * stack was not recorded. Names can be ambiguous: the service `shop_db_web` with the volume
+ * `shop_db_data` can belong to the stack `shop` or `shop_db`. The result is false if the names also
+ * match a longer stack name that the person has no rights to.
  */
 function isOfStack(person: Person, stack: string, volume: string, service: string): boolean {
   if (!service.startsWith(`${stack}_`)) return false;

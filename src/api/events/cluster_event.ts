@@ -25,7 +25,7 @@ export interface ClusterEvent {
   readonly timeNano: number;
 }
 
-/** All events of a change. `nowMs` is used as the time of removal events. */
+/** Returns all events that a change produces. `nowMs` is used as the time of removal events. */
 export function eventsOf(change: Applied, nowMs: number): ClusterEvent[] {
   const event = eventOf(change, nowMs);
   return event ? [event, ...runEvents(change, event)] : [];
@@ -60,8 +60,8 @@ function runEvents(change: Applied, event: ClusterEvent): ClusterEvent[] {
 }
 
 /**
- * The event of a change, or undefined for internal changes. A removal event gets `nowMs` as its
- * time, because objects only record when they were created and updated.
+ * The event that a change produces, or undefined for internal changes. A removal event gets `nowMs`
+ * as its time, because objects only record when they were created and updated.
  */
 function eventOf(change: Applied, nowMs: number): ClusterEvent | undefined {
   if (change.table === "volume") return volumeEvent(change);

@@ -4,8 +4,8 @@ import type { VolumePlace } from "../../model/volume.ts";
 import type { VolumeEvent } from "./backup_event.ts";
 
 /**
- * Reports that a volume was moved or could not be moved, or that a task started without the newest
- * data or with a copy. Undefined for all other changes.
+ * The event for a volume that was moved or failed to move, or for a task that started with outdated
+ * data or with a copy of the data. Undefined for all other changes.
  */
 export function dataEvent({ object, previous }: Applied<"volume">): VolumeEvent | undefined {
   const { ID: name, LastMove: move } = object;

@@ -2,8 +2,8 @@ import { parseJson } from "../../base/parse_json.ts";
 import type { ClusterEvent } from "./cluster_event.ts";
 
 /**
- * The query of `GET /events`. Times are in ns since 1970. Without any time, only new events match;
- * without `untilNs`, the stream has no end.
+ * The query of `GET /events`. Times are in ns since 1970. If neither time is set, only new events
+ * match; without `untilNs`, the stream has no end.
  */
 export interface EventQuery {
   readonly sinceNs: number | undefined;
@@ -12,7 +12,7 @@ export interface EventQuery {
 }
 
 /**
- * Reads the query as the engine does. Malformed parts count as absent, because the engine refuses
+ * Parses the query as the engine does. Malformed parameters are ignored, because the engine refuses
  * them itself.
  */
 export function readEventQuery(param: (name: string) => string | undefined): EventQuery {
@@ -60,8 +60,8 @@ const ACTORS = [
 ];
 
 /**
- * Whether an event passes all filters. One matching value per key is enough, but all labels must
- * match.
+ * Whether an event passes all filters. A filter with several values passes if any value matches,
+ * except the label filter, whose values must all match.
  */
 export function isWanted(event: ClusterEvent, { filters }: EventQuery): boolean {
   const { ID, Attributes } = event.Actor;

@@ -7,7 +7,7 @@ import type { ClusterEvent } from "./cluster_event.ts";
 const MAX_WAITING = 50_000;
 /**
  * How long the cluster's past events are held back, so that they can be merged in time order with
- * the engine's past events. The engine sends those in one burst at the start.
+ * the engine's past events. The engine sends its past events in one burst at the start.
  */
 const PAST_MS = 150;
 const encoder = new TextEncoder();
@@ -27,7 +27,7 @@ export interface MergeOptions {
 }
 
 /**
- * Merges the events of engine and cluster: past events sorted by time, then new ones as they
+ * Merges the engine's and the cluster's events: past events sorted by time, then new ones as they
  * happen.
  */
 export function mergeEvents(
@@ -80,8 +80,8 @@ export function mergeEvents(
 }
 
 /**
- * Events that wait for one reader. All readers share the cluster's event objects, which only become
- * JSON when they are sent.
+ * Events that wait for one reader. All readers share the cluster's event objects, which are only
+ * serialized to JSON when they are sent.
  */
 class Outbox {
   #coming: (ClusterEvent | string)[] = [];
@@ -100,7 +100,7 @@ class Outbox {
     this.#wakeReader();
   }
 
-  /** Returns undefined at the end. */
+  /** Waits for the next event. Returns undefined once the stream has ended. */
   async take(): Promise<ClusterEvent | string | undefined> {
     while (this.waiting === 0) {
       if (this.#ended) return undefined;
@@ -115,7 +115,7 @@ class Outbox {
     return next;
   }
 
-  /** Resolves when the reader has taken an event, or has left. */
+  /** Resolves when the reader has taken an event, or has disconnected. */
   async taken(): Promise<void> {
     if (!this.#ended) await new Promise<void>((resolve) => this.#wakeWriter = resolve);
   }

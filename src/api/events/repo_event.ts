@@ -2,7 +2,7 @@ import { timeMs } from "../../model/meta.ts";
 import { shortCommit } from "../../model/repo_state.ts";
 import type { Applied } from "../../model/view.ts";
 
-/** The event of a Git repository: a deployed stack, or a failure. */
+/** The event for a Git repository, which reports either that a stack was deployed or a failure. */
 export function repoEvent({ object, previous }: Applied<"repo">) {
   const name = object.Spec.Name;
   const ms = timeMs(object.UpdatedAt);

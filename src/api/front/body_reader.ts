@@ -15,8 +15,8 @@ export class BodyTooLargeError extends FleetError {
 }
 
 /**
- * Reads a request's body, by length or in chunks, and keeps the bytes after it for the next
- * request.
+ * Reads a request's body, whether it has a Content-Length or is chunked. Any bytes after the body
+ * are kept for the next request.
  */
 export class BodyReader {
   readonly #from: Duplex;
@@ -37,8 +37,8 @@ export class BodyReader {
   }
 
   /**
-   * Whether the whole body arrived with the head, as most small bodies do. Always false for a body
-   * in chunks.
+   * Whether the whole body arrived with the head, as most small bodies do. Always false for a
+   * chunked body.
    */
   get isHere(): boolean {
     return header(this.#head, "transfer-encoding") === undefined &&
@@ -119,8 +119,8 @@ export class BodyReader {
   }
 
   /**
-   * Reads straight into `out`, so that a body that arrives in small pieces is not copied for each
-   * of them.
+   * Reads straight into `out`, so that a body that arrives in small pieces is not copied again for
+   * every piece.
    */
   async #takeInto(out: Uint8Array): Promise<void> {
     let done = Math.min(this.#buffer.length, out.length);

@@ -24,16 +24,16 @@ export interface FrontOptions {
   /** Opens a new connection to the engine. @throws FleetError unavailable */
   readonly dialEngine: () => Promise<Duplex>;
   readonly logger: Logger;
-  /** Measures the time limit of requests; without a clock, there is no limit. */
+  /** The clock for request timeouts. Without a clock, requests never time out. */
   readonly clock?: Pick<Clock, "after">;
   /** Whether the container belongs to a task on another node. */
   readonly isRemote?: (container: string) => Promise<boolean>;
   /**
-   * Opens a connection to another node's engine for requests that need one; undefined for all other
-   * requests.
+   * Opens a connection to another node's engine if the request must go there; otherwise returns
+   * undefined.
    */
   readonly openRemote?: (head: RequestHead) => Promise<Duplex | undefined>;
-  /** Opens a connection to this node's registry of images. @throws FleetError unavailable */
+  /** Opens a connection to this node's image registry. @throws FleetError unavailable */
   readonly dialRegistry?: () => Promise<Duplex>;
 }
 
@@ -48,7 +48,7 @@ const MAX_THROWN_BYTES = 64 * 1024 * 1024;
 const MAX_BACKUP_BYTES = 512 * 1024 * 1024;
 /**
  * How long a client may take to send a request, from the first to the last byte. For a request that
- * goes to the engine, only the head counts.
+ * goes to the engine, the limit applies only to the head.
  */
 const REQUEST_TIMEOUT_MS = 60_000;
 /** Bytes per read from a client; most requests are smaller. */
@@ -68,7 +68,8 @@ export async function serveConnection(client: Duplex, options: FrontOptions): Pr
   let rest: Uint8Array = new Uint8Array(0);
   const buffer = new Uint8Array(READ_BYTES);
   let patience: (() => void) | undefined;
-  // A request that has begun must arrive in time; between requests a client can stay idle.
+  // The timeout starts with the first byte of a request, so a client can stay idle between
+  // requests.
   const hurry = () => {
     patience ??= options.clock?.after(REQUEST_TIMEOUT_MS, () => close(client));
   };
@@ -137,8 +138,9 @@ export async function serveConnection(client: Duplex, options: FrontOptions): Pr
 }
 
 /**
- * Answers, then reads and discards the rest of the body up to a limit. Most clients only read the
- * answer when they have sent everything, and would miss it if the connection closed earlier.
+ * Sends an error response, then drains the rest of the request body up to a limit. Most clients
+ * only read the response once they have sent everything, and would miss it if the connection closed
+ * earlier.
  */
 async function refuseUnread(client: Duplex, status: number, message: string): Promise<void> {
   const body = encoder.encode(JSON.stringify({ message }));
@@ -154,7 +156,7 @@ async function refuseUnread(client: Duplex, status: number, message: string): Pr
   }
 }
 
-/** The error of a request that `admit` refuses, before the request's body is read. */
+/** Thrown when `admit` refuses a request. The request's body has not been read at that point. */
 class RefusedError extends Error {
   override readonly name = "RefusedError";
   constructor(cause: unknown) {
@@ -180,7 +182,7 @@ async function readHead(
 ): Promise<{ head: RequestHead; after: Uint8Array } | undefined> {
   let bytes = rest;
   // The buffer doubles when it is full, so a head that arrives in small pieces is not copied or
-  // searched again for each of them.
+  // searched again for every piece.
   let held = bytes.length;
   let seen = 0;
   for (;;) {
@@ -276,7 +278,8 @@ function watchForEnd(client: Duplex, request: FrontRequest): Promise<void> {
 }
 
 /**
- * Writes a complete answer in one write: a second write would take as long as building the answer.
+ * Writes a complete answer in one write: a second write would cost as much time as building the
+ * whole answer.
  */
 async function writeWhole(
   client: Duplex,
@@ -304,7 +307,10 @@ function statusLine({ status, statusText }: Response): string {
 }
 
 const wireNames = new Map<string, string>();
-/** Limit for cached header names, far above the number that fleet's routes and the engine send. */
+/**
+ * Maximum number of cached header names. This is far more than the number of distinct names that
+ * fleet's routes and the engine send.
+ */
 const MAX_WIRE_NAMES = 200;
 
 /** Capitalizes a header name: `content-type` becomes `Content-Type`. */

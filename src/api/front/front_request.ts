@@ -7,8 +7,8 @@ const decoder = new TextDecoder();
 /**
  * A lightweight substitute for the platform's `Request`. It has only what is used: Hono reads url,
  * method, headers and the body as text, and the routes read the signal. A real `Request` sets up
- * streams and conversions that are not needed here. For a small change, that takes several times as
- * long as all of fleet's own work.
+ * streams and conversions that are not needed here. For a small write request, this setup takes
+ * several times as long as all of fleet's own work.
  */
 export class FrontRequest {
   readonly url: string;
@@ -39,7 +39,10 @@ export class FrontRequest {
     };
   }
 
-  /** Aborts when the client leaves, which fleet only notices while it sends a streamed answer. */
+  /**
+   * Aborts when the client disconnects. fleet only detects a disconnect while it streams a
+   * response.
+   */
   get signal(): AbortSignal {
     return (this.#controller ??= new AbortController()).signal;
   }
@@ -64,7 +67,10 @@ export class FrontRequest {
     return Promise.resolve(this.#body.slice().buffer as ArrayBuffer);
   }
 
-  /** Typed as the `Request` that Hono accepts; Hono only uses the members above. */
+  /**
+   * Casts this object to the `Request` that Hono expects. This is safe because Hono only uses the
+   * members above.
+   */
   asRequest(): Request {
     return this as unknown as Request;
   }

@@ -52,8 +52,8 @@ class FakeClient implements Duplex {
 }
 
 /**
- * Serves one connection. Returns the requests that fleet's routes and the engine got, and the
- * answers to the client.
+ * Serves one connection. Returns the requests received by fleet's routes and by the engine, and the
+ * responses sent to the client.
  */
 async function serve(
   pieces: readonly (string | Uint8Array)[],

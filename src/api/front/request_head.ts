@@ -9,9 +9,9 @@ export interface RequestHead {
   /** Path and query. */
   readonly target: string;
   readonly version: "1.0" | "1.1";
-  /** Names in lower case, in the order of the request. */
+  /** The headers in the order in which they were sent, with lower-case names. */
   readonly headers: readonly (readonly [string, string])[];
-  /** Bytes up to and including the blank line. */
+  /** Length of the head in bytes, including the blank line. */
   readonly length: number;
 }
 
@@ -19,7 +19,8 @@ const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
 const decoder = new TextDecoder("latin1");
 
 /**
- * The end of the head (after the blank line), or -1. The first `seen` bytes were searched before.
+ * Returns the offset just after the blank line that ends the head, or -1 if there is none. Skips
+ * the first `seen` bytes, which an earlier call has searched.
  */
 export function headEnd(bytes: Uint8Array, seen = 0): number {
   for (let i = Math.max(3, seen); i < bytes.length; i++) {
@@ -84,8 +85,9 @@ function originForm(target: string): string {
 }
 
 /**
- * Refuses percent signs in the part of the path that selects fleet or the engine: the engine would
- * read `%73warm` as `swarm`, and act on its own swarm mode.
+ * Refuses percent signs in the part of the path that decides whether fleet or the engine handles
+ * the request. Otherwise the engine would decode `%73warm` as `swarm`, and act on its own swarm
+ * mode.
  * @throws FleetError invalid
  */
 function checkedTarget(target: string): string {

@@ -7,7 +7,7 @@ const CLUSTER = new Set(["swarm", "nodes", "services", "tasks", "secrets", "conf
  * are passed on to the engine.
  */
 const SHARED = new Set(["networks"]);
-/** Routes of the engine whose answers fleet completes with facts about the cluster. */
+/** Engine routes whose responses fleet extends with information about the cluster. */
 const COMPLETED = new Set(["_ping", "info", "events"]);
 /** Routes of the engine that may need one of the cluster's registry logins. */
 const WITH_LOGIN = new Set(["distribution"]);
@@ -49,7 +49,10 @@ export function isFleetRoute(method: string, target: string): boolean {
  */
 const ANSWERED = new Set(["GET json", "GET logs", "GET top", "GET stats", "POST exec"]);
 
-/** The container that a request in {@link ANSWERED} names; undefined for all other requests. */
+/**
+ * Returns the container in the path if the request is listed in {@link ANSWERED}; otherwise
+ * undefined.
+ */
 export function readContainer(method: string, target: string): string | undefined {
   const found = containerRequest(target);
   return found && ANSWERED.has(`${method} ${found.what}`) ? found.container : undefined;
@@ -77,7 +80,7 @@ function containerRequest(target: string): { container: string; what: string } |
 }
 
 /**
- * Reads an exec request for a container on another node; undefined for all other requests. The id
+ * Parses an exec request for a container on another node; undefined for all other requests. The id
  * in the path consists of the engine's exec id and the task's id, so that every manager knows where
  * the command runs.
  */

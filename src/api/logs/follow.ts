@@ -13,7 +13,7 @@ import type { Gathering } from "./task_log.ts";
 const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 30_000;
 
-/** New lines of one task; the task's stream waits until they are taken. */
+/** New lines of one task; reading from the task pauses until these lines are consumed. */
 interface Waiting {
   readonly lines: readonly LogLine[];
   readonly taken: () => void;
@@ -29,7 +29,8 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
   const { backend, selection, query, seen, failures, signal } = gathering;
   const waiting: Waiting[] = [];
   /**
-   * Tasks whose log is being read, and tasks whose log has ended. Removed tasks leave both sets.
+   * Tasks whose log is being read, and tasks whose log has ended. A removed task is deleted from
+   * both sets.
    */
   const reading = new Set<string>();
   const ended = new Set<string>();

@@ -1,8 +1,8 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 
 /**
- * Length of the header of Docker's frames, which combine two streams in one. The header has a byte
- * for the stream, three zeros, and the payload's length in big-endian order.
+ * Length of a frame header. Docker uses frames to multiplex stdout and stderr into one stream. The
+ * header has a byte for the stream, three zeros, and the payload's length in big-endian order.
  */
 export const HEAD_BYTES = 8;
 /** The engine splits messages at 16 KiB, so a much longer frame is malformed. */
@@ -21,7 +21,7 @@ export interface LogFrame {
 }
 
 /**
- * Yields the same bytes in chunks that end where a frame ends.
+ * Yields the bytes of `body`, re-chunked so that every chunk ends on a frame boundary.
  * @throws FleetError invalid for malformed frames
  */
 async function* wholeFrames(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -40,7 +40,10 @@ async function* wholeFrames(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
   }
 }
 
-/** Passes a framed log on unchanged. If it fails before its end, a last frame says why. */
+/**
+ * Passes a framed log on unchanged. If reading the log fails, appends a final frame with the
+ * reason.
+ */
 export async function* withReason(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
     yield* wholeFrames(body);

@@ -47,8 +47,8 @@ async function* history(gathering: Gathering): AsyncGenerator<Uint8Array> {
   const { query, seen, signal } = gathering;
   const tasks = (await withContainers(gathering)).slice(0, MAX_TASKS);
   for (const { ID } of tasks) seen.set(ID, "");
-  // With a `tail` of 0, each task's last line is read but not shown, because following starts after
-  // this line.
+  // With a `tail` of 0, each task's last line is read but not shown, because `follow` needs this
+  // line as its starting point.
   const tail = query.tail === undefined ? undefined : Math.max(1, query.tail);
   const all = noting(
     merged(

@@ -6,7 +6,7 @@ import type { LogFrame } from "./frames.ts";
 export interface LogLine {
   readonly task: Task;
   readonly stream: number;
-  /** RFC 3339 with nanoseconds and fixed width, so that sorting the texts sorts the times. */
+  /** RFC 3339 with nanoseconds and fixed width, so that string order equals time order. */
   readonly time: string;
   /** What the task's log driver adds to the line, as `key=value,…`; mostly empty. */
   readonly details: Uint8Array;
@@ -35,8 +35,8 @@ const TIME = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?Z$/;
 const TIME_BYTES = "2026-01-01T00:00:00.000000000Z".length;
 
 /**
- * Splits a message with a timestamp, as the engine sends it on request, into its parts. With
- * `hasDetails`, the log driver's details and a space follow the timestamp.
+ * Parses a log message that the engine has prefixed with a timestamp. With `hasDetails`, the log
+ * driver's details and a space follow the timestamp.
  */
 export function lineOf(task: Task, { stream, payload }: LogFrame, hasDetails = false): LogLine {
   const end = payload.subarray(0, LONGEST_TIME).indexOf(SPACE);
@@ -77,7 +77,8 @@ function lineBytes(line: LogLine, format: LineFormat, details: Map<Task, Uint8Ar
 }
 
 /**
- * Length of a line's details, with the comma before the log driver's part and the space at the end.
+ * Length of a line's details in bytes, including the comma before the log driver's details and the
+ * trailing space.
  */
 function detailsBytes({ task, details }: LogLine, known: Map<Task, Uint8Array>): number {
   return detailsOf(task, known).length + (details.length > 0 ? details.length + 1 : 0) + 1;
@@ -132,8 +133,8 @@ function piece(
 }
 
 /**
- * The nanosecond after `time`, as `seconds.nanoseconds` for the engine, so that the last line is
- * not repeated.
+ * Returns `time` plus one nanosecond, in the engine's format `seconds.nanoseconds`. Resuming from
+ * this time avoids repeating the last line.
  */
 export function after(time: string): string {
   const ms = Date.parse(time);
@@ -183,7 +184,7 @@ export async function* merged(sources: readonly LineSource[]): LineSource {
 
 interface Head {
   readonly source: LineSource;
-  /** Undefined at the end. */
+  /** The current batch; undefined once the source is exhausted. */
   lines: readonly LogLine[] | undefined;
   at: number;
 }

@@ -31,7 +31,7 @@ export interface LogSelection {
 
 /** Maximum number of task logs that one request reads concurrently. */
 export const MAX_TASKS = 1_024;
-/** Limit for the engine's error message when there is no log. */
+/** Maximum size of the error response that is read when the engine returns no log. */
 const MAX_REFUSAL_BYTES = 64 * 1024;
 
 /** The state of one request while its tasks' logs are read. */
@@ -40,7 +40,7 @@ export interface Gathering {
   readonly selection: LogSelection;
   readonly query: LogQuery;
   readonly signal: AbortSignal;
-  /** The time of each task's last line; an empty text for a task without lines. */
+  /** The time of each task's last line; an empty string for a task without lines. */
   readonly seen: Map<string, string>;
   /** Why a task's log could not be read, by task. */
   readonly failures: Map<string, string>;
@@ -52,7 +52,10 @@ export async function withContainers({ backend, selection }: Gathering): Promise
   return value.filter((task) => task.NodeID && task.Status.ContainerStatus?.ContainerID);
 }
 
-/** The log lines of one task. If the log cannot be read, they end, and `failures` says why. */
+/**
+ * The log lines of one task. If the log cannot be read, the generator ends and records the reason
+ * in `failures`.
+ */
 export async function* linesOf(
   { backend, failures }: Gathering,
   task: Task,
@@ -61,8 +64,8 @@ export async function* linesOf(
 ): LineSource {
   // Use the task's TTY setting, not the service's: the service may have changed since.
   const terminal = task.Spec.ContainerSpec?.TTY ?? false;
-  // Do not request details for a TTY log. Its long lines are parsed by the engine's fixed chunk
-  // length, which the details would change.
+  // Do not request details for a TTY log. Parsing its long lines relies on the engine's fixed chunk
+  // length, and the details would change that length.
   const hasDetails = query.details && !terminal;
   const params = new URLSearchParams({
     stdout: query.stdout ? "1" : "0",

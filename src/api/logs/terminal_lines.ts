@@ -1,9 +1,7 @@
 import { joined, STDOUT } from "./frames.ts";
 import type { LogFrame } from "./frames.ts";
 
-/**
- * The engine splits text without a newline after this many bytes, and adds a time to each piece.
- */
+/** The engine splits a long line into pieces of this many bytes, each with its own timestamp. */
 const PIECE_BYTES = 16 * 1024;
 /** Longer lines are passed on in parts. */
 const MAX_LINE_BYTES = 1024 * 1024;
@@ -16,9 +14,9 @@ const LONGEST_TIME = 40;
 const ascii = new TextDecoder("latin1");
 
 /**
- * Splits a terminal's log, which has no frames, into messages with their times. The engine is asked
- * for timestamps, so each message begins with one. A last line without newline is returned when the
- * log ends.
+ * Splits a terminal's log, which has no frames, into messages with their timestamps. The engine is
+ * asked for timestamps, so each message begins with one. A last line without newline is returned
+ * when the log ends.
  */
 export async function* readTerminalLines(
   body: AsyncIterable<Uint8Array>,
@@ -53,7 +51,7 @@ export async function* readTerminalLines(
   if (rest.length > 0) yield messagesOf(rest).map((payload) => ({ stream: STDOUT, payload }));
 }
 
-/** Splits a long line into the engine's messages; each of them begins with a time. */
+/** Splits a long line into the engine's messages; each of them begins with a timestamp. */
 function messagesOf(line: Uint8Array): Uint8Array[] {
   const messages: Uint8Array[] = [];
   for (let at = 0; at < line.length;) {

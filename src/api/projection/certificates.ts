@@ -3,7 +3,7 @@ import { timeMs } from "../../model/meta.ts";
 import { nodeName } from "../../model/node.ts";
 import type { View } from "../../model/view.ts";
 
-/** Maximum number of nodes to name in warnings. A final sentence gives the number of the others. */
+/** Maximum number of nodes to name in warnings. A final sentence says how many more there are. */
 const MAX_NAMED = 5;
 
 /**

@@ -9,7 +9,7 @@ import { withoutEmpty } from "./task_spec.ts";
 
 type Json = Record<string, unknown>;
 
-/** A network as part of a task's attachment. */
+/** A network in the format that Docker uses inside a task's network attachment. */
 export function networkJson(network: Network): Record<string, unknown> {
   const { Driver, IPAMOptions, ...spec } = network.Spec;
   return {
@@ -29,7 +29,10 @@ export function networkJson(network: Network): Record<string, unknown> {
   };
 }
 
-/** Docker names the fields `Range` and `Configs` inside a task, unlike in the network routes. */
+/**
+ * Inside a task, Docker calls these fields `Range` and `Configs`. The network routes use different
+ * names.
+ */
 function ipamJson({ Driver, Options, Config }: IPAMOptions, driver?: object): Json {
   return withoutEmpty({
     Driver: driver ?? withoutEmpty({ Name: Driver || "default", Options: Options ?? {} }),

@@ -5,8 +5,8 @@ import type { ManagerState } from "../backend.ts";
 import { withoutEmpty } from "./task_spec.ts";
 
 /**
- * A node as Docker's API shows it. Managers include raft's status. The certificate's expiry is an
- * addition of fleet.
+ * A node as Docker's API shows it. For a manager, the result includes its raft status. The
+ * certificate's expiry is a fleet extension.
  */
 export function nodeJson(
   node: Node,

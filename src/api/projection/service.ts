@@ -51,8 +51,8 @@ export function serviceJson(service: Service): Json {
 }
 
 /**
- * The last runs of a scheduled service and the time of the next run, which Docker's API does not
- * have. The expression is empty for a job whose schedule was removed.
+ * The last runs of a scheduled service and the time of its next run. These are fleet extensions to
+ * Docker's API. The expression is empty for a job whose schedule was removed.
  */
 function scheduleJson({ Spec, Schedule: status }: Service): Json {
   if (!status) return {};
@@ -117,7 +117,9 @@ export function serviceStatus(view: View, service: Service): Json {
   };
 }
 
-/** Whether the task's node is not down: the last report of a node that is down is outdated. */
+/**
+ * False if the task's node is down, because the task status that it last reported is then stale.
+ */
 function onLiveNode(view: View, task: Task): boolean {
   return view.get("node", task.NodeID ?? "")?.Status.State !== "down";
 }

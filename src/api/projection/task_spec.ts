@@ -82,7 +82,7 @@ function isEmpty(value: unknown): boolean {
   return Object.keys(value).length === 0;
 }
 
-/** Removes a duration of 0, because Docker's answers omit it. */
+/** Removes a duration field if it is 0, because Docker's responses omit it in that case. */
 export function withoutZero<T extends object>(config: T, field: keyof T): Partial<T> {
   if (config[field] !== 0) return config;
   const { [field]: _, ...rest } = config;

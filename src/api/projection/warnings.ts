@@ -4,15 +4,18 @@ import { toleranceSentence } from "../tolerance.ts";
 import { certificateWarnings } from "./certificates.ts";
 
 /**
- * Maximum number of networks to name in warnings. A final sentence gives the number of the others.
+ * Maximum number of networks to name in warnings. A final sentence says how many more there are.
  */
 const MAX_NAMED = 5;
 /** How long the count of used addresses is cached: counting them needs a pass over all tasks. */
 const COUNTED_FOR_MS = 10_000;
 
-/** Problems of the cluster that its owner should see without asking. */
+/** Cluster problems that are shown to the owner unprompted. */
 export interface Warnings {
-  /** Sentences without the prefix `WARNING:`. `voters` and `reachable` are numbers of managers. */
+  /**
+   * Returns the warnings, without a `WARNING:` prefix. `voters` and `reachable` are the numbers of
+   * voting and of reachable managers.
+   */
   sentences(view: View, voters: number, reachable: number, nowMs: number): string[];
 }
 
@@ -34,8 +37,8 @@ export function clusterWarnings(): Warnings {
 }
 
 /**
- * Warns of an even number of managers; Docker only warns of two. Four managers tolerate only one
- * failure, the same as three, so the fourth just adds a machine that can fail.
+ * Warns of an even number of managers; Docker only warns when there are exactly two. Four managers
+ * tolerate only one failure, the same as three, so the fourth just adds a machine that can fail.
  */
 function managerWarnings(voters: number, reachable: number): string[] {
   return voters > 0 && voters % 2 === 0 ? [toleranceSentence(voters, reachable)] : [];

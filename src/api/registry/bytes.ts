@@ -1,7 +1,7 @@
 import { inOnePiece } from "../../base/one_piece.ts";
 import { FleetError } from "../../base/errors.ts";
 
-/** Size of the chunks for a reader that brings no buffer of its own. */
+/** Chunk size for a reader that does not supply its own buffer. */
 const DEFAULT_READ_BYTES = 64 * 1024;
 
 export function bodyOf(request: Request): AsyncIterable<Uint8Array> {
@@ -22,8 +22,8 @@ export async function* upTo(
 }
 
 /**
- * A response body that copies the pieces into its reader's buffer. So `bytes` can reuse its own
- * buffer, and a reader that does the same transfers a layer without allocating memory.
+ * A response body that copies the pieces into its reader's buffer. This lets `bytes` reuse its own
+ * buffer. If the reader reuses its buffer too, a layer is transferred without allocating memory.
  */
 export function byteStream(bytes: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
   const pieces = bytes[Symbol.asyncIterator]();
@@ -40,7 +40,7 @@ export function byteStream(bytes: AsyncIterable<Uint8Array>): ReadableStream<Uin
         }
         rest = value;
       }
-      // There is no request if the reader has cancelled the stream in the meantime.
+      // `byobRequest` is null if the reader has cancelled the stream in the meantime.
       const request = controller.byobRequest;
       if (!request?.view) return;
       const { buffer, byteOffset, byteLength } = request.view;
@@ -53,7 +53,10 @@ export function byteStream(bytes: AsyncIterable<Uint8Array>): ReadableStream<Uin
   });
 }
 
-/** All bytes at once. @throws FleetError invalid when there are more than `maxBytes` */
+/**
+ * Collects all bytes into one array.
+ * @throws FleetError invalid when there are more than `maxBytes`
+ */
 export async function whole(
   bytes: AsyncIterable<Uint8Array>,
   maxBytes: number,

@@ -7,7 +7,10 @@ import { storeManifest } from "./manifests.ts";
 import type { RegistryParts } from "./ports.ts";
 import { append } from "./uploads.ts";
 
-/** Layers of one image that are packed at the same time. Each needs a process of some 60 MiB. */
+/**
+ * Maximum number of an image's layers to pack concurrently. Each layer needs its own process, which
+ * uses about 60 MiB of memory.
+ */
 const MAX_PACKING = 3;
 const MANIFEST_TYPE = "application/vnd.docker.distribution.manifest.v2+json";
 const CONFIG_TYPE = "application/vnd.docker.container.image.v1+json";
@@ -20,9 +23,9 @@ interface Target {
 
 /**
  * Answers `POST /v2/NAME/import/TAG`, fleet's addition to the registry protocol. It has the same
- * effect as `docker push` of this image on this node, but is faster. The response has the format of
- * {@link resultLines}. After an error of the kind `unimplemented`, the client should let the engine
- * push the image.
+ * effect as running `docker push` for this image on this node, but is faster. The response has the
+ * format of {@link resultLines}. After an error of the kind `unimplemented`, the client should let
+ * the engine push the image.
  */
 export function importImage(
   parts: RegistryParts,

@@ -93,7 +93,8 @@ class MissingFileError extends FleetError {
 
 /**
  * Fetches the manifest's missing files from other nodes. This node can lack files, because the
- * engine skips uploading those that any node already has. Returns the image's blobs and manifests.
+ * engine does not upload a file that already exists on some node. Returns the image's blobs and
+ * manifests.
  * @throws MissingFileError if a file exists on no node
  */
 async function collect(

@@ -1,6 +1,6 @@
 import { isDigest } from "../../model/image.ts";
 
-/** The subject of a request to the registry. */
+/** The resource that a registry request refers to. */
 export type RegistryPath =
   | { readonly kind: "base" }
   | { readonly kind: "blob"; readonly name: string; readonly digest: string }
@@ -15,7 +15,7 @@ const TAG = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/;
 const UPLOAD = /^[0-9a-f-]{36}$/;
 const MAX_NAME = 255;
 
-/** Reads a path of the registry's protocol; undefined for any other path. */
+/** Parses a URL path of the registry protocol; undefined for any other path. */
 export function registryPath(path: string): RegistryPath | undefined {
   if (path === "/v2/" || path === "/v2") return { kind: "base" };
   const [, name = "", rest = ""] =

@@ -1,7 +1,7 @@
 import type { FoundImage, PushedImage } from "../../model/image.ts";
 import type { LocalImage } from "../../model/local_image.ts";
 
-/** The files of images on this node. */
+/** The image files stored on this node. */
 export interface ImageFiles {
   size(digest: string): Promise<number | undefined>;
   /** Each piece is only valid until the next one is requested. */
@@ -20,12 +20,15 @@ export interface ImageFiles {
  * throw a FleetError.
  */
 export interface ClusterImages {
-  /** The image with a tag or digest. */
+  /** Finds an image by its name and a tag or digest. */
   find(name: string, reference: string, signal: AbortSignal): Promise<FoundImage | undefined>;
   tags(name: string, signal: AbortSignal): Promise<readonly string[]>;
   /** Size of a file that another node has. */
   size(digest: string, signal: AbortSignal): Promise<number | undefined>;
-  /** A file from a node that has it. Each piece is only valid until the next one is requested. */
+  /**
+   * Streams a file from a node that stores it. Each piece is only valid until the next one is
+   * requested.
+   */
   read(digest: string, offset: number, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /**
    * Makes another node copy an upload while this node still receives it. Never fails, because

@@ -9,8 +9,8 @@ import type { RegistryParts } from "./ports.ts";
 import { beginUpload, continueUpload } from "./uploads.ts";
 
 /**
- * The registry's protocol (version 2), through which this node's engine pushes images into the
- * cluster and pulls them. Files that this node lacks come from the nodes that have them.
+ * Serves the registry protocol (version 2), which this node's engine uses to push images to the
+ * cluster and to pull them. Files that this node lacks are fetched from other nodes.
  */
 export function registryApp(parts: RegistryParts): Hono {
   const app = new Hono();

@@ -21,7 +21,9 @@ async function* stream(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   yield bytes;
 }
 
-/** A node with files in memory, in a cluster where `others` has files of other nodes. */
+/**
+ * Creates a fake node that stores its files in memory. `others` holds the files of the other nodes.
+ */
 function world(image?: LocalImage) {
   const own = new Map<string, Uint8Array<ArrayBuffer>>();
   const others = new Map<string, Uint8Array<ArrayBuffer>>();
@@ -207,7 +209,9 @@ Deno.test("missing images and unknown paths are refused", async () => {
   assert.equal((await ask("POST", "/v2/web/manifests/1")).status, 405);
 });
 
-/** An image whose layers are texts. Packing the layer "broken" fails after its first bytes. */
+/**
+ * An image whose layers are plain strings. Packing the layer "broken" fails after its first bytes.
+ */
 async function localImage(texts: readonly string[], knownAs: Record<string, string[]> = {}) {
   const remembered: Record<string, string> = {};
   const layers = texts.map((text): LocalLayer => ({

@@ -4,8 +4,8 @@ import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";
 
 /**
- * Uploads above this size are copied to another node while they arrive. Smaller files are quick to
- * copy, so that is done after the push.
+ * Uploads above this size are copied to another node while they are still arriving. Smaller files
+ * are quick to copy, so they are copied after the push.
  */
 const EARLY_BYTES = 8 * 1024 * 1024;
 const MAX_EARLY_MS = 60 * 60_000;
@@ -35,7 +35,7 @@ export async function beginUpload(
     : await endUpload(parts, request, { name, id }, digest);
 }
 
-/** Answers a request about an upload that has begun. */
+/** Answers a request about an upload in progress. */
 export async function continueUpload(
   parts: RegistryParts,
   request: Request,
@@ -83,8 +83,8 @@ async function endUpload(
 }
 
 /**
- * Adds bytes to an upload, and returns its new size. A large upload is copied to other nodes while it
- * arrives.
+ * Adds bytes to an upload, and returns its new size. A large upload is copied to other nodes while
+ * it is still arriving.
  */
 export async function append(
   { files, cluster }: RegistryParts,

@@ -3,11 +3,12 @@ import { FleetError } from "../../../base/errors.ts";
 import { checkPassphrase } from "../../../model/passphrase.ts";
 import type { Backend } from "../../backend.ts";
 
-/** The request's header with the passphrase, as base64 of its UTF-8 text. */
+/** The request header that carries the passphrase, encoded as UTF-8 and then as base64. */
 const PASSPHRASE_HEADER = "fleet-passphrase";
 
 /**
- * Routes under /fleet/ that create a backup of the cluster's state, inspect one, and restore it.
+ * Routes under /fleet/ that create a backup of the cluster's state, inspect a backup, and restore
+ * from a backup.
  */
 export function backupRoutes(app: Hono, backend: Backend): void {
   app.post("/fleet/backup", async (c) => {

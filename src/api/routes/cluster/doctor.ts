@@ -8,14 +8,14 @@ import { compareStates } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
 
-/** Connects to a port and returns `open`, or why it is not. */
+/** Connects to a port. Returns `open`, or the reason why the connection failed. */
 export type ProbePort = (
   address: string,
   port: number,
   signal: AbortSignal,
 ) => Promise<"open" | "refused" | "silent" | "unreachable">;
 
-/** Connections that are tried at the same time. */
+/** Maximum number of concurrent connection attempts. */
 const PARALLEL = 32;
 /** Maximum number of node/port pairs to test. The response says how many were skipped. */
 const MAX_CELLS = 5_000;
@@ -37,7 +37,7 @@ interface Cell {
   readonly port: PublishedPort;
 }
 
-/** Tests every published port on every node, from this manager's node, and explains failures. */
+/** Connects from this manager to every published port on every node, and explains any failures. */
 export function doctorRoutes(app: Hono, backend: Backend, probe: ProbePort): void {
   app.get("/fleet/doctor/ingress", async (c) => {
     const { value } = await backend.read(gather, c.req.raw.signal);
@@ -106,7 +106,7 @@ function isWanted({ Spec }: Service): boolean {
 }
 
 /**
- * The result of testing a port on a node. Besides `open`:
+ * The result of testing a port on a node. The values other than `open` mean:
  * - `failed`: the user must act.
  * - `idle`: nothing answers, as expected, because no task should serve the port on this node.
  * - `untried`: the port is not TCP, so it cannot be tested. Its node reports no problem, or only a
@@ -147,7 +147,7 @@ async function look(
     );
   }
   const told = ofPort ?? ofNode;
-  // A missing answer to a datagram proves nothing, so the node's own report decides.
+  // An unanswered datagram proves nothing, so rely on the node's own report instead.
   if (protocol !== "tcp") {
     if (told && (told !== ofPort || !isIpv6Only(told))) return verdict("failed", told);
     return verdict("untried", told ?? `${protocol}: no problem is known; not tried`);

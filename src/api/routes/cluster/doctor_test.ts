@@ -6,7 +6,10 @@ import { doctorRoutes } from "./doctor.ts";
 
 type Row = { Service: string; State: string; OK: boolean; Reason: string };
 
-/** Tests one node with these problems and services; every connection returns `probed`. */
+/**
+ * Runs the port check on a single node that has these problems and services. Every connection
+ * attempt returns `probed`.
+ */
 async function ask(
   problems: string[],
   services: readonly { name: string; port: object; replicas?: number; tasksOn?: string[] }[],

@@ -51,8 +51,8 @@ export function systemRoutes(
 }
 
 /**
- * The engine's `info` with the cluster's section. The cluster's warnings are added to the engine's,
- * because Docker's client prints only that list.
+ * Adds the cluster's section to the engine's `info`. The cluster's warnings are added to the
+ * engine's, because Docker's client prints only that list.
  */
 export function infoWithWarnings(
   info: Readonly<Record<string, unknown>>,

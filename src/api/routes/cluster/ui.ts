@@ -9,15 +9,15 @@ import { bodyOf } from "../query.ts";
 
 /** Creates links that log in to the dashboard. */
 export interface UiLinks {
-  /** The dashboard's address for browsers, which contains no login. */
+  /** The dashboard's URL for browsers, without any login credentials. */
   readonly url: string;
   create(role: UiRole, user: string, continued?: Continued, account?: LinkedAccount): string;
 }
 
 /**
- * `POST /fleet/ui/links` creates links to the dashboard. A user of the socket may choose any role,
- * because the socket already gives all rights. A person with an account gets a link that logs in to
- * this account.
+ * `POST /fleet/ui/links` creates links to the dashboard. A client on the Unix socket may choose any
+ * role, because access to the socket already grants all rights. A person with an account gets a
+ * link that logs in to this account.
  */
 export function uiRoutes(
   app: Hono,

@@ -6,7 +6,7 @@ import type { AttachedPlace, Backend } from "../../backend.ts";
 import { passOn, targetOf } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 
-/** Limit for the cluster networks that one container can be created on. */
+/** Maximum number of cluster networks that a container can be attached to at creation. */
 const MAX_NETWORKS = 32;
 
 interface FoundNetwork {
@@ -221,9 +221,10 @@ function settings(
   return {
     ...endpoint,
     // An internal network must not become the default gateway if the container has another network.
-    // The cluster cannot tell whether it has one, because it does not see the engine's own
-    // networks. So always set a low priority, unless the user chose one (clients send 0 for "not
-    // set"). Engines before 28 ignore the priority, and choose the network whose name sorts first.
+    // The cluster cannot tell whether there is another network, because it does not see the
+    // engine's own networks. So always set a low priority, unless the user chose one (clients send
+    // 0 for "not set"). Engines before 28 ignore the priority, and choose the network whose name
+    // sorts first.
     ...(internal ? { GwPriority: endpoint["GwPriority"] || INTERNAL_PRIORITY } : {}),
     IPAMConfig: { ...endpoint.IPAMConfig, IPv4Address: address },
     ...(mac ? { MacAddress: mac } : {}),
@@ -254,8 +255,8 @@ async function withWarnings(response: Response, warnings: readonly string[]): Pr
 }
 
 /**
- * The request, changed so that the container gets the addresses that the cluster assigned, and only
- * fleet's name server.
+ * Rewrites the request so that the container gets the addresses assigned by the cluster, and uses
+ * only fleet's name server.
  */
 function placed(
   body: ContainerBody,
@@ -286,8 +287,8 @@ function placed(
     HostConfig: {
       ...body.HostConfig,
       ...(mode === undefined ? {} : { NetworkMode: mode }),
-      // Only fleet's name server is set, so that names of the cluster come first; it asks the
-      // container's own servers for all other names.
+      // Only fleet's name server is set, so that names in the cluster take precedence. It forwards
+      // queries for all other names to the container's own name servers.
       Dns: dns,
     },
     NetworkingConfig: { EndpointsConfig: endpoints as Record<string, EndpointConfig> },

@@ -43,7 +43,7 @@ Deno.test("a MAC address that the user chose is replaced, with a warning", async
   ) {
     const { asked, said } = await create({ HostConfig, ...choice });
     deepStrictEqual(said, { Id: "c1", Warnings: ["swap", warning] });
-    // The engine refuses a container-wide address that differs from the network's.
+    // The engine refuses a container-wide MAC address that differs from the endpoint's.
     strictEqual("MacAddress" in asked, false);
     deepStrictEqual(asked["NetworkingConfig"], {
       EndpointsConfig: { back: { MacAddress: MAC, IPAMConfig: { IPv4Address: "10.0.0.9" } } },
@@ -117,7 +117,7 @@ Deno.test("an attachment that could not be released ends with the next connect o
   const app = new Hono();
   attachmentRoutes(app, backend, (target, { method }) => {
     if (method === "GET") return Promise.resolve(Response.json({ Id: "c1", Name: "/web" }));
-    // While the engine refuses to connect the container, the cluster loses its leader.
+    // The cluster loses its leader just as the engine refuses to connect the container.
     if (isRefused && target.endsWith("/connect")) hasLeader = false;
     return Promise.resolve(Response.json({}, { status: isRefused ? 403 : 200 }));
   });

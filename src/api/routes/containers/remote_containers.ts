@@ -57,8 +57,8 @@ export async function findRemoteTask(
 }
 
 /**
- * Whether a reference can be a task's container: it is an id, or contains a dot like the names of
- * tasks.
+ * Whether `reference` could refer to a task's container. It must be an id, or contain a dot as task
+ * names do.
  */
 const mayBeTasks = (reference: string) => SHORTEST_ID.test(reference) || reference.includes(".");
 

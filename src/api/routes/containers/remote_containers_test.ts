@@ -8,7 +8,10 @@ import { findRemoteTask } from "./remote_containers.ts";
 const HERE = "a".repeat(64);
 const FAR = "b".repeat(64);
 
-/** Two nodes. The first gets the requests; the second reports `claims` as its tasks' containers. */
+/**
+ * Creates a two-node cluster. The first node receives the requests; the second reports `claims` as
+ * its tasks' containers.
+ */
 function cluster(...claims: string[]) {
   const fake = new FakeCluster();
   fake.fill({ nodes: 2, services: 1, tasks: 2 * claims.length });
@@ -82,7 +85,7 @@ Deno.test("requests about a container of this node do not wait for the managers"
     return backend.read(look);
   };
   const counted = { ...backend, read } as Backend;
-  // `web.1.x` is a container of this node with a name like a task's.
+  // `web.1.x` is a local container whose name looks like a task name.
   const named: EngineFetch = (target, init) =>
     target.includes("web.1.x") ? Promise.resolve(new Response("{}")) : engine(target, init);
   for (const reference of [HERE, HERE.slice(0, 12), "web.1.x", "mine"]) {

@@ -7,8 +7,9 @@ import { exchangedContainer, remoteExec } from "../../front/route_choice.ts";
 import { findRemoteTask } from "./remote_containers.ts";
 
 /**
- * Opens a connection to another node's engine for a request about a task's container there: attach,
- * cp, and commands that `exec` started. Undefined for requests that this node answers.
+ * Opens a connection to another node's engine if the request concerns a task's container on that
+ * node. This covers attach, cp, and commands started by `exec`. Returns undefined for requests that
+ * this node handles itself.
  */
 export async function remoteExchange(
   backend: Backend,

@@ -10,8 +10,8 @@ interface ListedContainer {
 }
 
 /**
- * Serves `docker ps --filter is-task=…`. The engine counts only containers of its own Swarm as
- * tasks, so fleet selects the containers of its tasks by their label.
+ * Serves `docker ps --filter is-task=…`. The engine treats only the containers of its own Swarm
+ * mode as tasks, so fleet filters by the task label instead.
  */
 export function taskContainerRoute(app: Hono, engine: EngineFetch): void {
   app.get("/containers/json", async (c) => {

@@ -64,7 +64,7 @@ function settings(view: View) {
 }
 
 /**
- * Asks a node's proxy to check an addition to the proxy's configuration.
+ * Asks a node's proxy to validate the user's custom HAProxy configuration.
  * @throws FleetError invalid with HAProxy's reason, conflict if no proxy runs
  */
 async function checkConfig(backend: Backend, config: string, signal: AbortSignal): Promise<void> {

@@ -45,7 +45,7 @@ export function imageRoutes(app: Hono, backend: Backend): void {
         await backend.call("image.remove", { id: image.ID, force: false }, c.req.raw.signal);
         Removed.push(image);
       } catch (error) {
-        // Skip an image that was removed or that a service began to need in the meantime.
+        // Skip the image if, in the meantime, it was removed or a service started to use it.
         if (!["not-found", "conflict"].includes(kindOf(error))) throw error;
       }
     }

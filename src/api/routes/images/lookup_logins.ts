@@ -1,7 +1,10 @@
 import { loginInHeader } from "../../../model/registry_login.ts";
 import type { Backend } from "../../backend.ts";
 
-/** The logins with which a registry is asked for an image's digest, as headers X-Registry-Auth. */
+/**
+ * The logins to try when looking up an image's digest in a registry. Each is a value of the header
+ * X-Registry-Auth.
+ */
 export interface LookupLogins {
   /** The login that came with the request or the service; it can be empty or expired. */
   readonly given: string | undefined;
@@ -21,8 +24,9 @@ export function lookupLogins(
 }
 
 /**
- * Asks with the given login, and with the cluster's login if that fails, in the order of a pull.
- * Every failure counts, because engines answer a refused login with status 401, 403 or 500.
+ * Tries the given login first, and then the cluster's login, in the same order as a pull does. Any
+ * failure triggers the second attempt, because engines report a refused login with status 401, 403
+ * or 500.
  */
 export async function askWithLogins(
   image: string,

@@ -13,7 +13,8 @@ const LoginBody = obj({ Server: str, Username: opt(str), Password: opt(str), Hel
 
 /**
  * Routes under /fleet/registries for the cluster's registry logins, and Docker's route
- * `/distribution/{image}/json`, which uses the cluster's login if the client sends none that works.
+ * `/distribution/{image}/json`, which uses the cluster's login if the client's login is missing or
+ * fails.
  */
 export function registryRoutes(app: Hono, backend: Backend, engine: EngineFetch): void {
   app.get(
