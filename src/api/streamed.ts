@@ -2,7 +2,7 @@ import type { Context } from "hono";
 
 /** The client that reads a streamed response. */
 export interface Reader {
-  /** Aborts when the client has left. */
+  /** Aborts when the client disconnects. */
   readonly signal: AbortSignal;
   /** Streams `source`, which is only read as fast as the client reads. */
   body(source: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array>;

@@ -1,6 +1,6 @@
 /** A range of IPv4 or IPv6 addresses. */
 export interface Range {
-  /** Bits of an address: 32 for IPv4, 128 for IPv6. */
+  /** Address length in bits: 32 for IPv4, 128 for IPv6. */
   readonly width: number;
   readonly prefix: bigint;
   readonly length: number;

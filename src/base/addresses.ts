@@ -1,13 +1,13 @@
 import { FleetError } from "./errors.ts";
 
-/** An address and a port; IPv6 without brackets. */
+/** An address and a port. An IPv6 address is stored without brackets. */
 export interface HostPort {
   readonly host: string;
   readonly port: number;
 }
 
 /**
- * Splits `host[:port]`, with an IPv6 address in brackets when a port follows.
+ * Splits `host[:port]`, where an IPv6 address must be in brackets if a port follows.
  * @throws FleetError invalid, naming the text
  */
 export function parseHostPort(text: string, defaultPort: number): HostPort {
@@ -35,7 +35,7 @@ export function formatHostPort({ host, port }: HostPort): string {
 
 /**
  * Whether `text` is a literal IPv4 address. Leading zeros are refused: addresses are compared as
- * texts, and some programs read such a number as octal.
+ * strings, and some programs read such a number as octal.
  */
 export function isIPv4(text: string): boolean {
   const parts = text.split(".");
@@ -44,8 +44,8 @@ export function isIPv4(text: string): boolean {
 }
 
 /**
- * Whether `text` is a literal IPv4 address, or looks like an IPv6 address: only its characters are
- * checked.
+ * Whether `text` is a literal IPv4 address, or looks like an IPv6 address. For IPv6, only the set
+ * of characters is checked, not the structure.
  */
 export function isIP(text: string): boolean {
   return isIPv4(text) || (text.includes(":") && /^[0-9a-fA-F:.]+$/.test(text));

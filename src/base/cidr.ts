@@ -40,7 +40,7 @@ export interface Cidr {
   readonly length: number;
 }
 
-/** The range of `a.b.c.d/n`, host bits ignored; undefined for anything malformed. */
+/** Parses `a.b.c.d/n` into a range, ignoring the host bits; undefined for anything malformed. */
 export function parseCidr(text: string): Cidr | undefined {
   const [address = "", bits = "", ...more] = text.split("/");
   const value = ipv4ToInt(address);

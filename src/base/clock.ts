@@ -1,6 +1,6 @@
 /**
- * Time as a parameter, so that tests can control it. The real clock is in `src/adapters/host/`, the
- * virtual one in `tests/sim/`.
+ * An injectable source of time, so that tests can control it. The real clock is in
+ * `src/adapters/host/`, the virtual one in `tests/sim/`.
  */
 export interface Clock {
   /** Wall clock, milliseconds since 1970. May jump. */

@@ -26,8 +26,8 @@ export function connectedUser(client: Address, server: Address): number | undefi
 }
 
 /**
- * The user id of the client's end of a connection, from the text of the kernel's table of
- * connections. The table's columns are: number, local address, remote address, state, queues,
+ * Looks up the id of the user who owns the client's socket. `table` is the text of the kernel's
+ * connection table. The table's columns are: number, local address, remote address, state, queues,
  * timer, retries, user id. The client's socket is the row whose local address is `client`.
  */
 export function userIn(table: string, client: Address, server: Address): number | undefined {
@@ -40,8 +40,8 @@ export function userIn(table: string, client: Address, server: Address): number 
 }
 
 /**
- * The form of addresses in the table: hexadecimal, with each group of four bytes in little-endian
- * order. The only supported IPv6 address is `::1`.
+ * Formats an address as in the kernel's table: hexadecimal, with each group of four bytes in
+ * little-endian order. The only supported IPv6 address is `::1`.
  */
 function kernelAddress({ hostname, port }: Address): string | undefined {
   const hex = (value: number, digits: number) =>

@@ -14,8 +14,8 @@ export async function writeAll(to: Duplex, bytes: Uint8Array): Promise<void> {
 }
 
 /**
- * Copies the bytes of `from` to `to` until `from` ends, then ends `to` as well. Each write is
- * awaited, so a slow receiver slows the sender down.
+ * Copies bytes until `from` reaches the end of its stream, then closes `to` for writing. Each write
+ * is awaited, so a slow receiver slows the sender down.
  */
 export async function pump(from: Duplex, to: Duplex): Promise<void> {
   const buffer = new Uint8Array(BUFFER);

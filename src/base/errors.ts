@@ -8,7 +8,7 @@ export type ErrorKind =
   | "invalid"
   /** No such object: 404. */
   | "not-found"
-  /** The name is taken, or the state forbids it: 409. */
+  /** The name is taken, or the current state does not allow the operation: 409. */
   | "conflict"
   /** The object changed since the caller read it: 500 with Docker's error message. */
   | "out-of-sequence"

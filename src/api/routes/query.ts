@@ -8,13 +8,19 @@ import type { GenericSchema } from "valibot";
 import { targetOf } from "../engine_fetch.ts";
 import { compareVersions } from "../engine_words.ts";
 
-/** A boolean parameter that Docker reads loosely: empty, 0, no, false and none are false. */
+/**
+ * Parses a boolean parameter leniently, as Docker does. An empty value, `0`, `no`, `false` and
+ * `none` mean false; anything else means true.
+ */
 export function looseBoolean(context: Context, name: string): boolean {
   const value = (context.req.query(name) ?? "").trim().toLowerCase();
   return !["", "0", "no", "false", "none"].includes(value);
 }
 
-/** A boolean parameter, false by default. @throws FleetError invalid for other text */
+/**
+ * Parses a boolean parameter, which defaults to false.
+ * @throws FleetError invalid if the value is not a boolean
+ */
 export function strictBoolean(context: Context, name: string): boolean {
   const value = context.req.query(name);
   if (value === undefined || value === "") return false;
@@ -125,7 +131,7 @@ const LABELS: ReadonlySet<string> = new Set(["label", "node.label"]);
 
 /**
  * Whether an object passes the filters: every key must match. One matching value per key is enough,
- * except for labels, where all values must match. Keys without a test are ignored.
+ * except for labels, where all values must match. Keys that have no test function are ignored.
  */
 export function passes<T>(
   object: T,

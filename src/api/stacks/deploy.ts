@@ -14,7 +14,7 @@ import { idsIn } from "./refusals.ts";
 import { keepFile, versionsOf } from "./versions.ts";
 
 /**
- * Sends a request to the API as the user of the current request.
+ * Calls the API on behalf of the user who sent the current request.
  * @throws FleetError with the API's message
  */
 export type Ask = <T>(method: string, path: string, body?: unknown) => Promise<T>;
@@ -120,7 +120,7 @@ async function applyFile(
     const path = `/${kind}s/${current!.ID}/update?version=${current!.Version.Index}`;
     await ask("POST", path, { Name: name, Labels });
   } else if (step === "rotate") {
-    // Update only other services here: the deployment itself updates those in `own` later.
+    // Exclude the services in `own` from the rotation: the deployment itself updates them later.
     const path = `/fleet/${kind}s/${current!.ID}/rotate?version=${current!.Version.Index}`;
     await ask("POST", path, { ...data, Labels, Except: own });
   }

@@ -29,9 +29,9 @@ export interface PreparedStack {
   readonly plan: StackPlan;
   readonly files: readonly PlannedFile[];
   readonly notes: readonly string[];
-  /** Why the API cannot deploy the stack, in sentences; for example, a secret is missing. */
+  /** One message for each reason why the API cannot deploy the stack, such as a missing secret. */
   readonly missing: readonly string[];
-  /** The changes that the person may not make, in sentences. */
+  /** One message for each change that the person may not make. */
   readonly refused: readonly string[];
 }
 
@@ -43,7 +43,7 @@ export interface ShownPlan {
 }
 
 /**
- * The changes that deploying a compose file as `stack` would make; nothing is changed.
+ * A dry run: returns the changes that would result from deploying a compose file as `stack`.
  * @throws FleetError invalid, usually with line and column
  */
 export async function stackPlan(
@@ -65,8 +65,9 @@ export async function stackPlan(
 }
 
 /**
- * Compares a compose file with the cluster. Files and variables of the user's machine are not
- * available here, so secrets and configs that are read from them must already exist in the cluster.
+ * Compares a compose file with the cluster. Files and environment variables on the user's machine
+ * are not available here, so secrets and configs that are read from them must already exist in the
+ * cluster.
  * @throws FleetError invalid, usually with line and column
  */
 export async function prepareStack(
@@ -117,8 +118,8 @@ function missingObjects(view: View, { files, externalNetworks, services }: Desir
 }
 
 /**
- * One message for each image that should be in the cluster's own registry but is not, such as the
- * image of a service with `build:`.
+ * One message for each image that is missing from the cluster's own registry. For example, a
+ * service with `build:` expects its image there.
  */
 function missingImages(view: View, { services }: StackPlan): string[] {
   const imageOf = (spec?: ServiceSpec) => spec?.TaskTemplate?.ContainerSpec?.Image ?? "";

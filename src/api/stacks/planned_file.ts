@@ -14,7 +14,7 @@ export interface PlannedFile extends FileRequest {
   readonly current?: { readonly ID: string; readonly Version: { readonly Index: number } };
 }
 
-/** Compares a secret or config with the cluster; `person` is the account that asks. */
+/** Compares a secret or config with the one in the cluster. `person` is the requesting user. */
 export function plannedFile(view: View, file: FileRequest, person?: Person): PlannedFile {
   const current = view.byName(file.kind, file.name);
   if (!current) return { ...file, step: "create" };

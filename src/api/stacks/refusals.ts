@@ -11,8 +11,8 @@ import { checkChange } from "../access/changes.ts";
 import type { PlannedFile } from "./planned_file.ts";
 
 /**
- * The changes of a deployment that a person may not make, in sentences. Checking them first
- * prevents a deployment that stops half-way. The managers check each change again.
+ * Returns one message for each change in a deployment that the person may not make. Checking up
+ * front keeps a deployment from stopping halfway. The managers check each change again.
  */
 export function refusalsOf(
   view: View,
@@ -55,7 +55,9 @@ export function refusalsOf(
   return [...found];
 }
 
-/** The ids of the secrets and configs that services name; "" for those that do not exist. */
+/**
+ * The ids of the secrets and configs that the services refer to; "" for those that do not exist.
+ */
 export function idsIn(view: View, specs: readonly ServiceSpec[]): ResolvedReferences {
   const uses = specs.map(referencesOf);
   const ids = (kind: "secret" | "config") =>

@@ -26,7 +26,10 @@ import { encoded } from "./planned_file.ts";
  * configs, and a config's name has at most 64 characters.
  */
 const MAX_NAME = 44;
-/** Attempts to store a file. A concurrent deployment can take the same version number. */
+/**
+ * Maximum number of attempts to store a file. An attempt fails if a concurrent deployment takes the
+ * same version number.
+ */
 const MAX_ATTEMPTS = 10;
 
 /** A compose file that a stack was deployed from. */

@@ -32,7 +32,7 @@ import type { WebSocketUpgrade } from "./terminal.ts";
 import { openTunnel } from "./tunnel.ts";
 import { usageOf } from "./usage.ts";
 
-/** A file of the page, already compressed. */
+/** A static file of the dashboard, already compressed. */
 export interface UiAsset {
   readonly type: string;
   readonly gzip: Uint8Array;
@@ -46,7 +46,7 @@ export interface UiOptions {
   readonly random: Random;
   /** Whether browsers use https. */
   readonly secure: boolean;
-  /** Finds a file of the page by its path without the leading slash, such as `index.html`. */
+  /** Finds a static file by its path without the leading slash, such as `index.html`. */
   readonly asset: (path: string) => UiAsset | undefined;
   /** The agent's API for one user, with the rights of their account if they have one. */
   readonly api: (user: string, person?: Person) => (request: Request) => Promise<Response>;
@@ -200,7 +200,7 @@ export function createUi(options: UiOptions): {
       if (person) noteRefusedRequest(own, person, { method: c.req.method, path }, error);
       throw error;
     }
-    // Pass on the registry login that a program sends for an image.
+    // Pass on the registry login header, which an API client can send for a private image.
     const login = c.req.header(REGISTRY_LOGIN);
     const sent = login === undefined ? {} : { [REGISTRY_LOGIN]: login };
     const response = await options.api(userOf(session), session.person)(

@@ -1,6 +1,9 @@
 import { FleetError } from "../../base/errors.ts";
 
-/** Limit for bodies that the page sends to the agent's API, such as a service or a compose file. */
+/**
+ * Maximum size of a request body (a service spec or a compose file, for example) that the page
+ * sends to the agent's API.
+ */
 const MAX_BODY_BYTES = 2 * 1024 * 1024;
 
 /** The request's body as text. @throws FleetError invalid when it is longer than `maxBytes` */

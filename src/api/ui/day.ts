@@ -9,14 +9,17 @@ const MAX_ANSWER_BYTES = 256 * 1024;
 /** The maximum number of nodes to query for one service. */
 const MAX_NODES = 64;
 
-/** The resources that a node used over the last day. @throws FleetError if it does not answer */
+/**
+ * A node's resource usage over the last day.
+ * @throws FleetError if the node does not answer
+ */
 export function dayOfNode(backend: Backend, nodeId: string, signal: AbortSignal) {
   return ask(backend, nodeId, "day", signal);
 }
 
 /**
- * The resources that a service used over the last day, summed over at most `MAX_NODES` nodes that
- * have or had its tasks. Nodes that do not answer are left out.
+ * A service's resource usage over the last day, summed over the nodes that run or ran its tasks (at
+ * most `MAX_NODES`). Nodes that do not answer are left out.
  */
 export async function dayOfService(
   backend: Backend,

@@ -2,11 +2,11 @@ import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { FeedReader, LiveFeed } from "./live_feed.ts";
 
-/** Limit for open streams, so that idle ones cannot use up the memory. */
+/** Maximum number of open streams, so that idle streams cannot exhaust memory. */
 export const MAX_STREAMS = 256;
 /**
- * The most bytes buffered for a slow reader. Beyond this limit, the stream is closed and the reader
- * must start over.
+ * Maximum number of bytes buffered for a slow reader. Beyond this limit, the stream is closed and
+ * the reader must start over.
  */
 const MAX_WAITING_BYTES = 4 * 1024 * 1024;
 /** How often a heartbeat is sent; proxies close silent connections. */
@@ -18,14 +18,17 @@ export interface EventStreamOptions {
   readonly clock: Clock;
   /** The reader's last position in the feed. */
   readonly from: string;
-  /** Called regularly: whether the reader's session still exists. */
+  /** Polled to check whether the reader's session still exists. */
   readonly valid: () => boolean;
   readonly signal: AbortSignal;
 }
 
 /**
- * The feed as server-sent events: `change` with an id to continue from, `beat` as a heartbeat,
- * `expired` when the session has ended, and `again` when the reader must load a new snapshot.
+ * Streams the feed as server-sent events. The event types are:
+ * - `change`: a change, with an id from which the reader can resume.
+ * - `beat`: a heartbeat.
+ * - `expired`: the session has ended.
+ * - `again`: the reader must load a new snapshot.
  */
 export function eventStream(options: EventStreamOptions): Response {
   const { feed, clock, from, valid, signal } = options;

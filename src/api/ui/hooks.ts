@@ -4,11 +4,11 @@ import { asActor } from "../actor.ts";
 import type { Backend } from "../backend.ts";
 import { bodyText } from "./body.ts";
 
-/** The body of a push lists all changed files, so it can be long. */
+/** The body of a push webhook lists all changed files, so it can be long. */
 const MAX_BODY_BYTES = 5 * 1024 * 1024;
 /**
- * The most request bodies that are read concurrently. The limit is needed because anybody who knows
- * a repository's name can send a webhook.
+ * Maximum number of request bodies to read concurrently. The limit is needed because anybody who
+ * knows a repository's name can send a webhook.
  */
 const MAX_BODIES = 8;
 const BODY_MS = 10_000;
@@ -21,7 +21,7 @@ const HASH = { name: "HMAC", hash: "SHA-256" } as const;
  * Handles a webhook from the server of a Git repository. The webhook only makes the leader check
  * the repository now. A repeated request does no harm, because the deployed files come from the
  * repository and not from the webhook.
- * @throws FleetError forbidden without the repository's secret
+ * @throws FleetError forbidden if the request is not authenticated with the repository's secret
  */
 export async function heardHook(backend: Backend, name: string, request: Request): Promise<void> {
   const { value } = await backend.read((view) => ({
@@ -42,7 +42,8 @@ async function isSigned(request: Request, secret: string): Promise<boolean> {
   const { headers } = request;
   const raw = Uint8Array.fromBase64(secret);
   const key = await crypto.subtle.importKey("raw", raw, HASH, false, ["sign", "verify"]);
-  // GitLab sends the secret itself. Comparing hashes takes the same time for every wrong secret.
+  // GitLab sends the secret itself. Compare hashes, so that timing reveals nothing about the
+  // secret.
   const token = headers.get("x-gitlab-token");
   if (token !== null) {
     const given = await crypto.subtle.sign(HASH, key, new TextEncoder().encode(token));

@@ -11,14 +11,17 @@ import type { Batch, ClusterRow, Rows, RowTable } from "./rows.ts";
  * task changes into one message.
  */
 const GATHER_MS = 50;
-/** Batches that are kept for readers that reconnect: the last 25 seconds in a busy cluster. */
+/**
+ * Number of batches kept for readers that reconnect. In a busy cluster, they cover the last 25
+ * seconds.
+ */
 const MAX_BATCHES = 512;
 /**
  * How often the managers' Raft status is polled while there are readers. The status is not in the
  * store, so the feed is not notified when it changes.
  */
 const CLUSTER_LOOK_MS = 500;
-/** The maximum number of points in a service's history, and of services that have a history. */
+/** The maximum number of points per service history, and the maximum number of histories. */
 const MAX_POINTS = 720;
 const MAX_HISTORIES = 2_000;
 
@@ -215,7 +218,7 @@ export class LiveFeed {
   }
 
   /**
-   * Keeps the newest state of the managers, and publishes it if it has changed. The first state
+   * Stores the newest state of the managers, and publishes it if it has changed. The first state
    * needs no message, because readers get it with their snapshot.
    */
   #takeCluster(cluster: ClusterRow): void {

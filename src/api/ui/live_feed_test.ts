@@ -13,7 +13,10 @@ Deno.test("a page that opens during a short loss of a node learns that the node 
   let silentNodes: readonly string[] = [];
   backend.managersHeard = () => Promise.resolve({ ...heard, silentNodes });
   const feed = new LiveFeed(backend, clock, "e");
-  /** Opens a page. Its view of the managers begins with a snapshot and follows the changes. */
+  /**
+   * Opens a page. The page loads the managers' state from a snapshot, and then applies the feed's
+   * changes.
+   */
   const open = async () => {
     const snapshot = await feed.snapshot();
     const page: { cluster: ClusterRow } = { cluster: snapshot.cluster };

@@ -74,7 +74,7 @@ export class LogIn {
     return this.#open(now, session);
   }
 
-  /** Resumes on this manager a session that was started on another. */
+  /** Resumes a session that was started on another manager. */
   #continue(user: User, session: string, link: Link): UiSession {
     if (!hasSession(user, session, this.#options.nowMs())) throw ended();
     return this.#open(user, session, link);

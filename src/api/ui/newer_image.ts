@@ -1,16 +1,16 @@
 import type { Backend } from "../backend.ts";
 
-/** How long a registry's answer is reused: some registries count these requests as pulls. */
+/** How long a registry's answer is cached: some registries count these requests as pulls. */
 const KEPT_MS = 60 * 60_000;
 const MAX_KEPT = 500;
 const MAX_SEEN = 50;
-/** How long a check of all services skips an image whose registry did not answer. */
+/** If a registry does not answer, the check of all services skips the image for this long. */
 const SILENT_MS = 10 * 60_000;
 /** Limits when checking all services: the total number of images, and concurrent lookups. */
 const MAX_ASKED = 100;
 const AT_ONCE = 4;
 const TIMEOUT_MS = 15_000;
-/** An image with a tag, pinned to the tag's digest at the time of the deployment. */
+/** Matches `name:tag@digest`: an image pinned to the digest that its tag had at deployment. */
 const PINNED = /^(.+:[^:@/]+)@(sha256:[0-9a-f]{64})$/;
 
 interface Known {
@@ -51,8 +51,8 @@ export class NewerImages {
     const [, image, digest = ""] = PINNED.exec(used) ?? [];
     if (image === undefined) return {};
     const newest = this.#kept(image, digest) ?? await this.#ask(image, [digest], api, signal);
-    // Name the image that was checked: the service may have been updated while the registry was
-    // asked.
+    // Return the name of the image that was checked, because the service may have been updated
+    // during the registry lookup.
     return newest === undefined || newest === digest ? {} : { image };
   }
 

@@ -6,7 +6,7 @@ import type { Backend } from "../backend.ts";
 import { answerOfNode } from "../node_answer.ts";
 import type { Continued, UiRole } from "./sessions.ts";
 
-/** Another manager's dashboard. `url` is a link that logs in to it, or only its address. */
+/** Another manager's dashboard. `url` is either a login link or the dashboard's plain address. */
 export interface OtherDashboard {
   readonly name: string;
   readonly url: string;
@@ -26,14 +26,14 @@ type Login =
 
 const TIMEOUT_MS = 2_000;
 const MAX_ANSWER_BYTES = 4_096;
-/** How long the addresses of the other dashboards are reused. */
+/** How long the addresses of the other dashboards are cached. */
 const KNOWN_MS = 60_000;
 /**
  * How long the page waits for the addresses of the other dashboards. Without them, the page works
- * but cannot move to another manager.
+ * but cannot fail over to another manager.
  */
 const PATIENCE_MS = 300;
-/** Limit for the managers that are asked; a cluster has three, five or seven. */
+/** Maximum number of managers to query; a cluster has three, five or seven. */
 const MAX_ASKED = 9;
 
 /**

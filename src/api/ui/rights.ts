@@ -29,8 +29,8 @@ export function checkForwarded({ role, person }: UiSession, method: string, path
 }
 
 /**
- * Refuses a plan to people who may not deploy the stack, because a plan reveals whether a secret
- * has a given value.
+ * Checks that the user may see a stack's deployment plan. This requires the right to deploy the
+ * stack, because a plan reveals whether a secret has a given value.
  * @throws FleetError forbidden
  */
 export function checkPlan({ role, person }: UiSession, stack: string): void {

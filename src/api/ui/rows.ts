@@ -79,7 +79,7 @@ export interface TaskRow {
   readonly node: string;
   readonly state: string;
   readonly desired: string;
-  /** Why the task failed or waits, worded as in `service ps`. */
+  /** Why the task failed or is still waiting, worded as in `service ps`. */
   readonly error: string;
   readonly message: string;
   readonly since: number;
@@ -171,7 +171,7 @@ export const ROW_TABLES: readonly RowTable[] = [
   "certificate",
 ];
 
-/** The state of the managers, as a sentence and for each manager. */
+/** The state of the managers: a one-sentence summary, and the status of each manager. */
 export interface ClusterRow {
   readonly id: string;
   readonly self: string;
@@ -357,7 +357,7 @@ function cut(sentence: string | undefined): string {
   return (sentence ?? "").slice(0, MAX_SENTENCE);
 }
 
-/** The image name without the digest, which people do not read. */
+/** The image name without the digest, which is of no use to human readers. */
 function imageName(image: string | undefined): string {
   return (image ?? "").replace(/@sha256:[0-9a-f]+$/, "");
 }

@@ -6,7 +6,7 @@ const MAX_IDS = 4;
 /** Separates the ids in a cookie; no id contains it. */
 const SEPARATOR = ".";
 
-/** Over TLS, the prefix `__Host-` makes browsers refuse this cookie from any other host. */
+/** Over TLS, the prefix `__Host-` prevents any other host from setting this cookie. */
 function cookieName(secure: boolean): string {
   return secure ? "__Host-fleet-session" : "fleet-session";
 }

@@ -38,8 +38,8 @@ interface SessionOptions {
 }
 
 /**
- * The size limit for login requests, which are unauthenticated. They only contain a link, a name
- * and password, or a sign-on provider's response.
+ * The size limit for login requests, which are unauthenticated. They only contain one of these: a
+ * link, a user name with a password, or a sign-on provider's response.
  */
 const MAX_LOG_IN_BYTES = 8_192;
 /**
@@ -50,7 +50,10 @@ const COOKIE_ALONE =
   "the cookie alone opens nothing: send the header x-fleet-csrf with every request, with the value of csrf from " +
   "the answer to POST /session; in a browser, log in again with a link of fleet ui";
 
-/** The routes that begin and end sessions, and the guard of all routes that need a session. */
+/**
+ * The routes that begin and end sessions, and the middleware that guards all routes that need a
+ * session.
+ */
 export function sessionRoutes(app: Hono<Variables>, options: SessionOptions): void {
   const { backend, sessions, clock, passwords, signOn, secure } = options;
   const logIn = new LogIn({ backend, sessions, passwords, nowMs: () => clock.now() });
@@ -94,7 +97,7 @@ export function sessionRoutes(app: Hono<Variables>, options: SessionOptions): vo
     c.header("set-cookie", sessionCookie(session, othersIn(c), { secure, nowMs: clock.now() }));
     return c.json(about(session));
   });
-  /** The ways to log in that the login page offers. */
+  /** Lists the login methods that the login page should offer. */
   app.get("/log-in", async (c) => {
     const { value: passwords } = await backend.read((view) =>
       [...view.all("user")].some(({ Password }) => Password !== undefined)
@@ -170,7 +173,7 @@ function textsIn(body: string): Texts {
       );
     }
   } catch {
-    // Invalid JSON gets the error below.
+    // Invalid JSON falls through to the error below.
   }
   throw new FleetError("invalid", "a link is needed, or a name with a password");
 }

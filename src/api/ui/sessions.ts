@@ -9,7 +9,10 @@ export type UiRole = "read-only" | "operator";
 export interface UiSession {
   readonly id: string;
   readonly role: UiRole;
-  /** The user who requested the link, as the audit log names them, or the person's name. */
+  /**
+   * The user who requested the link, as the audit log names them. For a person with an account,
+   * this is the account name.
+   */
   readonly user: string;
   /**
    * The person's account and session in the cluster. Absent if the session began with a link from
@@ -27,7 +30,7 @@ export interface UiSession {
 
 /** The session on another manager that a link continues. */
 export interface Continued {
-  /** Identifies the session; a new link replaces the last one for the same session. */
+  /** Identifies the session; a new link replaces the previous link for the same session. */
   readonly key: string;
   /** When the session on the other manager ends. The new session does not last longer. */
   readonly untilMs: number;
@@ -56,10 +59,9 @@ const MAX_SESSIONS = 256;
 const SECRET_BYTES = 32;
 
 /**
- * The links and sessions of this manager's dashboard. A user of the agent's socket requests a link,
- * which works once and expires soon. Opening the link begins a session, and so does the login of a
- * person with an account. Links and sessions exist only in this process's memory, so a restart ends
- * them.
+ * The links and sessions of this manager's dashboard. A client of the agent's socket can request a
+ * short-lived, single-use login link. A session begins when someone opens such a link, or logs in
+ * to an account. Links and sessions exist only in this process's memory, so a restart ends them.
  */
 export class UiSessions {
   readonly #clock: Clock;
@@ -132,7 +134,10 @@ export class UiSessions {
     return session;
   }
 
-  /** The session of a cookie; undefined when the cookie is forged or the session has ended. */
+  /**
+   * Finds the session for an id from a cookie; undefined when the cookie is forged or the session
+   * has ended.
+   */
   find(id: string | undefined): UiSession | undefined {
     const session = id === undefined ? undefined : this.#sessions.get(id);
     if (!session || session.expiresAtMs > this.#clock.now()) return session;

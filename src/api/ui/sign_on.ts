@@ -8,7 +8,10 @@ import type { Backend } from "../backend.ts";
 
 type Claims = Readonly<Record<string, unknown>>;
 
-/** Speaks OpenID Connect with the provider; `Begun` is the data that it needs to finish a login. */
+/**
+ * An OpenID Connect client for the provider. `Begun` is the data that the client keeps between the
+ * start and the end of a login.
+ */
 export interface SignOnProvider<Begun = unknown> {
   begin(
     signOn: SignOn,
@@ -33,7 +36,7 @@ const ACTOR = "single sign-on";
 /** The maximum length of an account name. */
 const MAX_NAME = 64;
 
-/** Logs in people who come from the provider of single sign-on, and finds their accounts. */
+/** Logs people in through the single sign-on provider, and finds their accounts. */
 export class SignOns<Begun> {
   readonly #backend: Backend;
   readonly #clock: Clock;
@@ -52,8 +55,8 @@ export class SignOns<Begun> {
   }
 
   /**
-   * Begins a login. Returns the address of the provider's page, and the state that the provider's
-   * answer must contain.
+   * Begins a login. Returns the address of the provider's page, and the `state` value that the
+   * provider's callback must contain.
    */
   async begin(redirectUri: string): Promise<{ readonly url: string; readonly state: string }> {
     const { url, state, begun } = await this.#provider.begin(await this.#settings(), redirectUri);
@@ -67,7 +70,7 @@ export class SignOns<Begun> {
   }
 
   /**
-   * The account of a person who came back from the provider.
+   * Finishes a login when the provider redirects the person back, and returns their account.
    * @throws FleetError unauthorized if the login is unknown or took too long, forbidden if the
    * person gets no account
    */
@@ -94,7 +97,7 @@ export class SignOns<Begun> {
 
   /**
    * The person's account. An account that an administrator created is returned unchanged. Any other
-   * account is created, updated or disabled by the provider's rules.
+   * account is created, updated or disabled according to the rules in the sign-on settings.
    * @throws FleetError forbidden if neither an administrator nor a rule gives the person a role
    */
   async #accountOf(signOn: SignOn, claims: Claims, signal: AbortSignal): Promise<User> {
@@ -155,7 +158,7 @@ function userOf(view: View, { Issuer: issuer }: SignOn, claims: Claims): User | 
 }
 
 function confirmedAddress(claims: Claims): string {
-  // Some providers write this boolean as a text.
+  // Some providers send this boolean as a string.
   const isConfirmed = String(claims["email_verified"]) === "true";
   return isConfirmed ? text(claims["email"]).toLowerCase() : "";
 }

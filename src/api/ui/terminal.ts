@@ -13,9 +13,14 @@ export type WebSocketUpgrade = (
   options: { protocol: string },
 ) => { socket: WebSocket; response: Response };
 
-/** The most input messages queued for the node. Beyond this limit, the terminal is closed. */
+/**
+ * Maximum number of input messages queued for the node. Beyond this limit, the terminal is closed.
+ */
 const MAX_WAITING = 1_024;
-/** The most bytes buffered for the browser. Beyond this limit, the command's output is paused. */
+/**
+ * Maximum number of bytes buffered for the browser. Beyond this limit, the command's output is
+ * paused.
+ */
 const MAX_BUFFERED = 1024 * 1024;
 const BUFFERED_LOOK_MS = 20;
 const MAX_TERMINALS = 64;
@@ -124,7 +129,7 @@ function decodeMessage(data: unknown): TerminalInput | undefined {
   }
 }
 
-/** Typed input and window sizes that have not been sent to the node yet. */
+/** Keystrokes and window size changes that have not been sent to the node yet. */
 class InputQueue implements AsyncIterable<TerminalInput> {
   readonly #items: TerminalInput[] = [];
   #wake: () => void = () => {};

@@ -5,11 +5,11 @@ import type { WebSocketUpgrade } from "./terminal.ts";
 
 /** The maximum number of concurrent tunnels. */
 const MAX_TUNNELS = 512;
-/** The most bytes buffered for the browser. Beyond this limit, the response is paused. */
+/** Maximum number of bytes buffered for the browser. Beyond this limit, the response is paused. */
 const MAX_BUFFERED = 256 * 1024;
 const BUFFERED_LOOK_MS = 20;
 /**
- * How often a heartbeat is sent, so that the page notices when the connection was cut but not
+ * How often a heartbeat is sent, so that the page notices a connection that has died without being
  * closed.
  */
 const BEAT_MS = 5_000;
@@ -32,7 +32,7 @@ export function openTunnel(
     readonly protocol: string;
     readonly clock: Clock;
     readonly upgrade: WebSocketUpgrade;
-    /** Called regularly: whether the reader's session still exists. */
+    /** Polled to check whether the reader's session still exists. */
     readonly valid: () => boolean;
     readonly answer: (path: string, signal: AbortSignal) => Promise<Response>;
   },

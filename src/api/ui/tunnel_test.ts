@@ -13,8 +13,8 @@ const Socket = WebSocket as unknown as new (
 ) => WebSocket;
 
 /**
- * A dashboard on a port of this machine, whose API answers with `text`. With `follow=1` in the URL,
- * the answer then stays open until the reader leaves.
+ * Starts a dashboard on a local port. Its API answers with `text`. With `follow=1` in the URL, the
+ * answer then stays open until the reader leaves.
  */
 async function serve(text: string) {
   const sessions = new UiSessions(realClock, new SeededRandom(1));
@@ -62,7 +62,7 @@ async function serve(text: string) {
   const cookie = logIn.headers.get("set-cookie")!.split(";")[0]!;
   return {
     left: left.promise,
-    /** All messages until the socket closes, or until `enough` returns true. */
+    /** Collects all messages until the socket closes, or until `enough` returns true. */
     read: async (path: string, secret = csrf, enough = (_: readonly string[]) => false) => {
       const socket = new Socket(
         `${url.replace("http", "ws")}/live/tunnel?path=${encodeURIComponent(path)}`,

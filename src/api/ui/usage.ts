@@ -2,7 +2,7 @@ import { textOf } from "../../base/http/answer.ts";
 import type { Backend } from "../backend.ts";
 import { answerOfNode } from "../node_answer.ts";
 
-/** The resources that a node's tasks use, as its engine measures them over a second. */
+/** The resource usage of a node's tasks, measured by the node's engine over one second. */
 export interface Usage {
   /** Running tasks on the node. */
   readonly tasks: number;
@@ -13,10 +13,13 @@ export interface Usage {
   readonly memory: number;
 }
 
-/** The most containers measured for one request. Each keeps the engine busy for a second. */
+/**
+ * Maximum number of containers to measure per request. Each measurement keeps the engine busy for a
+ * second.
+ */
 const MAX_ASKED = 64;
 const TIMEOUT_MS = 8_000;
-/** The limit for one container's statistics; they usually have a few thousand bytes. */
+/** Maximum size of one container's statistics, which are usually a few kilobytes. */
 const MAX_STATS_BYTES = 256 * 1024;
 
 /** The fields of the engine's statistics that are used here. */

@@ -89,7 +89,7 @@ async function* bodyOf(
       if (chunks?.over || left === 0) return;
       const count = await connection.read(buffer);
       if (count === null) {
-        // Without chunks or a length, the answer ends with the connection.
+        // Without chunks or a length, the answer ends when the connection closes.
         if (!chunks && left === Infinity) return;
         throw cut();
       }

@@ -13,15 +13,18 @@ export type HttpHeaders = readonly (readonly [string, string])[];
  */
 export type OpenRequest = (method: string, path: string, headers: HttpHeaders) => Promise<Duplex>;
 
-/** Input for a terminal: typed bytes, or a new window size. */
+/** Input for a terminal: keystrokes, or a new window size. */
 export type TerminalInput =
   | { readonly data: Uint8Array }
   | { readonly columns: number; readonly rows: number };
 
-/** Limit for an answer, which contains an exec id or an error message. */
+/** Maximum size of the engine's response, which only contains an exec id or an error message. */
 const MAX_ANSWER_BYTES = 64 * 1024;
 
-/** Creates an exec instance in a container. `body` is the request of Docker's API, as JSON. */
+/**
+ * Creates an exec instance in a container. `body` is the JSON request body that Docker's API
+ * expects.
+ */
 export async function createExec(
   open: OpenRequest,
   body: string,
@@ -32,8 +35,8 @@ export async function createExec(
 }
 
 /**
- * Runs a command in a terminal in a container, and returns the terminal's output. The request that
- * starts the command keeps its connection, which then carries the terminal's input and output.
+ * Runs a command in a terminal in a container, and returns the terminal's output. The connection of
+ * the start request stays open, and then carries the terminal's input and output.
  * @throws FleetError invalid without a command, unavailable with the engine's message
  */
 export async function runInTerminal(

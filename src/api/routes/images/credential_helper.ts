@@ -9,9 +9,9 @@ const ANSWER_TIMEOUT_MS = 5_000;
 const MAX_ANSWER_BYTES = 1_000;
 
 /**
- * Checks that each manager has a credential helper, because any manager can become the leader.
- * Managers that do not answer are skipped. A malformed helper name is not checked here, because the
- * control method rejects it.
+ * Checks that the credential helper is installed on every manager, because any manager can become
+ * the leader. Managers that do not answer are skipped. A malformed helper name is not checked here,
+ * because the control method rejects it.
  * @throws FleetError conflict, naming the managers without the program
  */
 export async function checkHelper(

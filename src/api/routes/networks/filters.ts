@@ -28,9 +28,9 @@ export function passesFilters(
 }
 
 /**
- * Whether `pattern` matches a part of the text. Docker accepts any regular expression here. fleet
- * supports only what scripts use, `^`, `$`, `.` and `.*`: a more complex expression could block
- * this manager for ever.
+ * Whether `pattern` matches anywhere in the text. Docker accepts any regular expression here. fleet
+ * supports only the syntax that scripts use (`^`, `$`, `.` and `.*`), because a more complex
+ * expression could block this manager for ever.
  */
 function isPart(text: string, pattern: string): boolean {
   const [start, end] = [pattern.startsWith("^"), pattern.endsWith("$")];

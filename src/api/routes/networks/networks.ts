@@ -81,8 +81,8 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     const spec = specOf(request);
     const { value: taken } = await backend.read((view) => view.byName("network", name));
     // Refuse the name if the local engine already has its own network of that name: the engine
-    // needs the name for its part of the cluster network. If the engine does not answer, create the
-    // network anyway, since other nodes can still use it.
+    // needs the name for the local network that backs the cluster network. If the engine does not
+    // answer, create the network anyway, since other nodes can still use it.
     if (taken || await isEngines(c, engine, name).catch(() => false)) throw isTaken();
     const { id, warning } = await backend.call("network.create", { spec }, c.req.raw.signal);
     return c.json({ Id: id, Warning: warning }, 201);
@@ -117,8 +117,8 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     const reference = c.req.param("id");
     const found = await clusterNetwork(c, backend, reference);
     if (!found) {
-      // Do not let the engine remove this node's part of a cluster network. The agent removes the
-      // part when the cluster no longer has the network.
+      // Do not let the engine remove a local network that backs a cluster network. The agent
+      // removes the local network once the cluster network is gone.
       if (await isLeftover(c, engine, reference)) {
         requireManager(backend);
         throw new FleetError("not-found", `network ${reference} not found`);
@@ -144,7 +144,7 @@ function isManager(backend: Backend): boolean {
 /** @throws FleetError unavailable if this node is not a manager */
 function requireManager(backend: Backend): void {
   if (isManager(backend)) return;
-  // Called only because it throws a more specific error for some states of this node.
+  // The result is unused: in some node states, this call throws a more specific error.
   backend.managerState();
   throw new FleetError(
     "unavailable",
@@ -153,8 +153,8 @@ function requireManager(backend: Backend): void {
 }
 
 /**
- * A cluster network by id, name, or the beginning of its id; undefined when there is none, and on a
- * worker.
+ * Finds a cluster network by id, name or id prefix. Returns undefined if there is no match, and
+ * always on a worker.
  */
 async function clusterNetwork(
   context: Context,
@@ -169,7 +169,7 @@ async function clusterNetwork(
   return value;
 }
 
-/** The engine's network that is this node's part of the cluster network `id`, if there is one. */
+/** The engine network that backs the cluster network `id` on this node, if there is one. */
 async function localPart(
   context: Context,
   engine: EngineFetch,
@@ -194,7 +194,7 @@ async function isEngines(context: Context, engine: EngineFetch, name: string): P
   return response.ok && Name === name && Labels?.[NETWORK_LABEL] === undefined;
 }
 
-/** Whether the engine has this network only as this node's part of a cluster network. */
+/** Whether this engine network exists only to back a cluster network on this node. */
 async function isLeftover(
   context: Context,
   engine: EngineFetch,

@@ -109,7 +109,7 @@ async function removeUnused(
       await backend.call("network.remove", { id: ID }, signal);
       removed.push(Spec.Name ?? ID);
     } catch (error) {
-      // Skip a network that was used or removed in the meantime.
+      // Skip a network that has come into use or was removed in the meantime.
       if (!(error instanceof FleetError) || !["invalid", "not-found"].includes(error.kind)) {
         throw error;
       }
@@ -131,8 +131,8 @@ function chooser(
 }
 
 /**
- * Reads the time of an `until` filter, as Docker does: a duration before now, seconds since 1970,
- * or a date. Returns milliseconds since 1970.
+ * Parses the value of an `until` filter as Docker does. The value is a duration before now, seconds
+ * since 1970, or a date. Returns milliseconds since 1970.
  */
 function momentOf(text: string, nowMs: number): number {
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text) * 1000;

@@ -26,8 +26,9 @@ const BRIDGE_NAME = "com.docker.network.bridge.name";
 const INGRESS = "ingress";
 
 /**
- * The cluster networks that exist in this worker's engine. As in Docker, a worker does not know the
- * others. Each is backed by an engine network whose label `label` holds the cluster network's id.
+ * The cluster networks that exist in this worker's engine. As in Docker, a worker knows of no other
+ * cluster networks. Each network is backed by an engine network, which stores the cluster network's
+ * id in the label named by `label`.
  */
 export class WorkerNetworks {
   readonly #engine: EngineFetch;
@@ -43,7 +44,8 @@ export class WorkerNetworks {
     filters: ReadonlyMap<string, readonly string[]>,
   ): Promise<Record<string, unknown>[]> {
     const networks = (await this.#parts(context)).map((part) => this.#network(part));
-    // The managers send a worker only the networks that it needs, so all count as used.
+    // The managers send a worker only the networks that it needs, so all of them are treated as in
+    // use.
     return networks.filter((network) => passesFilters(network, filters, () => true))
       .map(networkResource);
   }
@@ -72,7 +74,7 @@ export class WorkerNetworks {
     return [];
   }
 
-  /** The cluster network, with the fields that the engine knows. */
+  /** Reconstructs a cluster network from the fields of the engine network that backs it. */
   #network({ Name, Created, Internal, Labels, Options, IPAM }: LocalPart): Network {
     const vni = /\d+$/.exec(Options?.[BRIDGE_NAME] ?? "")?.[0];
     const created = Created ?? "";

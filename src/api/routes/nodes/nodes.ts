@@ -12,8 +12,8 @@ import { lookUp } from "../lookup.ts";
 import { bodyOf, filtersOf, labelMatches, looseBoolean, passes, versionOf } from "../query.ts";
 
 /**
- * Answers with one or more nodes. Without a majority of the managers, the stored states of other
- * nodes are out of date: ready nodes are shown as unknown, and unreachable managers as down.
+ * Answers with one or more nodes. If the managers have no quorum, the stored states of other nodes
+ * are stale. In that case, ready nodes are shown as unknown, and unreachable managers as down.
  */
 async function readNodes(
   context: Context,

@@ -24,7 +24,7 @@ const RepoBody = obj({
   Token: opt(str),
   Key: opt(str),
   AgeKey: opt(str),
-  /** Whether to create a secret for webhooks from the repository's server. */
+  /** Whether to create a secret that authenticates webhooks from the Git server. */
   Hook: opt(bool),
 });
 const LookBody = obj({ All: opt(bool), Approved: opt(str), Stacks: opt(list(str)) });

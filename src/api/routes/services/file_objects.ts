@@ -34,7 +34,7 @@ const RotateBody = obj({ Data: str, Labels: opt(labels), Except: opt(list(str)) 
 const CompareBody = obj({ Data: str });
 
 /**
- * Removes line ends from the base64 text in `Data`. Invalid base64 is refused with Docker's error
+ * Removes line breaks from the base64 text in `Data`. Invalid base64 is refused with Docker's error
  * message, which Swarmpit relies on: it sends plain text first, and retries with base64 when it
  * sees that message.
  * @throws FleetError invalid

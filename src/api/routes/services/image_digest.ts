@@ -9,7 +9,7 @@ import { askWithLogins } from "../images/lookup_logins.ts";
 import type { LookupLogins } from "../images/lookup_logins.ts";
 import { looseBoolean } from "../query.ts";
 
-/** Clients pin images themselves from this minor API version on. */
+/** Starting with this minor API version, clients pin images to a digest themselves. */
 const CLIENTS_PIN_FROM = 30;
 /** How long the creation or update of a service waits for the registry's answer. */
 const LOOKUP_TIMEOUT_MS = 10_000;
@@ -18,7 +18,7 @@ const LOOKUP_TIMEOUT_MS = 10_000;
  * Pins the service's image to its current digest. As in Docker, this happens for clients that are
  * too old to pin images themselves; `?resolveImage=true` also requests it. This manager's engine
  * asks the registry, with the credentials from `logins`. If the digest cannot be found, the spec
- * stays unchanged, and a warning explains the effect.
+ * stays unchanged, and a warning explains the consequences.
  */
 export async function pinImage(
   context: Context,

@@ -5,7 +5,7 @@ import { pinImage } from "./image_digest.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
 
-/** An engine that refuses API versions before 1.44, as Docker 29 does, and those after 1.60. */
+/** A fake engine that accepts only API versions 1.44 to 1.60. Docker 29 has the same minimum. */
 function strictEngine(path: string, asked: string[]) {
   return Deno.serve({ path, onListen: () => {} }, (request) => {
     const { pathname } = new URL(request.url);

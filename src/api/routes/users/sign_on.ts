@@ -5,7 +5,7 @@ import type { Backend } from "../../backend.ts";
 import { bodyOf } from "../query.ts";
 import { read } from "../read.ts";
 
-/** Routes under /fleet/sign-on for the provider of single sign-on; for administrators. */
+/** Routes under /fleet/sign-on that configure the single sign-on provider. Administrators only. */
 export function signOnRoutes(app: Hono, backend: Backend): void {
   app.get("/fleet/sign-on", (c) =>
     read(c, backend, (view) => {

@@ -34,7 +34,7 @@ const TOKEN_BYTES = 32;
 const PASSWORD_LENGTH = 24;
 const PASSWORD_BYTES = 16;
 
-/** Routes under /fleet/users for the accounts of people; for administrators. */
+/** Routes under /fleet/users that manage user accounts. Administrators only. */
 export function userRoutes(app: Hono, backend: Backend, passwords: Passwords): void {
   const userOf = async (c: Context) =>
     (await backend.read((view) => findUser(view, c.req.param("name") ?? ""))).value;
@@ -123,7 +123,10 @@ export function shownUser(user: User, session?: string): ShownUser {
   };
 }
 
-/** Four groups of six letters and digits, such as `k3x9ab-…`, which are easy to read out. */
+/**
+ * Generates a password that is easy to read aloud: four groups of six letters and digits, such as
+ * `k3x9ab-…`.
+ */
 function newPassword(): string {
   const random = crypto.getRandomValues(new Uint8Array(PASSWORD_BYTES));
   return base36(random, PASSWORD_LENGTH + 1).slice(1).match(/.{6}/g)!.join("-");

@@ -15,7 +15,7 @@ import { lookUp } from "../lookup.ts";
 import { bodyOf, looseBoolean } from "../query.ts";
 import { learnOf } from "./learn.ts";
 
-/** How long the list of volumes waits for their sizes, which the nodes measure. */
+/** How long a request to list volumes waits for the nodes to measure the volumes' sizes. */
 const SIZES_TIMEOUT_MS = 15_000;
 const ADOPT_TIMEOUT_MS = 10 * 60_000;
 
@@ -196,7 +196,7 @@ function foundVolume(view: View, name: string): Volume {
   throw new FleetError("not-found", `volume ${name} not found: no node has data of it`);
 }
 
-/** The row of a volume that its node has not reported to the managers yet. */
+/** The list entry for a volume that has not been reported to the managers yet. */
 const unused = (Name: string, { id, name }: { id: string; name: string }): ListedVolume => ({
   Name,
   Node: name,
