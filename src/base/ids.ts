@@ -8,7 +8,7 @@ const NUMBER_BYTES = 6;
 /** `bytes` as one big-endian integer in base 36, left-padded with zeros to `length` characters. */
 export function base36(bytes: Uint8Array, length: number): string {
   let value = 0n;
-  // Numbers are much faster than big integers, and can hold six bytes without rounding.
+  // A `number` is much faster than a `bigint`, and can hold six bytes without rounding.
   for (let at = 0; at < bytes.length; at += NUMBER_BYTES) {
     const part = bytes.subarray(at, at + NUMBER_BYTES);
     let number = 0;

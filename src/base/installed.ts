@@ -22,7 +22,7 @@ export function missingOf(
 
 /**
  * Caches the folder where each program was last found. Agents check all programs every 20 s, and
- * the cache usually reduces each check to one folder. Holds at most one entry per name in
+ * with the cache a check usually searches only one folder. Holds at most one entry per name in
  * {@link PROGRAMS}.
  */
 const lastFolders = new Map<string, string>();
@@ -36,8 +36,8 @@ function isIn(name: string, folders: readonly string[]): boolean {
 }
 
 /**
- * Checks that a program in {@link PROGRAMS} is installed. Only Linux is checked, because the table
- * lists Linux packages.
+ * Checks that a program in {@link PROGRAMS} is installed. The check runs only on Linux, because
+ * that table lists Linux packages.
  * @throws FleetError unavailable, naming the package
  */
 export function requireProgram(name: string, folders?: readonly string[]): void {
@@ -46,7 +46,7 @@ export function requireProgram(name: string, folders?: readonly string[]): void 
   throw new FleetError("unavailable", missingSentence(name, machineFamily()));
 }
 
-/** Whether this process can start a program by its name alone, which only searches the PATH. */
+/** Whether the program is on the PATH, so that this process can start it by its name alone. */
 export function isOnPath(name: string): boolean {
   return (Deno.env.get("PATH") ?? "").split(":").some((folder) => isFile(`${folder}/${name}`));
 }

@@ -1,7 +1,8 @@
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
 /**
- * Fields of a line. Ids use the keys `node`, `service`, `task`, `network`. Never put a secret here.
+ * Fields of a log line. Ids use the keys `node`, `service`, `task`, `network`. Never put a secret
+ * here.
  */
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>;
 

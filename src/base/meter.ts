@@ -1,6 +1,7 @@
 /**
  * Metrics by name. Names follow Prometheus' conventions; `src/adapters/metrics/` adds the prefix
- * `fleet_`. Labels have few values, all defined by fleet: never an id or a name that a user chose.
+ * `fleet_`. Each label has a small, fixed set of values. Ids and user-chosen names are never label
+ * values.
  */
 export const MEASURES = {
   raft_commit_seconds: {

@@ -9,7 +9,7 @@ const BACKSLASH = 92;
 /**
  * Parses untrusted JSON. Millions of nested brackets would keep the parser busy for seconds, so the
  * depth is checked first; the check stops at the first bracket beyond the limit.
- * @throws FleetError invalid for JSON that is nested too deeply, SyntaxError for other text
+ * @throws FleetError invalid for JSON that is nested too deeply, SyntaxError for malformed JSON
  */
 export function parseJson(text: string): unknown {
   if (isTooDeep(text)) {

@@ -4,7 +4,8 @@ const CONTROL = /[\x00-\x1f\x7f]/;
 /**
  * Whether every server reads `path` the same way. Once decoded, the path must begin with a slash
  * and have no control characters, and no segment may be empty, `.` or `..`. The Docker Engine
- * normalises other paths, so it could serve another path than the one that was checked.
+ * normalises paths that break these rules, so it could serve a different path from the one that was
+ * checked.
  */
 export function isPlainPath(path: string): boolean {
   let decoded: string;

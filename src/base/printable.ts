@@ -7,12 +7,12 @@ const CONTROLS_BUT_LAYOUT = /(?![\n\t])[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
 // deno-lint-ignore no-control-regex
 const COLOURS = /\x1b\[[\d;]*m|\r(?=\n)/g;
 
-/** A name or a value on one line, with `?` for each control character. */
+/** Makes a name or value safe to print on one line: each control character becomes `?`. */
 export function printableLine(text: string): string {
   return text.replace(CONTROLS, "?");
 }
 
-/** Joins a message of several lines into one line. */
+/** Turns a multi-line message into a single line. */
 export function printableSentence(text: string): string {
   return printableLine(text.replace(/\s*[\r\n]+\s*/g, " "));
 }

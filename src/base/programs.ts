@@ -16,9 +16,9 @@ export interface Program {
    */
   readonly packages: Readonly<Partial<Record<Family, readonly string[]>>>;
   readonly users: readonly ProgramUser[];
-  /** What does not work without the program; follows the words "without it". */
+  /** Describes what breaks if the program is missing. Messages print it after "without it". */
   readonly without: string;
-  /** True if fleet works without the program, except for what `without` says. */
+  /** True if fleet works without the program, apart from the feature that `without` describes. */
   readonly optional?: true;
   /** True if the agent starts the program only on managers. */
   readonly managersOnly?: true;
@@ -53,7 +53,7 @@ const checked = (
   }));
 
 /**
- * All programs that fleet starts, except those on every Linux system. The installation, labs,
+ * All programs that fleet starts, except those that every Linux system has. The installation, labs,
  * `fleet doctor`, error messages and the test setup read this table.
  */
 export const PROGRAMS: readonly Program[] = [
@@ -276,7 +276,7 @@ export function familyOf(osRelease: string): Family {
  */
 export const notInstalled = (name: string): string => `the program ${name} is not installed`;
 
-/** The program with its package, for a list of what to install: `nft (package nftables)`. */
+/** Formats a program and its package for a list of things to install: `nft (package nftables)`. */
 export function withPackage({ name, packages }: Program, family: Family): string {
   const known = packages[family];
   return known ? `${name} (package ${known.join(" or ")})` : name;
@@ -288,8 +288,8 @@ export function installCommand(programs: readonly Program[], family: Family): st
 }
 
 /**
- * Whether `text` is a command that installs packages by their names, as {@link installCommand}
- * writes it.
+ * Whether `text` is a package installation command in the form that {@link installCommand}
+ * produces.
  */
 export function isInstallCommand(text: string): boolean {
   return Object.values(INSTALL).some((command) =>

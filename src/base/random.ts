@@ -1,4 +1,7 @@
-/** A source of random numbers. The real one is in `src/adapters/host/`, the seeded one is below. */
+/**
+ * A source of random numbers. The real implementation is in `src/adapters/host/`; a seeded
+ * implementation is below.
+ */
 export interface Random {
   /** A float in [0, 1). */
   float(): number;

@@ -34,14 +34,15 @@ export function shellWords(line: string): string[] {
   return words;
 }
 
-/** Words without characters that are special to a shell. */
+/** Matches words that contain no shell metacharacters. */
 const PLAIN = /^[A-Za-z0-9_@%+=:,./-]+$/;
 
 /** Quotes any text as one shell word. */
 export const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 /**
- * Quotes a text as one shell word only if it needs quotes: for commands that people read and copy.
+ * Returns `text` as one shell word, quoted only if necessary. Use it for commands that people read
+ * and copy.
  */
 export const shellWord = (text: string): string => PLAIN.test(text) ? text : quoted(text);
 

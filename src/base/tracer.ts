@@ -1,5 +1,5 @@
 /**
- * Records traces. A trace shows all the work, across processes, that one request caused. Its
+ * Records traces. A trace shows all the work, across processes, that one request caused. The trace
  * context is plain text (`traceparent` of W3C Trace Context), so requests and stored objects can
  * contain it.
  */
@@ -11,7 +11,10 @@ export interface Tracer {
   current(): string | undefined;
 }
 
-/** Attributes of a span. Never put secrets here; from a spec, use only names. */
+/**
+ * Attributes of a span. Never put secrets here. Names are the only spec values that may be
+ * recorded.
+ */
 export type SpanAttributes = Readonly<Record<string, string | number | boolean>>;
 
 export interface SpanOptions {

@@ -1,6 +1,6 @@
 /**
- * Whether two versions (`MAJOR.MINOR.PATCH`) have the same major number, and how far their minor
- * numbers are apart. Anything after `-` or `+` is ignored.
+ * Compares two versions (`MAJOR.MINOR.PATCH`). Returns whether their major numbers are equal, and
+ * the distance between their minor numbers. Anything after `-` or `+` is ignored.
  */
 export function compareVersions(
   a: string,

@@ -2,7 +2,7 @@ import { FleetError, kindOf, messageOf } from "../errors.ts";
 import type { ErrorKind } from "../errors.ts";
 import type { HttpAnswer } from "./answer.ts";
 
-/** Limit in characters for a line whose end has not arrived yet. */
+/** The maximum number of characters to buffer while waiting for the end of a line. */
 const MAX_LINE = 4 * 1024 * 1024;
 
 interface Line {
@@ -13,8 +13,8 @@ interface Line {
 }
 
 /**
- * Runs `work` and streams its progress as lines of JSON. The last line has the result or the error.
- * `gone` is aborted when the reader cancels the answer.
+ * Runs `work` and streams its progress as lines of JSON. The last line holds the result or the
+ * error. The signal `gone` is aborted when the client cancels the response.
  */
 export function resultLines(
   work: (say: (progress: unknown) => void, gone: AbortSignal) => Promise<unknown>,
@@ -29,7 +29,7 @@ export function resultLines(
         try {
           if (isOpen) controller.enqueue(line(value));
         } catch {
-          // The reader has cancelled the answer.
+          // The client has cancelled the response.
           isOpen = false;
         }
       };
@@ -45,8 +45,8 @@ export function resultLines(
 }
 
 /**
- * Returns the result from an answer of {@link resultLines}.
- * @throws FleetError with the error of the work; unavailable if the answer ends without a result
+ * Reads a response written by {@link resultLines} and returns its result.
+ * @throws FleetError the error that `work` threw, or unavailable if the response has no result
  */
 export async function resultOf<T>(
   { body }: Pick<HttpAnswer, "body">,

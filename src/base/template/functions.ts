@@ -36,7 +36,8 @@ export const TEMPLATE_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
 };
 
 /**
- * Whether a value is true in Go's templates: all except false, 0, "", nil and empty collections.
+ * Whether a value is truthy in Go's templates. Only false, 0, "", nil and empty collections are
+ * falsy.
  */
 export function truth(value: unknown): boolean {
   if (Array.isArray(value)) return value.length > 0;
@@ -96,7 +97,7 @@ function compare(a: unknown, b: unknown): number {
   return left < right ? -1 : left > right ? 1 : 0;
 }
 
-/** Supports the common verbs %s %v %d %q %t %x %f, with width. */
+/** Go's `printf` for the common verbs %s %v %d %q %t %x %f, with an optional field width. */
 function printf(format: string, args: readonly unknown[]): string {
   let next = 0;
   return format.replace(/%([-0]?)(\d*)(?:\.(\d+))?([a-z%])/g, (_, pad, width, digits, verb) => {

@@ -13,7 +13,7 @@ export type TemplateNode =
     otherwise: TemplateNode[];
   };
 
-/** Commands joined by `|`; the result of one is the last argument of the next. */
+/** Commands joined by `|`; the result of each command is the last argument of the next. */
 export interface Pipeline {
   readonly commands: readonly (readonly Operand[])[];
   /** Name of the variable in `$x := …` or `$x = …`, without the `$`. */
@@ -46,7 +46,10 @@ function bad(message: string): FleetError {
 
 type Piece = { text: string } | { action: string };
 
-/** Splits text from `{{…}}` actions and applies the trim markers `{{-` and `-}}`. */
+/**
+ * Splits the source into plain text and `{{…}}` actions, and applies the trim markers `{{-` and
+ * `-}}`.
+ */
 function cut(source: string): Piece[] {
   const pieces: Piece[] = [];
   let rest = source;

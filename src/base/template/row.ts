@@ -1,7 +1,7 @@
 /**
- * An object with known fields, such as a row of a table. A template that uses another field fails,
- * and the error lists the known fields. In a plain object, a missing field is just unset. A field
- * whose value is a function is a method with arguments, such as `.Label "key"`.
+ * An object with known fields, such as a row of a table. A template that uses an unknown field
+ * fails, and the error lists the known fields. In a plain object, a missing field is just unset. A
+ * field whose value is a function is a method with arguments, such as `.Label "key"`.
  */
 export class TemplateRow {
   constructor(readonly fields: Readonly<Record<string, unknown>>) {}
@@ -16,7 +16,7 @@ export class TemplateRow {
 }
 
 /**
- * A map of strings with any keys, such as labels. For an unknown key, `.key` is an error, while
+ * A string map with arbitrary keys, such as labels. For an unknown key, `.key` is an error, while
  * `index` gives the empty string, as in Go.
  */
 export class TemplateMap {

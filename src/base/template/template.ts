@@ -7,7 +7,10 @@ import { parseTemplate } from "./parse.ts";
 import type { Operand, Pipeline, TemplateNode } from "./parse.ts";
 import { TemplateMap, TemplateRow } from "./row.ts";
 
-/** Returns the template's text for `data`. @throws FleetError invalid if `data` does not fit */
+/**
+ * Renders the template with `data`.
+ * @throws FleetError invalid if `data` does not fit the template
+ */
 export type Template = (data: unknown) => string;
 
 /** The maximum number of items in one `range`. */
@@ -15,7 +18,7 @@ const MAX_ITEMS = 1_000_000;
 
 /**
  * Compiles a subset of Go's text/template: fields, pipes, `if`, `range`, `with`, variables,
- * comparisons. `functions` extend Go's own.
+ * comparisons. `functions` are added to Go's built-in functions.
  * @throws FleetError invalid
  */
 export function compileTemplate(
@@ -40,7 +43,7 @@ function block(scope: Scope): Scope {
   return { ...scope, variables: { ...scope.variables } };
 }
 
-/** Sets the variable that a pipeline names, if it names one. */
+/** If the pipeline is an assignment (`$x := …` or `$x = …`), sets the variable to `value`. */
 function maybeAssign({ assign, declares }: Pipeline, value: unknown, { variables }: Scope): void {
   if (assign === undefined) return;
   const known = declares ? undefined : ownValue(variables, assign);

@@ -12,7 +12,7 @@ const DATA = {
   Off: false,
 };
 
-/** Each template with what Go's text/template prints for the same data. */
+/** Pairs of a template and the output that Go's text/template produces for the same data. */
 const CASES: readonly (readonly [template: string, text: string])[] = [
   ["plain", "plain"],
   ["{{.Name}}-{{.Count}}", "web-3"],

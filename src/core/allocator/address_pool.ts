@@ -3,13 +3,13 @@ import { intToIPv4, ipv4ToInt, parseCidr } from "../../base/cidr.ts";
 import type { Cidr } from "../../base/cidr.ts";
 import type { IPAMConfig } from "../../model/network.ts";
 
-/** Users are warned when this share of the addresses is in use. */
+/** Users are warned when this fraction of the addresses is in use. */
 export const WARN_AT = 0.8;
 
 /**
- * The addresses of one subnet and their owners. {@link take} assigns a released address again only
- * after all other free ones: a cache or connection that still uses the old address must not reach
- * an unrelated container.
+ * The addresses of one subnet and their owners. {@link take} reuses a released address only after
+ * it has used all other free addresses, because a cache or connection that still uses the old
+ * address must not reach an unrelated container.
  */
 export class AddressPool {
   readonly #subnet: Cidr;

@@ -11,7 +11,7 @@ import type { Applied, Change, View } from "../../model/view.ts";
 import { AddressPool, WARN_AT } from "./address_pool.ts";
 import { occupiesNode, Room } from "./room.ts";
 
-/** The use of one network's addresses. */
+/** Address usage of one network. */
 export interface Usage {
   readonly network: Network;
   /** Number of addresses held by services, tasks, containers and nodes. */
@@ -28,10 +28,10 @@ interface Claim {
   readonly owner: string;
 }
 
-/** A kind of object that holds addresses. */
+/** Describes a type of object that holds addresses, such as a task or a service. */
 interface Holders<O> {
   readonly claims: (object: O) => readonly Claim[];
-  /** Whether a change of such an object can require a new allocation. */
+  /** Whether a change to `object` can require a new allocation. */
   readonly concerns: (object: O) => boolean;
 }
 
@@ -124,7 +124,8 @@ export class Allocator {
     // Allocate for nodes first: a task cannot start, even with an address, until its node has an
     // address on the same network.
     const changes = [...pass.gateways(), ...pass.services(), ...pass.tasks()];
-    // Release the addresses of this pass: they only count as used once the changes are stored.
+    // Undo this pass's assignments in the pools. An address is marked as used only once its change
+    // has been stored.
     pass.undo();
     return changes;
   }
@@ -149,9 +150,7 @@ class Pass {
   readonly #pools: ReadonlyMap<string, AddressPool>;
   readonly #nowMs: number;
   readonly #taken: (() => void)[] = [];
-  /**
-   * Maps each service that is waiting for a virtual address to the id of the network that is full.
-   */
+  /** For each service that is waiting for a virtual address: the id of the full network. */
   readonly #waiting = new Map<string, string>();
   /** The nodes' addresses by network id, including the changes of {@link gateways}. */
   readonly #gateways = new Map<string, Readonly<Record<string, string>>>();
@@ -180,8 +179,8 @@ class Pass {
         if (kept.some(({ NetworkID }) => NetworkID === networkId)) continue;
         const isRoom = this.#free(networkId) > this.#roomForNodes().kept(networkId);
         const address = isRoom ? this.#take(networkId, vipOwner(service)) : undefined;
-        // Nothing sends packets to a virtual address on the mesh's network, so the service works
-        // without one.
+        // A service does not wait for a virtual address on the routing mesh's network, because no
+        // packets are ever sent to that address.
         if (address === undefined) {
           if (networkId !== this.#mesh) this.#waiting.set(service.ID, networkId);
         } else vips.push({ NetworkID: networkId, Addr: this.#withLength(networkId, address) });
@@ -284,7 +283,10 @@ class Pass {
     }
   }
 
-  /** The task's attachments with addresses, or a sentence that says why there are none yet. */
+  /**
+   * Returns the task's attachments with their addresses, or a message explaining why the addresses
+   * cannot be assigned yet.
+   */
   #attach(task: Task): readonly NetworkAttachment[] | string {
     const full = this.#waiting.get(task.ServiceID ?? "");
     if (full !== undefined) return this.#fullSentence(full, "the service's virtual address");
@@ -356,8 +358,8 @@ class Pass {
   }
 
   /**
-   * The message for a full network, which is stored in every waiting task. It avoids numbers that
-   * change, because each change would rewrite all these tasks.
+   * The message for a full network, which is stored in every waiting task. It contains no counts
+   * that vary, because every new value would mean rewriting all those tasks.
    */
   #fullSentence(networkId: string, whom: string): string {
     const network = this.#view.get("network", networkId);
@@ -387,7 +389,8 @@ function awaitingSuccessor(view: View): (task: Task) => boolean {
     if (ServiceID === undefined || !isTerminal(Status.State)) return false;
     const node = view.get("node", NodeID ?? "");
     if (node?.Status.State === "down" || node?.Spec.Availability === "drain") return false;
-    // The orchestrator has not handled the task's end yet. A job's completed task has no successor.
+    // `unseen`: the orchestrator has not yet reacted to the task ending. A completed task of a job
+    // is excluded, because it has no successor.
     const unseen = compareStates(DesiredState, "running") <= 0 ||
       (DesiredState === "complete" && Status.State !== "complete");
     return unseen || replaced.has(ID);
@@ -465,7 +468,7 @@ function* allClaims(view: View): Iterable<Claim> {
   for (const task of sorted(view.attachedTasks())) yield* TASKS.claims(task);
 }
 
-/** Whether a node's change affects where tasks can be scheduled. */
+/** Whether a node has changed in a way that affects where tasks can be scheduled. */
 function isOtherNode(node: Node, before: Node | undefined): boolean {
   return node.Status.State !== before?.Status.State ||
     node.Spec.Availability !== before.Spec.Availability;

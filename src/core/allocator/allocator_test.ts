@@ -257,7 +257,8 @@ Deno.test("allocator: tasks leave enough addresses for the nodes on which they c
   world.allocate();
   deepStrictEqual(Object.keys(world.store.get("network", "net")?.Gateways ?? {}), ["n1", "n2"]);
   deepStrictEqual(inState("new"), tasks.slice(2), "all five are given out");
-  // The end of one task frees two addresses: a node without tasks returns its own address as well.
+  // Ending one task frees two addresses: the task's own, and that of its node, which now has no
+  // tasks.
   world.update(tasks[1]!, {
     Status: { ...world.store.get("task", tasks[1]!)!.Status, State: "failed" },
     DesiredState: "shutdown",

@@ -44,8 +44,8 @@ export class Room {
   }
 
   /**
-   * Counts a task that has an address on the network. Without `nodeId`, the task can go to any
-   * node.
+   * Registers a task that has an address on the network. If `nodeId` is undefined, the task may be
+   * scheduled on any node.
    */
   expect(networkId: string, nodeId: string | undefined): void {
     const expected = this.#on(networkId);

@@ -11,7 +11,7 @@ import type { View } from "../../model/view.ts";
 
 /** Lower VNIs stay free for other software; Swarm starts at the same number. */
 const FIRST_VNI = 4096;
-/** Nodes use the VNI after this one for a test device. */
+/** The highest VNI for networks. Nodes reserve `LAST_VNI + 1` for a test device. */
 const LAST_VNI = 2 ** 24 - 2;
 /** Longest prefix with enough room for a gateway, a node, a service and a task. */
 const LONGEST_PREFIX = 29;
@@ -34,7 +34,7 @@ const SPECIAL = [
   ["240.0.0.0/4", "reserved"],
 ] as const;
 
-/** Describes the special addresses in a range; undefined when there are none. */
+/** Describes the special-purpose range that overlaps `range`; undefined if there is none. */
 export function specialPart(range: Cidr): string | undefined {
   const found = SPECIAL.find(([text]) => overlap(parseCidr(text)!, range));
   return found && `${found[0]} (${found[1]})`;
@@ -49,7 +49,7 @@ interface Taken {
 
 /**
  * Returns the subnet, IP range, gateway and reserved addresses of a new network. If the user gave
- * no subnet, the network gets the first free one of the cluster's pools.
+ * no subnet, the network gets the first free subnet in the cluster's address pools.
  * @throws FleetError invalid, if the settings are wrong or the subnet is taken; the message names
  * its owner
  */
@@ -207,8 +207,9 @@ function resolvers(view: View): Taken[] {
 
 /**
  * The ranges in the nodes' routing tables that go through a router, except the default route. New
- * networks avoid them if possible. If a user chooses an overlapping subnet, this is only a warning,
- * because any subnet shadows some addresses that the default route would otherwise reach.
+ * networks avoid them if possible. A user who chooses an overlapping subnet only gets a warning:
+ * some shadowing is unavoidable, since every subnet hides addresses that the default route would
+ * otherwise reach.
  */
 function routes(view: View): Taken[] {
   return [...view.all("node")].flatMap((node) =>

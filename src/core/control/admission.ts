@@ -10,7 +10,7 @@ import { find, findCluster } from "./lookup.ts";
  */
 const KEPT_KEYS = 2;
 
-/** The facts that the cluster keeps about an issued certificate. */
+/** Metadata that the cluster stores about an issued certificate. */
 export interface IssuedCertificate {
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
@@ -72,7 +72,8 @@ function assertKeyIsNew({ tx }: ControlContext, nodeId: string, keyId: string): 
 }
 
 /**
- * Creates the object of a joining node, before its certificate leaves the manager.
+ * Creates the node object for a joining node. This happens before the manager sends the node its
+ * certificate.
  * @throws FleetError conflict when another node has this key
  */
 export function admitNode(
@@ -113,7 +114,7 @@ export function noteRenewal(
 
 /** The maximum number of blocked keys. Beyond it, the keys that expire first are dropped. */
 const MAX_BLOCKED_KEYS = 1_000;
-/** Blocked keys are kept this much longer than their certificates, because clocks differ. */
+/** A key stays blocked for this long after its certificate expires, to allow for clock skew. */
 const BLOCK_GRACE_MS = 7 * 24 * 3_600_000;
 
 /**
@@ -121,8 +122,8 @@ const BLOCK_GRACE_MS = 7 * 24 * 3_600_000;
  * certificates are also refused unless their keys are listed in `CertificateKeys`.
  *
  * `ownKeyId` is the key that the node currently uses. All listed keys older than that are blocked
- * too, because someone with a copy of the retired key may have had them certified. Newer keys stay
- * valid, because a renewal may be in progress.
+ * too, because someone with a copy of the retired key may have obtained certificates for them.
+ * Newer keys stay valid, because a renewal may be in progress.
  * @throws FleetError conflict for the newest key, which the node needs to reconnect
  */
 export function retireKey(
@@ -145,8 +146,8 @@ export function retireKey(
   const blocked = Object.entries(cluster.BlockedKeys ?? {})
     .filter(([, until]) => Date.parse(until) > nowMs)
     .sort(([, a], [, b]) => Date.parse(b) - Date.parse(a)).slice(0, MAX_BLOCKED_KEYS - gone.size);
-  // Block additional keys until the node's newest certificate expires, which outlasts all their
-  // certificates.
+  // If keys other than `keyId` are blocked too, their expiry times are unknown here. Use the expiry
+  // of the node's newest certificate, which outlasts all the others.
   const lastMs = gone.size === 1 ? 0 : Date.parse(node.CertificateExpiry ?? "") || 0;
   const until = timeText(Math.max(notAfterMs, lastMs) + BLOCK_GRACE_MS);
   tx.update("cluster", {

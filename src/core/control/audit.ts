@@ -12,7 +12,7 @@ import type { ControlArgs, ControlMethod } from "./methods.ts";
 import { perform } from "./perform.ts";
 import type { ControlResult } from "./methods.ts";
 
-/** The caller of a method, and the node of the manager that took the call. */
+/** The caller of a method (`actor`), and the manager node that received the call (`via`). */
 export interface Asker {
   readonly actor: string;
   readonly via: string;
@@ -36,7 +36,10 @@ export function performAudited<M extends ControlMethod>(
   return result;
 }
 
-/** Records a refused call, or another refused request, such as the deployment of a stack. */
+/**
+ * Writes an audit log entry for a refused control call or other request, such as a stack
+ * deployment.
+ */
 export function auditRefusal(
   context: ControlContext,
   method: ControlArgs<"access.refuse">["method"],
@@ -87,7 +90,10 @@ function note(
   tx.create("audit", entry);
 }
 
-/** The object that a call is about, as it is before the call. Never contains data or keys. */
+/**
+ * Describes the object that a call targets, in its state before the call. The description never
+ * contains the object's data or keys.
+ */
 function subjectOf(view: View, method: string, args: unknown): Subject {
   const given = args as {
     id?: string;

@@ -11,7 +11,7 @@ import { checkVolumeManagers } from "./volumes.ts";
 
 const MAX_SENTENCE = 500;
 const MAX_CONFIG = 64 * 1024;
-/** Settings that users can change; an empty text removes a setting. */
+/** Settings that users can change; an empty string removes a setting. */
 const SETTINGS = ["Email", "Authority", "AuthorityRoot", "DnsHook", "Config"] as const;
 
 /**
@@ -85,14 +85,14 @@ export function keepWebKeys(
     ...cluster.Web,
     Accounts,
     // Never replace an existing root, even if another leader has generated a new one: users have
-    // imported it into their browsers.
+    // imported the existing root into their browsers.
     ...(root && !cluster.Web?.RootCert ? { RootCert: root.cert, RootKey: root.key } : {}),
   };
   tx.update("cluster", { ...cluster, Web });
   return null;
 }
 
-/** Stores a certificate that a user supplied or the leader ordered. */
+/** Stores a certificate, either supplied by a user or ordered by the leader. */
 export function putCertificate(
   context: ControlContext,
   { name, signer, chain, key, until, renewAt }: ControlArgs<"certificate.put">,
@@ -131,7 +131,7 @@ export function bringCertificate(
   return putCertificate(context, { name: host, signer: "own", chain, key, until });
 }
 
-/** Records why there is no new certificate, and the time of the next attempt. */
+/** Records why a certificate could not be obtained, and when to retry. */
 export function recordFailure(
   context: ControlContext,
   { name, problem, retryAt, counts }: ControlArgs<"certificate.failed">,
@@ -148,7 +148,7 @@ export function recordFailure(
 }
 
 /**
- * Makes the leader replace a certificate at once, unless a user supplied it.
+ * Makes the leader replace a certificate immediately. User-supplied certificates are not replaced.
  * @throws FleetError not-found
  */
 export function retryCertificate(
@@ -160,7 +160,7 @@ export function retryCertificate(
   return null;
 }
 
-/** Records the time that the authority suggests for the next order. */
+/** Records the renewal time that the CA suggests. */
 export function planRenewal(
   context: ControlContext,
   { name, renewAt }: ControlArgs<"certificate.plan">,
@@ -171,7 +171,7 @@ export function planRenewal(
 }
 
 /**
- * Removes a certificate; the leader orders another one if a service has the domain.
+ * Removes a certificate. If a service still uses the domain, the leader orders a new one.
  * @throws FleetError not-found
  */
 export function removeCertificate(

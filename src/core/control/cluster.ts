@@ -16,7 +16,7 @@ import type { ControlArgs } from "./methods.ts";
 const MIN_ELECTION_HEARTBEATS = 3;
 const MIN_CERT_EXPIRY_NS = MIN_VALIDITY_MS * NS_PER_MS;
 
-/** Replaces the settings and rotates the requested tokens and keys, in one change. */
+/** Replaces the settings and rotates the requested tokens and keys, in one transaction. */
 export function updateCluster(context: ControlContext, args: ControlArgs<"cluster.update">): null {
   const cluster = findCluster(context.tx);
   if (cluster.Version.Index !== args.version) {
@@ -57,7 +57,7 @@ export function updateCluster(context: ControlContext, args: ControlArgs<"cluste
 /**
  * Strips the signing CA from a spec once the root has been changed, so that its key is stored in
  * one place only. `ForceRotate` is preserved even if the client omits it, because clients request
- * the next rotation by incrementing it.
+ * the next rotation by incrementing this counter.
  */
 function withoutSigningCa(spec: ClusterSpec, forcedRotations: number | undefined): ClusterSpec {
   const { SigningCACert: _cert, SigningCAKey: _key, ...CAConfig } = spec.CAConfig ?? {};
@@ -65,12 +65,15 @@ function withoutSigningCa(spec: ClusterSpec, forcedRotations: number | undefined
   return { ...spec, CAConfig: { ...CAConfig, ...(ForceRotate ? { ForceRotate } : {}) } };
 }
 
-/** Returns the token with a new secret; the digest of the root stays. */
+/**
+ * Returns the token with a new secret. The part that holds the root certificate's digest is
+ * unchanged.
+ */
 function renewed(token: string, { randomBytes }: ControlContext): string {
   return `${token.slice(0, token.lastIndexOf("-"))}-${base36(randomBytes(16), 25)}`;
 }
 
-/** `SWMKEY-1-` and 32 bytes in unpadded base64. */
+/** Generates an unlock key: `SWMKEY-1-` followed by 32 random bytes in unpadded base64. */
 function newUnlockKey({ randomBytes }: ControlContext): string {
   const text = btoa(String.fromCharCode(...randomBytes(32))).replace(/=+$/, "");
   return `SWMKEY-1-${text}`;

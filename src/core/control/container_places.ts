@@ -9,13 +9,13 @@ import type { ControlContext } from "./context.ts";
 import type { ControlArgs } from "./methods.ts";
 
 /**
- * Handles the stop of a container that a user attached to a network. Other containers no longer
- * find it by name. Its address is released, unless the user chose the address or the engine may
- * restart the container by itself.
+ * Called when a container that a user attached to a network has stopped. Its name no longer
+ * resolves. Its address is released, unless the user chose the address or the engine may restart
+ * the container by itself.
  *
  * The container's task stays until the container is removed, so that the node keeps the network:
  * the engine's record of the container refers to this network and its name server.
- * @throws FleetError forbidden when the container is another node's
+ * @throws FleetError forbidden if the container belongs to another node
  */
 export function stopContainer(
   { tx }: ControlContext,
@@ -45,8 +45,8 @@ export function stopContainer(
 }
 
 /**
- * Handles the start of a stopped container. If it has no address, the allocator gives it one.
- * @throws FleetError forbidden when the container is another node's
+ * Called when a stopped container starts again. If it has no address, the allocator assigns one.
+ * @throws FleetError forbidden if the container belongs to another node
  */
 export function startContainer(
   { tx }: ControlContext,

@@ -18,8 +18,8 @@ export interface ServiceDomains {
 }
 
 /**
- * Returns the domains in the labels of a new or changed service. Creates the proxy service when the
- * cluster gets its first domain.
+ * Returns the domains that a new or updated service declares in its labels. Creates the proxy
+ * service when the cluster gets its first domain.
  * @throws FleetError conflict if another service already uses a domain named in `fleet.domain`,
  * invalid if the service cannot have a domain, unavailable while a manager is too old to support
  * domains
@@ -60,9 +60,9 @@ export function settleDomains(
 
 /**
  * Removes the proxy if `spec` publishes port 80 or 443, unless some service uses the label
- * `fleet.domain`. Domains derived from Traefik labels are removed with it, because the new service
- * may be Traefik itself. Docker's client creates a stack's services in any order, so Traefik can be
- * created after the services that it routes to.
+ * `fleet.domain`. Domains derived from Traefik labels do not prevent this and are removed with the
+ * proxy, because the new service may be Traefik itself. Docker's client creates a stack's services
+ * in any order, so Traefik can be created after the services that it routes to.
  */
 export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, id: string): void {
   const cluster = clusterOf(tx);
@@ -78,8 +78,8 @@ export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, 
 }
 
 /**
- * Creates the proxy's service, which answers on ports 80 and 443 of all nodes, if it does not
- * exist. `wanted` is the new spec of the service that needs the proxy.
+ * Creates the proxy service unless it already exists. The proxy listens on ports 80 and 443 of all
+ * nodes. `wanted` is the new spec of the service that needs the proxy.
  * @throws FleetError invalid if another service or `wanted` publishes one of the ports, conflict if
  * another service has the proxy's name
  */

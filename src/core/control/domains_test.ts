@@ -213,6 +213,7 @@ Deno.test("the proxy reaches the tasks of a service that gets its first domain d
   const mesh = cluster.store.byName("network", "ingress")?.ID;
   const networks = cluster.tasks("a").at(-1)?.NetworksAttachments;
   assert.deepEqual(networks?.map(({ NetworkID }) => NetworkID), [mesh]);
-  // The domain does not change the target of a rollback: it is still the spec before the update.
+  // Adding the domain does not change the rollback target, which is still the spec from before the
+  // update.
   assert.equal(cluster.service("a").PreviousSpec?.TaskTemplate?.ContainerSpec?.Image, "app:1");
 });

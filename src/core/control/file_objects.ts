@@ -51,7 +51,7 @@ export function checkData(kind: Kind, data: string): void {
 
 /**
  * Only labels can be updated. If the data could change, tasks of one service could run with
- * different versions of it.
+ * different versions of the data.
  */
 export function updateFileObject(
   { tx }: ControlContext,

@@ -24,9 +24,9 @@ const MAX_TOGETHER = 1.4 * 1024 * 1024;
 
 /**
  * Creates a new version of a secret or config under the same name. The old version is renamed to
- * `NAME.vN` for the tasks that run with it, and is removed when nothing refers to it any more.
- * Services that use the old version are updated in the same change, except those in `except`, which
- * the caller updates itself. If the data is unchanged, no version is created.
+ * `NAME.vN` and kept for the tasks that still use it. It is removed once nothing refers to it.
+ * Services that use the old version are updated in the same transaction, except those in `except`,
+ * which the caller updates itself. If the data is unchanged, no version is created.
  */
 export function rotateFileObject(
   context: ControlContext,
@@ -67,7 +67,8 @@ export function rotateFileObject(
     if (args.except.includes(service.ID)) continue;
     const spec = withVersions(service.Spec, kind, old.ID, id);
     if (spec === service.Spec) continue;
-    // Do not rerun a job for a new version. The job picks it up on its next run.
+    // A new version must not trigger a rerun of a job. The job uses the new version on its next
+    // run.
     if (isJobMode(modeOf(spec))) tx.update("service", { ...service, Spec: spec });
     else storeNewSpec(context, service, spec);
     services.push(service.Spec.Name ?? service.ID);
@@ -76,9 +77,10 @@ export function rotateFileObject(
 }
 
 /**
- * Prevents one stack from rotating another stack's secret or config. Deployments find these by
- * name, so a name clash would give the owner's services the new data. The check is skipped in a
- * cluster without user accounts, where everyone has access to all stacks.
+ * Prevents one stack from rotating another stack's secret or config. Deployments look up secrets
+ * and configs by name, so after a name clash the owning stack's services would receive the other
+ * stack's data. The check is skipped in a cluster without user accounts, where everyone has access
+ * to all stacks.
  * @throws FleetError conflict
  */
 function checkStack(view: View, what: string, before: Labels, after: Labels): void {
@@ -90,7 +92,7 @@ function checkStack(view: View, what: string, before: Labels, after: Labels): vo
   );
 }
 
-/** The first free name of `NAME.v1`, `NAME.v2` … */
+/** The first unused name in the sequence `NAME.v1`, `NAME.v2`, … */
 function oldName({ tx }: ControlContext, kind: FileKind, name: string): string {
   for (let version = 1;; version++) {
     const suffix = `.v${version}`;

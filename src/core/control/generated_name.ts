@@ -10,7 +10,7 @@ const NOUNS =
     "schooner sextant ship shoal shore sloop sound spar spinnaker stern strait surf tide tiller trawler tug vessel voyage wake wave wharf winch yacht yawl")
     .split(" ");
 
-/** Attempts before a number is appended. */
+/** How many random names are tried before a number is appended to make the name unique. */
 const MAX_TRIES = 10;
 
 /** A readable name, such as `brisk_harbor`, that is not `taken`. */

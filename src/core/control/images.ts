@@ -57,8 +57,8 @@ export function putImage(
       throw new FleetError("conflict", `image ${image.Name} has ${MAX_TAGS} tags already`);
     }
     const Nodes = [...new Set([...current.Nodes, nodeId])].sort();
-    // A worker does not become an image's owner by pushing the same bytes: otherwise it could
-    // replace the image.
+    // Pushing identical content does not make a worker the image's owner. If it did, the worker
+    // could then replace the image.
     const PushedOn = node.Role === "worker" ? current.PushedOn ?? nodeId : nodeId;
     tx.update("image", { ...current, Tags, Nodes, PushedOn });
     return { id: same.ID };
@@ -75,7 +75,10 @@ export function putImage(
   return { id };
 }
 
-/** A node's report is stored on every manager, so it must be small and well-formed. */
+/**
+ * Validates an image record that a node reports. Every manager stores the record, so it must be
+ * small and well-formed.
+ */
 function checkImage({ Name, Digest, MediaType, Tag, Blobs, Manifests }: PushedImage): void {
   const digests = [Digest, ...Blobs.map((blob) => blob.Digest), ...Manifests];
   const isFine = NAME.test(Name) && (Tag === undefined || TAG.test(Tag)) &&
@@ -96,8 +99,8 @@ function checkShare(view: View, node: Node): void {
 }
 
 /**
- * Managers of an older version would stop at a log entry about images, so all managers must be new
- * enough.
+ * Checks that all managers support images. An older manager would halt when it reads a log entry
+ * about an image.
  */
 export function checkManagers(view: View): void {
   for (const node of view.all("node")) {
@@ -172,7 +175,7 @@ function checkUnused({ Name }: Image, users: readonly string[] = []): void {
   );
 }
 
-/** An index that contains `part`, other than the index with the id `exceptId`. */
+/** Finds a multi-platform index that contains `part`, ignoring the index whose id is `exceptId`. */
 function indexWith(view: View, part: Image, exceptId?: string): Image | undefined {
   for (const other of view.all("image")) {
     const isIt = other.ID !== exceptId && other.Name === part.Name &&

@@ -15,7 +15,7 @@ export function find<T extends TableName>(view: View, table: T, id: string): Obj
 }
 
 /**
- * As {@link find}, and checks that the caller has seen the newest version.
+ * Like {@link find}, but also checks that the caller has seen the newest version.
  * @throws FleetError not-found, out-of-sequence
  */
 export function findVersion<T extends TableName>(

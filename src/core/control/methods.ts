@@ -47,8 +47,8 @@ export interface ControlMethods {
     result: null;
   };
   /**
-   * Creates a join token in addition to the cluster's worker and manager tokens. Only this result
-   * contains the token's text.
+   * Creates a join token in addition to the cluster's worker and manager tokens. The token itself
+   * is revealed only once, in the result of this call.
    */
   "token.create": {
     args: {
@@ -85,14 +85,14 @@ export interface ControlMethods {
   /** Changes fleet's own settings; omitted settings are unchanged. */
   "policy.update": { args: { policy: Policy }; result: null };
   /**
-   * Spreads the running tasks of one service, or of all, evenly over all nodes, or moves them to
-   * one node.
+   * Rebalances the running tasks of one service, or of all services: spreads them evenly over all
+   * nodes or, if `nodeId` is set, moves tasks only to that node.
    */
   "rebalance.start": { args: { serviceId?: string; nodeId?: string }; result: { id: string } };
   "network.create": { args: { spec: NetworkSpec }; result: { id: string; warning: string } };
   "network.rotate-keys": { args: Record<string, never>; result: null };
   "network.remove": { args: { id: string }; result: null };
-  /** Attaches a container that a user runs on a node to an attachable network. */
+  /** Attaches a standalone container on a node to an attachable network. */
   "network.attach": {
     args: {
       networkId: string;
@@ -108,13 +108,13 @@ export interface ControlMethods {
     result: { taskId: string };
   };
   /**
-   * Only records in the audit log that a user opens a terminal. The terminal itself is a connection
-   * between the user and the task's node.
+   * Writes an audit log entry saying that a user opened a terminal, and does nothing else. The
+   * terminal itself is a connection between the user and the task's node.
    */
   "terminal.open": { args: { id: string; command: string }; result: null };
   /**
-   * Changes nothing, but writes an audit log entry: a person was denied a change, a stack
-   * deployment or another API request.
+   * Writes an audit log entry for a denied request, and changes nothing else. The request can be a
+   * control call, a stack deployment or any other API request.
    */
   "access.refuse": {
     args: {
@@ -134,7 +134,7 @@ export interface ControlMethods {
   };
   /**
    * Records that an attached container runs again. Its name resolves again. If it has no address,
-   * it gets its last address, or another one if that is in use.
+   * it gets its previous address back, or a new one if the previous address is in use.
    */
   "network.container-started": { args: { taskId: string; nodeId: string }; result: null };
   /** Records an image that a node has stored. */
@@ -159,7 +159,7 @@ export interface ControlMethods {
     args: {
       account?: NonNullable<WebSettings["Accounts"]>[number];
       root?: { readonly cert: string; readonly key: string };
-      /** The directory URL of an authority that no longer knows the cluster's account. */
+      /** The directory URL of a CA that no longer recognizes the cluster's account. */
       lost?: string;
     };
     result: null;
@@ -193,7 +193,7 @@ export interface ControlMethods {
   /** Records that a node no longer has a volume. */
   "volume.forget": { args: { name: string; nodeId: string }; result: null };
   /**
-   * Begins to move a volume's data. `from` is only needed if several nodes have data of the volume.
+   * Starts moving a volume's data. `from` is needed only if several nodes hold data for the volume.
    */
   "volume.move": {
     args: { name: string; from?: string; to?: string };
@@ -212,7 +212,7 @@ export interface ControlMethods {
     args: { id: string; result: Partial<MoveResult> };
     result: boolean;
   };
-  /** Lets tasks start without the data that they wait for. */
+  /** Lets tasks that are waiting for a volume's data start without that data. */
   "volume.reset": { args: { name: string }; result: null };
   "volume.update": { args: { name: string; plan: Partial<CopyPlan> }; result: null };
   /** Records a completed copy, or why the copy failed. `lost` is a node that has lost its copy. */
@@ -235,7 +235,7 @@ export interface ControlMethods {
     result: null;
   };
   /**
-   * Begins a backup, a restore or a check. A scheduled job that cannot begin is recorded as failed.
+   * Starts a backup, restore or check job. A scheduled job that cannot start is recorded as failed.
    */
   "volume.start-job": {
     args: { name: string; kind: JobKind; nodeId?: string; snapshot?: string; scheduled?: boolean };
@@ -251,13 +251,13 @@ export interface ControlMethods {
     result: null;
   };
   "volume.cancel-job": { args: { name: string }; result: null };
-  /** Begins to deploy the stacks of a Git repository. */
+  /** Registers a Git repository and starts deploying its stacks. */
   "repo.create": {
     /** The values of `secrets` are Base64. */
     args: { spec: RepoSpec; secrets: { readonly [S in RepoSecret]?: string } };
     result: { id: string };
   };
-  /** Forgets a repository and its secrets; its stacks stay. */
+  /** Unregisters a repository and removes its secrets. Its stacks remain deployed. */
   "repo.remove": { args: { id: string }; result: null };
   /**
    * Makes the leader check the repository now. `approved` is a commit that a person has approved.
@@ -289,8 +289,8 @@ export interface ControlMethods {
   };
   /**
    * Changes an account, except for its name, and ends its sessions. The leader applies `change` to
-   * the newest spec, so that two changes at the same time both take effect. Without `change`, and
-   * on a leader of an older version, `spec` replaces the whole spec.
+   * the newest spec, so that two changes at the same time both take effect. If `change` is omitted,
+   * or the leader runs an older version, `spec` replaces the whole spec.
    */
   "user.update": { args: { id: string; spec: UserSpec; change?: UserChange }; result: null };
   "user.remove": { args: { id: string }; result: null };
@@ -317,7 +317,7 @@ export interface ControlMethods {
     args: { id: string; session?: string; except?: string };
     result: null;
   };
-  /** Without `signOn`, turns single sign-on off. */
+  /** Configures single sign-on, or turns it off if `signOn` is omitted. */
   "sign-on.set": { args: { signOn?: SignOn }; result: null };
   "network.detach": { args: { taskId: string; nodeId: string }; result: null };
 }

@@ -19,11 +19,11 @@ import { MIN_ROTATION_MS, rotateNetworkKeys } from "../pki/network_keys.ts";
 import { find, findCluster } from "./lookup.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
 
-/** Label of the engine's own networks, which services may use. */
+/** The label that marks the engine's predefined networks. Services may use these networks. */
 export const PREDEFINED_LABEL = "com.docker.swarm.predefined";
 /**
- * Engine networks that every node has and services may use. Created with the cluster and hidden in
- * lists.
+ * Engine networks that exist on every node and are available to services. Their objects are created
+ * with the cluster and are omitted from network lists.
  */
 export const PREDEFINED_NETWORKS = ["bridge", "host", "none"] as const;
 const INGRESS = "ingress";
@@ -40,7 +40,7 @@ const MAX_ATTACHMENTS = 4_096;
  * How many removed networks are remembered, so that their VNI and subnet are not reused at once.
  */
 const MAX_REMEMBERED = 32;
-/** How many of a network's users an error message lists. */
+/** The maximum number of services and containers listed in a "network is in use" error. */
 const MAX_NAMED = 5;
 
 function isPredefined(network: Network): boolean {
@@ -48,8 +48,8 @@ function isPredefined(network: Network): boolean {
 }
 
 /**
- * Creates an overlay network. Its subnet and VNI are chosen in the same call, so that errors reach
- * the user.
+ * Creates an overlay network. Its subnet and VNI are chosen in the same call, so that the user sees
+ * any error immediately.
  */
 export function createNetwork(
   { tx, newId }: ControlContext,
@@ -134,8 +134,8 @@ function checkSpec(view: View, spec: NetworkSpec): void {
 }
 
 /**
- * Refuses an encrypted network if a node does not support encryption and is ready or expected to
- * return. That node's tasks could not reach tasks on other nodes.
+ * Refuses an encrypted network if any node that is ready, or expected to come back, lacks
+ * encryption support. That node's tasks could not reach tasks on other nodes.
  * @throws FleetError invalid
  */
 function checkEncryption(view: View, spec: NetworkSpec): void {
@@ -151,7 +151,8 @@ function checkEncryption(view: View, spec: NetworkSpec): void {
 
 /**
  * Rotates the keys of encrypted networks now, before the next regular rotation.
- * @throws FleetError invalid without keys, conflict soon after the last rotation
+ * @throws FleetError invalid if the cluster has no keys, conflict if the last rotation is too
+ * recent
  */
 export function rotateNetworkKeysNow({ tx, nowMs, randomBytes }: ControlContext): null {
   const cluster = findCluster(tx);
@@ -216,7 +217,7 @@ function publishers(view: View): string[] {
     .map(({ ID, Spec }) => `service ${Spec.Name ?? ID}`).sort();
 }
 
-/** Descriptions of a network's users, sorted: services first, then other tasks and containers. */
+/** Lists what is using a network, sorted: services first, then other tasks and containers. */
 export function networkUsers(view: View, networkId: string): string[] {
   const services = new Set<string>();
   for (const service of view.all("service")) {
@@ -252,8 +253,8 @@ function isGoing(view: View, { DesiredState, ServiceID }: Task): boolean {
 }
 
 /**
- * Attaches a container outside any service to an attachable network. The attachment is a task on
- * the container's node, which ends when the container is gone.
+ * Attaches a standalone container to an attachable network. The attachment is a task on the
+ * container's node, which ends when the container is gone.
  */
 export function attachContainer(
   { tx, newId, nowMs }: ControlContext,
@@ -328,7 +329,7 @@ function checkAttachment(view: View, args: ControlArgs<"network.attach">): void 
 
 /**
  * Checks an address that the user asked for and adds the prefix length.
- * @throws FleetError invalid outside the subnet, forbidden when in use
+ * @throws FleetError invalid if the address is outside the subnet, forbidden if it is in use
  */
 function requested(view: View, network: Network, address: string): string {
   const config = network.IPAMOptions?.Config?.[0];
@@ -402,7 +403,7 @@ export function findNetwork(view: View, reference: string): Network | undefined 
   return prefixed[0];
 }
 
-/** Finds one of the engine's own networks, which services may use, by name or id. */
+/** Finds a predefined engine network by name or id. Services may use these networks. */
 export function predefinedNetwork(view: View, reference: string): Network | undefined {
   return [...view.all("network")].find((network) =>
     isPredefined(network) && (network.Spec.Name === reference || network.ID === reference)

@@ -85,7 +85,7 @@ function startsRun(before: ServiceSpec, spec: ServiceSpec): boolean {
   return forced(before) !== forced(spec) || !(workingSchedule(spec) ?? workingSchedule(before));
 }
 
-/** Whether an unfinished rollout stays as it is when `spec` is stored. */
+/** Whether storing `spec` leaves the state of an unfinished rollout untouched. */
 export function leavesRollout(service: Service, spec: ServiceSpec): boolean {
   if (!makesSameTasks(service.Spec, spec)) return false;
   return isRollingOut(service) || (isPaused(service) && !isSameSpec(service.Spec, spec));
@@ -93,7 +93,7 @@ export function leavesRollout(service: Service, spec: ServiceSpec): boolean {
 
 /**
  * Swaps the spec with the previous one, so that a second manual rollback undoes the first.
- * @throws FleetError invalid without a previous spec, or when one of its ports is taken
+ * @throws FleetError invalid if there is no previous spec, or if one of its ports is taken
  */
 export function rollBackService(
   { tx, nowMs, trace, newId }: SpecContext,
@@ -111,8 +111,8 @@ export function rollBackService(
     ...(trace === undefined ? {} : { Trace: trace }),
     Spec: keepScaled(service.PreviousSpec, service.Spec),
     PreviousSpec: service.Spec,
-    // The rollout only counts failures of tasks with the newest version, so the rollback needs a
-    // new one.
+    // The rollout only counts failures of tasks with the newest spec version, so the rollback needs
+    // a new version number.
     SpecVersion: nextSpecVersion(service),
     PreviousSpecVersion: service.SpecVersion ?? { Index: 0 },
     Endpoint: {
@@ -120,7 +120,7 @@ export function rollBackService(
       ...endpointWithPorts(tx, service.PreviousSpec, service),
     },
     ...settleDomains({ tx, newId }, service.PreviousSpec, service.ID).stored,
-    // A job has no rollout, so nothing would end the state `rollback_started`.
+    // Skip this for a job: a job has no rollout, so it would stay in `rollback_started` forever.
     ...(isJobMode(modeOf(service.PreviousSpec)) ? {} : {
       UpdateStatus: {
         State: "rollback_started" as const,

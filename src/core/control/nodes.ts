@@ -18,8 +18,8 @@ export function updateNode(context: ControlContext, args: ControlArgs<"node.upda
   const { tx } = context;
   checkNodeName(args.spec.Name);
   const node = findVersion(tx, "node", args.id, args.version);
-  // Renaming a node to its newly reported host name accepts that host name: constraints match it
-  // from now on.
+  // A user accepts a node's newly reported host name by renaming the node to that name. From then
+  // on, constraints match the new host name.
   const accepted = args.spec.Name !== undefined && args.spec.Name === node.ReportedHostname;
   if (args.spec.Name && (accepted || args.spec.Name !== node.Spec.Name)) {
     checkNameIsFree(tx, node, args.spec.Name);

@@ -9,9 +9,11 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 
 /**
- * The service's endpoint. An ingress port with no published number keeps its previous number if
- * that is still free, and otherwise gets the first free one.
- * @throws FleetError invalid for ports of the cluster itself, unavailable when no port is free
+ * Builds the service's endpoint. If the spec gives no published port number for an ingress port,
+ * the port keeps its previous number if that is still free, and otherwise gets the first free
+ * number.
+ * @throws FleetError invalid for ports that the cluster itself uses, unavailable when no port is
+ * free
  */
 export function endpointWithPorts(view: View, spec: ServiceSpec, before?: Service): Endpoint {
   refuseOwnPorts(view, spec);

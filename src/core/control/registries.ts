@@ -10,7 +10,7 @@ const MAX_LOGINS = 100;
 const HOST = /^[a-z0-9.-]+(:\d{1,5})?$/;
 
 /**
- * Stores the cluster's login for a registry, in place of an older one.
+ * Stores the cluster's login for a registry, replacing any previous login.
  * @throws FleetError invalid, conflict, unavailable
  */
 export function logIn(

@@ -104,15 +104,15 @@ export function lookAtRepo(
   { id, all = false, approved, stacks }: ControlArgs<"repo.look">,
 ): { wish: string } {
   const repo = find(tx, "repo", id);
-  // Preserve `All` from a pending request, so that a webhook, which never sets it, does not clear
-  // it.
+  // Keep the `All` flag of a pending request. Webhooks never set this flag, so they would otherwise
+  // clear it.
   const Wish = { ...repo.Wish, ID: newId(), ...(all ? { All: true } : {}) };
   const Stacks = approved === undefined ? repo.Stacks : agreed(repo, approved, stacks);
   tx.update("repo", { ...repo, Stacks, Wish });
   return { wish: Wish.ID };
 }
 
-/** @throws FleetError conflict if the waiting changes are not those that were approved */
+/** @throws FleetError conflict if the pending changes differ from the approved ones */
 function agreed(
   { Stacks }: Repo,
   Approved: string,
@@ -142,8 +142,8 @@ export function recordLook(
   const [here, left] = [true, false].map((isHere) =>
     known.filter(({ Folder }) => (Folder !== undefined) === isHere)
   );
-  // The leader refuses repositories with more than `MAX_STACKS` stacks, so this only drops stacks
-  // that have left the repository.
+  // The leader refuses repositories with more than `MAX_STACKS` stacks, so truncating the list can
+  // only drop stacks that were removed from the repository.
   const Stacks = [...here!, ...left!].slice(0, MAX_STACKS)
     .sort((a, b) => a.Name < b.Name ? -1 : 1);
   const next: Repo = {

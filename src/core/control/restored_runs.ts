@@ -3,8 +3,8 @@ import { workingSchedule } from "../../model/schedule.ts";
 import type { Transaction } from "../store/transaction.ts";
 
 /**
- * After a restore, marks a scheduled run as failed if the backup shows it in progress and it is now
- * too late to start it. Otherwise the restored cluster would run it again.
+ * Called after a restore. If the backup shows a scheduled run in progress and it is now too late to
+ * start that run, marks the run as failed. Otherwise the restored cluster would run it again.
  */
 export function endOldRuns(tx: Transaction): void {
   const now = timeText(tx.nowMs);

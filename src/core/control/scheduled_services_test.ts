@@ -57,8 +57,8 @@ Deno.test("a service with swarm-cronjob's labels does not run while it is stoppe
   cluster.addNode("n1");
   const runs = () => cluster.service("app").Schedule?.Runs.map(({ State }) => State);
   const pass = () => cluster.advance(60_000, () => cluster.settleWithAgents(() => "completes"));
-  // The first round stops a service without replicas. The second round stops it after a run has
-  // raised the number of replicas.
+  // The first iteration stops the service while it has 0 replicas. The second stops it after a run
+  // has raised the replica count.
   for (const expected of [["skipped"], ["skipped", "complete", "skipped"]]) {
     update(cluster, (spec) => stoppedSpec(spec)!);
     assert.equal(stoppedSpec(cluster.service("app").Spec), undefined);

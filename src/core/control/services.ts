@@ -163,8 +163,8 @@ function settle(view: View, spec: ServiceSpec): ServiceSpec {
  * services, and to a swarm-cronjob service during a run (its compose file says 0 replicas).
  */
 function keepReplicas(spec: ServiceSpec, { Spec, Schedule }: Service): ServiceSpec {
-  // With this label, 0 replicas means that a user stopped the service. Without it, the 0 comes from
-  // a deployed compose file and is ignored.
+  // With the `STOPPED` label, 0 replicas means that a user stopped the service. Without the label,
+  // the 0 comes from a deployed compose file and is ignored.
   const isMeant = spec.Labels?.[STOPPED] !== undefined;
   const runs = !isMeant && isCronjob(spec) &&
     Schedule?.Runs.some(({ State }) => State === "running");
@@ -181,7 +181,7 @@ function keepBackoff(spec: ServiceSpec, { Spec: { Backoff } }: Service): Service
   return spec.Backoff === undefined && Backoff !== undefined ? { ...spec, Backoff } : spec;
 }
 
-/** A spec without pull credentials keeps those of the current or the previous spec. */
+/** If `spec` has no pull credentials, copies them from the service's current or previous spec. */
 function withCredentials(
   spec: ServiceSpec,
   service: Service,
@@ -250,8 +250,8 @@ function checkNetworks(view: View, spec: ServiceSpec): void {
 }
 
 /**
- * Refuses a schedule that is invalid or never fires. If the schedule comes from swarm-cronjob
- * labels, this is only a warning, so that existing services with these labels still deploy.
+ * Refuses a schedule that is invalid or never fires. A bad schedule in swarm-cronjob labels only
+ * produces a warning, so that existing services with these labels still deploy.
  */
 function checkSchedule(spec: ServiceSpec, nowMs: number): string[] {
   try {

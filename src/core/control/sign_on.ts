@@ -14,8 +14,8 @@ const LOOPBACK = /^http:\/\/(localhost|127\.\d+\.\d+\.\d+|\[::1\])(:\d+)?(\/|$)/
 export function setSignOn({ tx }: ControlContext, { signOn }: ControlArgs<"sign-on.set">): null {
   const { SignOn: before, ...cluster } = findCluster(tx);
   if (before && before.Issuer !== signOn?.Issuer) {
-    // The provider is changing. Accounts with no recorded provider belong to the old one, so record
-    // that now.
+    // The provider is changing. Accounts with no recorded provider belong to the old provider, so
+    // store it in those accounts now.
     for (const user of [...tx.all("user")]) {
       if (user.Spec.SignOn === undefined || user.Issuer !== undefined) continue;
       tx.update("user", { ...user, Issuer: before.Issuer });
@@ -50,7 +50,8 @@ export function setSignOn({ tx }: ControlContext, { signOn }: ControlArgs<"sign-
     }
     checkRights(rule);
   }
-  // Settings without a secret keep the old one, unless the issuer or the client id changes.
+  // If the new settings have no client secret, keep the old secret, unless the issuer or the client
+  // id changes.
   const secret = signOn.ClientSecret ??
     (before?.Issuer === signOn.Issuer && before.ClientID === signOn.ClientID
       ? before.ClientSecret

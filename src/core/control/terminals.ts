@@ -5,7 +5,7 @@ import type { ControlArgs, ControlResult } from "./methods.ts";
 
 /**
  * Changes nothing. The call exists so that the audit log shows who opened a terminal in which task.
- * @throws FleetError not-found, conflict when the task does not run
+ * @throws FleetError not-found, conflict if the task is not running
  */
 export function openTerminal(
   { tx }: ControlContext,

@@ -34,7 +34,7 @@ export function createToken(
       `there are ${MAX_TOKENS} tokens already; revoke some with fleet token revoke`,
     );
   }
-  // All join tokens begin with the digest of the root certificate, so copy the beginning of the
+  // All join tokens begin with the digest of the root certificate, so copy that prefix from the
   // cluster's worker token.
   const { Worker } = cluster.RootCA.JoinTokens;
   const secret = base36(randomBytes(16), SECRET_LENGTH);

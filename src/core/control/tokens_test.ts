@@ -7,7 +7,7 @@ import { createToken, revokeToken } from "./tokens.ts";
 
 const DIGEST = "a".repeat(50);
 
-/** Returns a control context, and `now`, which reads the current cluster object. */
+/** Returns a control context and a function `now` that reads the current cluster object. */
 function world() {
   let cluster = {
     ID: "c",

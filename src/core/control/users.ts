@@ -17,8 +17,8 @@ const MAX_SESSIONS = 32;
 const MAX_PATTERNS = 50;
 const MAX_TOKEN_MS = 10 * 365 * 24 * 3_600_000;
 /**
- * Accepts mail addresses and full names, because they occur in certificates and in claims of
- * sign-on providers.
+ * Valid user names. Email addresses and full names are allowed, because certificates and sign-on
+ * providers use them.
  */
 const NAME = /^[\p{L}\p{N}](?:[\p{L}\p{N} .,'_@+-]{0,62}[\p{L}\p{N}.])?$/u;
 const TOKEN_NAME = /^[\p{L}\p{N}](?:[\p{L}\p{N} ._@-]{0,62}[\p{L}\p{N}])?$/u;
@@ -73,7 +73,7 @@ function checkUser(view: View, spec: UserSpec, id?: string): void {
   }
 }
 
-/** Checks that a role and its stacks fit together. @throws FleetError invalid */
+/** Checks that the list of stacks is valid for the role. @throws FleetError invalid */
 export function checkRights({ Role, Stacks }: Pick<UserSpec, "Role" | "Stacks">): void {
   if (Role === "deployer" && !Stacks?.length) {
     throw new FleetError(
@@ -117,7 +117,9 @@ export function updateArgs({ ID, Spec }: User, change: UserChange): ControlArgs<
   return { id: ID, spec: changedUserSpec(Spec, change), change };
 }
 
-/** Changes an account, except its name. Its sessions end, because they have the old rights. */
+/**
+ * Changes an account, except its name. Ends its sessions, because they carry the old permissions.
+ */
 export function updateUser(
   { tx }: ControlContext,
   { id, spec, change }: ControlArgs<"user.update">,
@@ -161,7 +163,7 @@ export function setPassword(
   return null;
 }
 
-/** Records a token by its hash, and forgets expired ones. */
+/** Stores the hash of a new token, and drops the user's expired tokens. */
 export function createUserToken(
   { tx, nowMs, newId }: ControlContext,
   { id, name, hash, ttlMs }: ControlArgs<"user.create-token">,
@@ -243,7 +245,7 @@ export function openUserSession(
   return { session: session.ID };
 }
 
-/** Ends one session, or all but `except`. */
+/** Ends one session, or all of the user's sessions apart from the one named in `except`. */
 export function endUserSessions(
   { tx }: ControlContext,
   { id, session, except }: ControlArgs<"user.end-sessions">,
@@ -265,9 +267,9 @@ export type Proof = { readonly name: string } | { readonly token: string };
 export interface FoundPerson {
   readonly person: Person;
   readonly disabled: boolean;
-  /** Id of the used token, if its use today is not recorded yet. */
+  /** Id of the token that the client presented. Set only if today's use is not recorded yet. */
   readonly unrecorded?: string;
-  /** Name of the used token. */
+  /** Name of the token that the client presented. */
   readonly token?: string;
 }
 

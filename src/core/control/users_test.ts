@@ -33,7 +33,8 @@ Deno.test("users: names are unique whatever their case, and roles need fitting s
   for (const Name of ["", " ann", "a/b", "a\nb", "-a", "x".repeat(65)]) {
     throws(() => create({ Name, Role: "viewer" }), /invalid user name/, Name);
   }
-  // Such names occur in certificates, and only an account can limit a certificate's rights.
+  // Certificates can contain names like these. Accounts must accept them too, because only an
+  // account can limit a certificate's rights.
   for (const Name of ["Ann Lee", "Lee, Ann", "Sinéad O'Connor", "Ann B. Lee Jr."]) {
     create({ Name, Role: "viewer" });
     deepEqual(findPerson(context.tx, { name: Name }, 0)?.person.role, "viewer");

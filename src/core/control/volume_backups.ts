@@ -55,7 +55,7 @@ export function checkNewPassword(password: string): void {
   );
 }
 
-/** The cluster forgets the repository; the backups in it stay. */
+/** Removes the backup repository from the cluster's settings. The backups in it are not deleted. */
 export function removeRepository({ tx }: ControlContext): null {
   const { BackupRepository: _, ...cluster } = findCluster(tx);
   tx.update("cluster", cluster);
@@ -73,7 +73,7 @@ export function recordPrune({ tx, nowMs }: ControlContext): null {
 
 /**
  * Changes when a volume is backed up and which snapshots are kept.
- * @throws FleetError invalid, not-found, conflict without a backup repository
+ * @throws FleetError invalid, not-found, conflict if no backup repository is set
  */
 export function planBackups(
   { tx, nowMs }: ControlContext,
@@ -142,8 +142,8 @@ export function startJob(
  */
 function checkSameData(view: View, { ID: name, BackupOf, Places }: Volume, nodeId: string): void {
   if (BackupOf === undefined || BackupOf === nodeId) return;
-  // Accept a node whose data was also backed up earlier, while several nodes each had their own
-  // data under this volume name.
+  // Also accept a node that has its own backup record. Such records are made while several nodes
+  // each have their own data under this volume name.
   if (Places.some(({ NodeID, Backup }) => NodeID === nodeId && Backup !== undefined)) return;
   const word = shellWord(name);
   throw new FleetError(
@@ -209,7 +209,7 @@ function checkNode(view: View, volume: Volume): string {
   throw new FleetError("unavailable", "no node that answers can read backups");
 }
 
-/** The volume to restore or to check. Creates its record if the cluster has none. */
+/** Returns the volume to restore or check, and creates its record if there is none. */
 function volumeToFill({ tx }: ControlContext, name: string): Volume {
   if (!isVolumeName(name)) throw new FleetError("invalid", `"${name}" is not a volume name`);
   checkVolumeManagers(tx);
@@ -269,7 +269,7 @@ export function endJob(
     tx.update("volume", next);
     return null;
   }
-  // The restore has set aside the copy that this node had.
+  // The restore moved this node's copy of the volume aside, so drop the record of that copy.
   const Copies = (next.Copies ?? []).filter((copy) => copy.NodeID !== NodeID);
   tx.update("volume", {
     ...next,
@@ -290,7 +290,10 @@ function withResult(volume: Volume, kind: VolumeJob["Kind"], result: JobResult):
   return { ...rest, LastBackup: result, ...BackupOf };
 }
 
-/** Remembers the last backup of each node's data, while tasks use the data of several nodes. */
+/**
+ * Records the last backup separately for each node, as long as tasks use the volume on several
+ * nodes.
+ */
 function withPlaceBackup(view: View, volume: Volume, result: JobResult): Volume {
   const nodes = nodesInUse(view, volume);
   // Once only one node's data is in use, the per-node results are removed, but only after a
@@ -306,7 +309,7 @@ function withPlaceBackup(view: View, volume: Volume, result: JobResult): Volume 
 
 /**
  * The volume's places after a restore. Records which slots use the restored data from now on, so
- * that their tasks start on its node.
+ * that their tasks start on the node that holds this data.
  */
 function restoredPlaces({ Places }: Volume, nodeId: string, nowMs: number): VolumePlace[] {
   const Users = restoredSlots({ Places }, nodeId).map((Slot) => ({ Slot, At: timeText(nowMs) }));
@@ -333,7 +336,7 @@ export function cancelJob(
   return endJob(context, { name, id: Job.ID, result: { Problem: "it was cancelled" } });
 }
 
-/** A node's message, as it is stored and shown. */
+/** Sanitizes and truncates a message from a node for storage and display. */
 const sentence = (text: string) => printableSentence(text).slice(0, MAX_SENTENCE);
 
 const noRepository = () =>

@@ -88,7 +88,7 @@ Deno.test("scheduled backups never save an empty volume in place of lost data", 
   planBackups(context, { name: "db_data", plan: { Schedule: "@daily" } });
   backUp(context);
   const lost = volume();
-  // The task runs on the other node now, where the data is new.
+  // The task now runs on the other node, with a newly created volume.
   tx.update("task", { ...tx.get("task", "t1")!, NodeID: "node2" });
   tx.update("volume", { ...lost, Places: [...lost.Places, { NodeID: "node2" }] });
   backUp(context);
@@ -183,7 +183,8 @@ Deno.test("scheduled backups take the data of each node in turn, if nodes have d
   const next = later(3 * HOUR_MS + 60_000);
   assert.deepEqual(due(next), ["db_data"]);
   assert.equal(backUp(next), "node2");
-  // The success of one node does not hide the failure of the other, which is tried again.
+  // A successful backup on one node does not hide the failed backup on the other node, which is
+  // retried.
   assert.match(backupTrouble(volume(), next.nowMs)!, /one node's data failed: disk full/);
   assert.deepEqual(due(next), []);
   const retry = later(4 * HOUR_MS);

@@ -15,19 +15,19 @@ import { find } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
 
 const STACK_LABEL = "com.docker.stack.namespace";
-/** Limit of recorded volumes on one node. */
+/** The maximum number of volumes recorded for one node. */
 const MAX_PER_NODE = 1_000;
 const MAX_VOLUMES = 10_000;
 /** The maximum number of slots recorded as users of a volume on one node. */
 const MAX_USERS = 50;
 const MAX_COPIES = 5;
 const MAX_SENTENCE = 500;
-/** How long, at least, users see the warning that a service started from a copy. */
+/** The minimum time for which users are shown the warning that a service started from a copy. */
 const TOLD_MS = 24 * 60 * 60_000;
 /** The minimum interval between copies. With a shorter one, copying might run nonstop. */
 const MIN_EVERY_MS = 60_000;
 
-/** The running tasks on a node that use volumes, by volume. */
+/** Maps each volume name to the running tasks that use the volume on this node. */
 function usersOn(view: View, nodeId: string): Map<string, Task[]> {
   const users = new Map<string, Task[]>();
   for (const task of view.tasksOfNode(nodeId)) {
@@ -38,8 +38,8 @@ function usersOn(view: View, nodeId: string): Map<string, Task[]> {
 }
 
 /**
- * Records which volumes a node has, and which slots use them. Forgets the data of volumes that the
- * node no longer has.
+ * Records which volumes a node has, and which slots use them. Drops the node's entries for volumes
+ * that it no longer has.
  */
 export function reportVolumes(
   context: ControlContext,
@@ -139,7 +139,7 @@ export function forgetVolume(
   return null;
 }
 
-/** Forgets the data of a node that was removed from the cluster. */
+/** Drops the records of the volume data on a node that was removed from the cluster. */
 export function forgetNode(context: ControlContext, nodeId: string): void {
   for (const volume of [...context.tx.all("volume")]) {
     const { Copies = [] } = volume;
@@ -148,8 +148,8 @@ export function forgetNode(context: ControlContext, nodeId: string): void {
       context.tx.update("volume", { ...volume, Copies: rest });
     }
     const now = context.tx.get("volume", volume.ID)!;
-    // If the lost data has a copy, keep its record, so that tasks wait for the copy instead of
-    // starting with an empty volume.
+    // If a copy of the lost data exists, keep the record of the lost data, so that tasks wait for
+    // the copy instead of starting with an empty volume.
     const isHere = now.Places.some(({ NodeID }) => NodeID === nodeId);
     if (isHere && !hasCopyOf(now, nodeId)) dropPlace(context, now, nodeId);
   }
@@ -173,9 +173,8 @@ export function checkVolumeManagers(view: View, what = "volumes"): void {
 }
 
 /**
- * Begins to move a volume's data to another node, together with the other volumes that the same
- * tasks use. Without `to`, chooses the node with the fewest volumes among those that can run the
- * tasks.
+ * Starts moving a volume's data to another node, together with the other volumes that the same
+ * tasks use. If `to` is omitted, picks the node that has the fewest volumes and can run the tasks.
  * @throws FleetError not-found, conflict, invalid, unavailable
  */
 export function moveVolume(
@@ -218,8 +217,8 @@ export function moveVolume(
 }
 
 /**
- * Checks that a volume can move. With `isChosen`, a user has chosen the data to keep, so other data
- * at the target may be set aside.
+ * Checks that a volume can move. `isChosen` means that a user has chosen the data to keep, so other
+ * data at the target may be set aside.
  */
 function checkMove(
   view: View,
@@ -431,7 +430,7 @@ export function resetVolume(
 }
 
 /**
- * Changes how a volume is copied. A count of 1 means that there are no copies.
+ * Changes how a volume is copied. The count includes the original, so 1 means no extra copies.
  * @throws FleetError invalid, not-found
  */
 export function planCopies(
@@ -457,7 +456,10 @@ export function planCopies(
   return null;
 }
 
-/** Records a completed copy, or why the copy failed. Forgets the copy on the node `lost`. */
+/**
+ * Records a completed copy, or why the copy failed. If `lost` names a node, drops the record of
+ * that node's copy.
+ */
 export function recordCopy(
   { tx, nowMs }: ControlContext,
   { name, copy, problem, lost }: ControlArgs<"volume.copied">,
@@ -526,7 +528,7 @@ export function takeOver(
 const backupsFollow = ({ BackupOf }: Volume, from: string, to: string) =>
   BackupOf === from ? { BackupOf: to } : {};
 
-/** A node's message, as it is stored and shown. */
+/** Sanitizes and truncates a message from a node for storage and display. */
 const sentence = (text: string) => printableSentence(text).slice(0, MAX_SENTENCE);
 
 const isAway = (view: View, nodeId: string) => view.get("node", nodeId)?.Status.State !== "ready";
@@ -540,7 +542,10 @@ export function findVolume(view: View, name: string): Volume {
   );
 }
 
-/** A node that can send or receive a volume. @throws FleetError not-found, unavailable */
+/**
+ * Returns the node, after checking that it can send or receive a volume.
+ * @throws FleetError not-found, unavailable
+ */
 function movingNode(view: View, id: string): Node {
   const node = find(view, "node", id);
   const name = nodeName(node);

@@ -55,7 +55,7 @@ function addFile(
   });
 }
 
-/** The whole set, sent as the first message of a session. */
+/** Builds the first message of a session, which contains the complete assignment set. */
 export function completeAssignments(
   set: ReadonlyMap<string, Assignment>,
   resultsIn: number,
@@ -63,7 +63,9 @@ export function completeAssignments(
   return { kind: "complete", appliesTo: 0, resultsIn, update: [...set.values()], remove: [] };
 }
 
-/** The difference between two sets, or undefined when nothing changed that the node must know. */
+/**
+ * The difference between two assignment sets, or undefined if no change is relevant to the node.
+ */
 export function diffAssignments(
   before: ReadonlyMap<string, Assignment>,
   after: ReadonlyMap<string, Assignment>,
@@ -81,8 +83,8 @@ export function diffAssignments(
 }
 
 /**
- * Whether two assignments require the same from the node. A task's state does not matter, because
- * the node reported it itself.
+ * Whether two assignments are equivalent from the node's point of view. A task's state is ignored,
+ * because the node reported that state itself.
  */
 function sameForNode(a: Assignment, b: Assignment): boolean {
   if (a === b) return true;

@@ -153,7 +153,8 @@ Deno.test("a machine that left and joins again has one entry, without its old la
   cluster.says("a", "h1");
   cluster.says("b", "h2");
   cluster.change("b", { Spec: { Labels: { vault: "yes" } } });
-  // The node left but is not down yet: another machine may take its name, but its entry stays.
+  // The node has left but is not down yet. Another machine may take its name, but its node object
+  // is not removed.
   cluster.change("b", { HostnameReleased: true });
   cluster.says("c", "h2");
   assert.ok(cluster.store.get("node", "b"));

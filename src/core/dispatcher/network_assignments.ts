@@ -48,7 +48,7 @@ type Phase = "serving" | "draining" | "idle";
 
 /**
  * Adds the overlay networks that a node needs, with their tasks and services on all nodes. The node
- * makes its forwarding entries, DNS names and load balancer from these.
+ * uses this data to configure its forwarding entries, DNS names and load balancer.
  */
 export function addNetworks(
   set: Map<string, Assignment>,
@@ -123,7 +123,7 @@ function publishedPorts(service: Service): PublishedPort[] {
   });
 }
 
-/** Ids of a task's networks. A change of the task concerns the nodes on these networks. */
+/** Ids of a task's networks. A change to the task affects the nodes on these networks. */
 export function networksOf(task: Task | undefined): readonly string[] {
   return task?.NetworksAttachments?.map(({ NetworkID }) => NetworkID) ?? [];
 }
@@ -226,8 +226,8 @@ function endpointAssignment(view: View, task: Task): Assignment {
 
 /**
  * The DNS names of a task. A service's task has its full name and, while it serves, its hostname
- * and its container's short id, as in Swarm. A container outside services has the name and the
- * aliases that its user gave it.
+ * and its container's short id, as in Swarm. A standalone container has the name and the aliases
+ * that its user gave it.
  */
 function namesOf(view: View, task: Task, phase: Phase): string[] {
   if (task.ServiceID !== undefined) {

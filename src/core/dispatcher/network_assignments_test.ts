@@ -97,7 +97,7 @@ Deno.test("a node's networks: one node's invalid address does not break the rule
       "255.255.255.255",
     ]
   ) {
-    // Managers replace an invalid address with the one that they see for the node.
+    // Managers replace an invalid address with the address that the node connects from.
     strictEqual(told({}, {}, {}, odd)?.peers[0]?.addr, "10.99.0.2", odd);
     // Managers of other versions may send the invalid address. Nodes then ignore that peer.
     const network = told({})!;

@@ -15,8 +15,8 @@ const MISSED_HEARTBEATS = 3;
 /** After a change of leader, nodes have this many heartbeat periods to reconnect. */
 const PERIODS_AFTER_LEADER_CHANGE = 6;
 /**
- * How long a node may take to reconnect after its connection closed. Until then it keeps its tasks,
- * so that a short restart of the agent does not move them.
+ * How long a node may take to reconnect after its connection closed. During this time the node
+ * keeps its tasks, so that a short restart of the agent does not move them.
  */
 export const CLOSED_GRACE_MS = 2_000;
 /**
@@ -37,8 +37,8 @@ export const ASK_AFTER_LEADER_CHANGE_MS = 10_000;
  */
 const LEAST_SILENCE = 2;
 /**
- * How long an agent that announced a restart may take. A slow machine needs half a minute. If a new
- * version fails to start, falling back to the old one takes another half minute.
+ * How long an agent that announced a restart may take to reconnect. A slow machine needs half a
+ * minute. If a new version fails to start, falling back to the old one takes another half minute.
  */
 export const RESTART_GRACE_MS = 90_000;
 /** Tasks of a node that stays down are marked orphaned after this long. */
@@ -56,8 +56,8 @@ const SESSION_WINDOW_MS = 8_000;
 const HELD_UP_MS = 1_000;
 
 /**
- * The current time on two clocks: deadlines must not move with the wall clock, but stored times are
- * wall clock times.
+ * The current time on both clocks. Deadlines use the monotonic clock, so that wall clock jumps do
+ * not affect them. Stored timestamps use the wall clock.
  */
 export interface Now {
   /** Milliseconds since 1970. */
@@ -72,7 +72,7 @@ interface Session {
   deadlineMs: number;
   /** The agent announced a restart. */
   restarting?: true;
-  /** The agent announced that the node runs nothing until its next session. */
+  /** The agent announced that the node will run no tasks until its next session. */
   away?: true;
 }
 
@@ -81,9 +81,9 @@ interface Waiting {
   deadlineMs: number;
   /** The node's status message once the deadline has passed. */
   readonly message: string;
-  /** The agent announced a restart or that it is away, so its machine is not probed. */
+  /** The agent announced a restart or an absence (`away`), so its machine is not probed. */
   readonly settled?: true;
-  /** Set once this manager probes whether the node's machine still runs. */
+  /** Set when this manager starts probing whether the node's machine is still up. */
   machine?: {
     /** Monotonic time after which answered probes no longer extend the grace period. */
     readonly untilMs: number;
@@ -224,7 +224,10 @@ export class Sessions {
     if (session?.id === sessionId) session.restarting = true;
   }
 
-  /** Records that the node can run nothing: its engine is gone, or it leaves the cluster. */
+  /**
+   * Records that the node cannot run tasks, because its engine is down or it is leaving the
+   * cluster.
+   */
   away(nodeId: string, sessionId: string): void {
     const session = this.#sessions.get(nodeId);
     if (session?.id === sessionId) session.away = true;
@@ -279,9 +282,9 @@ export class Sessions {
   }
 
   /**
-   * Marks nodes down whose deadline has passed, and orphans the tasks of nodes that have been down
-   * too long. `wakeInMs` says when to call again; the caller must be punctual, because a late call
-   * extends the deadlines.
+   * Marks nodes as down when their deadline has passed, and orphans the tasks of nodes that have
+   * been down too long. `wakeInMs` says when to call again. The caller must be on time, because a
+   * late call is treated as a leader stall and extends the deadlines.
    */
   expire(view: View, now: Now): { changes: Change[]; wakeInMs: number | undefined } {
     this.#forgive(view, now);
@@ -384,14 +387,14 @@ function inOrder<T>(map: ReadonlyMap<string, T>): [string, T][] {
   return [...map].sort(([a], [b]) => a < b ? -1 : 1);
 }
 
-/** The nodes that `counts` selects, sorted by id. */
+/** The nodes that satisfy the predicate `counts`, sorted by id. */
 function sorted(nodes: Iterable<Node>, counts: (node: Node) => boolean): Node[] {
   return [...nodes].filter(counts).sort((a, b) => a.ID < b.ID ? -1 : 1);
 }
 
 /**
- * The old entries of a worker that left the cluster and joins again under the same host name. The
- * caller removes them, so that the machine has one entry.
+ * Finds the stale node objects of a worker that left the cluster and is rejoining under the same
+ * host name. The caller removes them, so that the machine is listed only once.
  */
 function entriesLeftBy(view: View, nodeId: string, hostname: string | undefined): Node[] {
   if (hostname === undefined) return [];

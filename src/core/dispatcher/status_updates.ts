@@ -12,7 +12,7 @@ import type { Change, View } from "../../model/view.ts";
  */
 const MAX_SENTENCE = 2_000;
 
-/** A node reported a container for its task, but the container belongs to another task. */
+/** A node reported a container as belonging to one task, but another task already owns it. */
 export interface RefusedClaim {
   readonly taskId: string;
   readonly containerId: string;
@@ -24,9 +24,9 @@ export interface RefusedClaim {
  * managers may set, are ignored. A task's state never moves backwards. If a task has several
  * updates, the last one that advances its state wins.
  *
- * Commands and files for a container are routed to the node of the task that owns it. So that no
- * other task can divert them, a container belongs to the first task that reported it, and `refused`
- * is called when another task claims it.
+ * Commands and files for a container are routed to the node of the task that owns it. To stop other
+ * tasks from diverting them, a container belongs to the first task that reported it. `refused` is
+ * called when another task claims the container.
  */
 export function applyStatusUpdates(
   view: View,

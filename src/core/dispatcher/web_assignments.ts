@@ -47,7 +47,7 @@ function webAssignments(view: View, proxy: string): Assignment[] {
     const { ID: id, Chain, Key } = one;
     if (Chain === undefined || Key === undefined) return [];
     // If a wildcard certificate covers the host, omit the certificate from the cluster's own CA.
-    // HAProxy would prefer it as the exact match, but browsers do not trust that CA.
+    // HAProxy would prefer that certificate as the exact match, but browsers do not trust that CA.
     if (one.Signer === "cluster" && wildcardFor(view, one.Spec.Name)) return [];
     return [{ kind: "certificate", id, pem: `${Chain.trim()}\n${Key.trim()}\n` }];
   });
@@ -55,8 +55,8 @@ function webAssignments(view: View, proxy: string): Assignment[] {
 }
 
 /**
- * Whether the host's certificate has been issued, which usually takes a moment. A new site is left
- * out until then, so that the proxies are reloaded once and not twice.
+ * Whether the host's certificate has been issued. Issuing usually takes only a moment, so a new
+ * site is withheld until then: the proxies reload once instead of twice.
  */
 const hasCertificate = (view: View, host: string): boolean =>
   (view.byName("certificate", host) ?? wildcardFor(view, host))?.Chain !== undefined;

@@ -41,7 +41,9 @@ export function isReachable(view: View, { Nodes }: Image, exceptId?: string): bo
   });
 }
 
-/** Ids of the images that services use, or can roll back to, with the names of these services. */
+/**
+ * Maps the id of each image that services use, or can roll back to, to the names of those services.
+ */
 export function usedImages(view: View): Map<string, string[]> {
   const users = new Map<string, string[]>();
   const use = (spec: ServiceSpec | undefined, user: string) => {
@@ -57,7 +59,7 @@ export function usedImages(view: View): Map<string, string[]> {
   return users;
 }
 
-/** Names of the services that refer to an image by one of its tags, without a digest. */
+/** Names of the services that refer to this image by tag alone, without a digest. */
 export function usersOfTags(view: View, { Name, Tags }: Image): string[] {
   const needs = (spec: ServiceSpec | undefined) => {
     const named = storedAs(spec?.TaskTemplate?.ContainerSpec?.Image ?? "");
@@ -111,9 +113,9 @@ export interface Copy {
 }
 
 export interface CopyState {
-  /** Number of copies of an image that are being made. */
+  /** Number of copy operations in progress for an image. */
   readonly copying: (imageId: string) => number;
-  /** Whether a copy of the image to the node is under way or failed lately. */
+  /** Whether a copy of the image to the node is under way or failed recently. */
   readonly isBlocked: (imageId: string, nodeId: string) => boolean;
   /**
    * Id of the leader. It is the preferred target for copies, because transfers between other nodes
@@ -124,7 +126,7 @@ export interface CopyState {
 
 /**
  * Chooses which of `images` to copy next, and to which node; undefined if all have enough copies.
- * Images that are on no running node are skipped. Prefers the leader as the target, then other
+ * Images that no running node stores are skipped. Prefers the leader as the target, then other
  * managers, then nodes with images from the same repository, which often share layers. Ties are
  * broken using the repository's name, so that all parts of an index end up on the same node.
  */
@@ -149,8 +151,8 @@ export function nextCopy(
 }
 
 /**
- * Whether an image lacks a copy that a node of unknown state could store. After a change of the
- * leader, all nodes have this state until they reach the new leader.
+ * Whether an image has too few copies while a node in the state `unknown` could store another.
+ * After a leader change, all nodes are in this state until they connect to the new leader.
  */
 export function awaitsNode(view: View, { Nodes }: Image): boolean {
   return Nodes.length < COPIES &&

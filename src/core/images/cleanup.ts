@@ -9,7 +9,7 @@ export interface EngineImage {
 }
 
 export interface CleanupFacts {
-  /** Ids of the images of all containers. */
+  /** Ids of all images that containers use. */
   readonly used: ReadonlySet<string>;
   /** The images of all services, as their specs name them. */
   readonly needed: readonly string[];
@@ -22,7 +22,7 @@ export interface CleanupFacts {
 
 const KEEP_MS = 24 * 3_600_000;
 
-/** Writes an image's name in full: `nginx` becomes `docker.io/library/nginx:latest`. */
+/** Expands an image name to its full form: `nginx` becomes `docker.io/library/nginx:latest`. */
 function fullName(image: string): string {
   const whole = taggedImage(image);
   const { registry, name } = repositoryOf(whole);

@@ -6,7 +6,10 @@ import { nodeName } from "../../model/node.ts";
 import type { View } from "../../model/view.ts";
 import { findImage, partsOf, usedImages } from "./catalogue.ts";
 
-/** All images by name, then newest first. Parts of an index are only listed if they have a tag. */
+/**
+ * Lists all images, sorted by name and then newest first. Parts of an index are only listed if they
+ * have a tag.
+ */
 export function listImages(view: View): ListedImage[] {
   const users = usedImages(view);
   const parts = partNames(view);
@@ -52,7 +55,7 @@ function listed(view: View, image: Image, services: readonly string[]): ListedIm
   };
 }
 
-/** The image that a user names, and the tag if one was given. */
+/** The image that a user's reference resolves to, and the tag if the reference had one. */
 export interface NamedImage {
   readonly image: Image;
   readonly tag?: string;
@@ -101,9 +104,9 @@ export function supersededImages(view: View, nodeId: string, beforeMs: number): 
 }
 
 /**
- * Images that no service needs and that have no tag; with `all`, also those with a tag. Images that
- * changed after `beforeMs` are left out, because they may belong to a deployment that is still
- * going on.
+ * Untagged images that no service needs. With `all`, unneeded tagged images are included too.
+ * Images that changed after `beforeMs` are left out, because they may belong to a deployment that
+ * is still in progress.
  */
 export function unneededImages(view: View, all: boolean, beforeMs: number): ListedImage[] {
   return listImages(view).filter(({ ID, Tags, Services }) =>

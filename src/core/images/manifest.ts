@@ -2,7 +2,10 @@ import { FleetError } from "../../base/errors.ts";
 import { isDigest } from "../../model/image.ts";
 import type { Blob } from "../../model/image.ts";
 
-/** Registries refuse larger manifests, too; the usual size is a few kilobytes. */
+/**
+ * The manifest size limit, which other registries enforce too. A typical manifest is a few
+ * kilobytes.
+ */
 export const MAX_MANIFEST_BYTES = 4 * 1024 * 1024;
 /**
  * The maximum number of layers in an image, and of manifests in an index. An index usually has one
@@ -22,14 +25,14 @@ const MANIFEST_TYPES: ReadonlySet<string> = new Set([
 /** The files and manifests that a manifest refers to. */
 export interface ManifestParts {
   readonly mediaType: string;
-  /** Configuration and layers, each once. */
+  /** The image's configuration and layers, without duplicates. */
   readonly blobs: readonly Blob[];
   /** The manifests of an index. */
   readonly manifests: readonly Blob[];
 }
 
 /**
- * Reads which files a manifest names. The manifest itself is stored unchanged.
+ * Extracts the list of files that a manifest refers to. The manifest itself is stored unchanged.
  * @throws FleetError invalid
  */
 export function readManifest(bytes: Uint8Array, contentType: string): ManifestParts {

@@ -3,10 +3,10 @@ import type { View } from "../../model/view.ts";
 import { isReachable } from "./catalogue.ts";
 
 /**
- * Images of other registries that services run or can roll back to, and that no running node
- * stores, each with the login that came with its service. Only images with a digest count. Empty
- * while the cluster cannot keep copies: it has one running node, or a manager that does not know
- * images.
+ * Finds the images from external registries that services run or can roll back to, but that no
+ * running node stores. Maps each image to the pull credentials of its service. Images without a
+ * digest are ignored. The result is empty while the cluster cannot keep copies, that is, while only
+ * one node is running or a manager is too old to support images.
  */
 export function missingImages(view: View): Map<string, string | undefined> {
   const missing = new Map<string, string | undefined>();

@@ -3,7 +3,7 @@ import type { Picture } from "./picture.ts";
 
 /**
  * Identifies the container behind an endpoint. A task has one endpoint for all of its networks; a
- * container outside services has one for each.
+ * standalone container has one endpoint per network.
  */
 export function ownerOf(id: string, { nodeId, container }: EndpointAssignment): string {
   return container === undefined ? id : `${nodeId} ${container}`;

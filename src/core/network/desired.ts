@@ -16,7 +16,7 @@ export interface NodeFacts {
   readonly nodeId: string;
   /** Address of the data path on this machine. */
   readonly dataPathAddr: string;
-  /** The MTU of that address's interface, in bytes. */
+  /** The MTU of the interface that has `dataPathAddr`, in bytes. */
   readonly dataPathMtu: number;
   /** TCP port of the managers, which containers must not reach. */
   readonly apiPort: number;
@@ -97,8 +97,9 @@ function mtuOf(network: NetworkAssignment, facts: NodeFacts): number {
 }
 
 /**
- * Addresses on other nodes, by network: those of tasks, and each node's own address. When a node
- * forwards a connection to a task, the task's replies go to the node's own address.
+ * Remote addresses by network: those of tasks on other nodes, and those of the other nodes
+ * themselves. Node addresses are needed because a task sends its replies to the node that forwarded
+ * the connection.
  */
 function remotesByNetwork({ networks, endpoints }: Picture, facts: NodeFacts) {
   const found = new Map<string, Remote[]>();

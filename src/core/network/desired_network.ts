@@ -13,14 +13,16 @@ export interface DesiredNetwork {
   readonly gateway: string;
   readonly mtu: number;
   readonly internal: boolean;
-  /** The network of the routing mesh. */
+  /** Whether this is the routing mesh's network. */
   readonly ingress: boolean;
   readonly local: string;
   /** Keys that encrypt the traffic to other nodes. */
   readonly encryption?: NetworkEncryption;
   /** Data path addresses of the other nodes on the network, sorted. */
   readonly peers: readonly string[];
-  /** Addresses on the network that belong to other nodes and to containers there, sorted. */
+  /**
+   * Addresses on the network that belong to other nodes and to containers on those nodes, sorted.
+   */
   readonly remotes: readonly Remote[];
   /** Addresses of the tasks that run on this node, sorted. */
   readonly tasks: readonly string[];

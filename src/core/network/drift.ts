@@ -6,8 +6,9 @@ import type { Operation, Plan } from "./operations.ts";
 
 /**
  * Describes the operations in a plan that repair drift: changes made by other programs since the
- * last check. `known` is the state after that check. Operations that are needed even when starting
- * from `known` are omitted, because they only apply the managers' changes.
+ * last check. `known` is the state after that check. An operation that would also be needed if the
+ * node were still in the state `known` is not a repair: it applies a change from the managers, and
+ * is omitted.
  */
 export function repairsOf(
   { operations }: Plan,
@@ -30,8 +31,8 @@ export function repairsOf(
 }
 
 /**
- * Identifies an operation without the engine's network id, because `known` lacks the ids of
- * networks that were created since the last check.
+ * A key for comparing operations. It omits the engine's network id, because `known` lacks the ids
+ * of networks that were created since the last check.
  */
 function keyOf(operation: Operation): string {
   return JSON.stringify(

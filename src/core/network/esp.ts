@@ -32,11 +32,11 @@ export interface EspPolicy {
   readonly spi: number;
 }
 
-/** Marks fleet's entries among the machine's associations and policies. */
+/** The request id that identifies fleet's entries among the machine's associations and policies. */
 const REQID = 0x0f1ee7;
 /**
- * ESP header, IV, padding, trailer and check value of AES-GCM in transport mode, rounded up (RFC
- * 4303).
+ * Bytes that ESP with AES-GCM adds to a packet in transport mode, rounded up: header, IV, padding,
+ * trailer and check value (RFC 4303).
  */
 export const ESP_OVERHEAD = 38;
 
@@ -97,7 +97,7 @@ export function planEsp(desired: EspState, observed: EspState): string[] {
   for (const policy of observed.policies) {
     if (!selectors.has(selectorOf(policy))) lines.push(removePolicy(policy));
   }
-  // Remove outdated associations last, because some of their packets may still be on their way.
+  // Remove outdated associations last, because some of their packets may still be in flight.
   for (const association of observed.associations) {
     if (!wanted.has(idOf(association))) lines.push(removeAssociation(association));
   }
@@ -105,8 +105,8 @@ export function planEsp(desired: EspState, observed: EspState): string[] {
 }
 
 /**
- * The SPI of the association in one direction. Both nodes compute the same one, by FNV-1a (32
- * bits). Values up to 255 are reserved (RFC 4303).
+ * The SPI of the association in one direction. Both nodes compute the same value, a 32-bit FNV-1a
+ * hash. Values up to 255 are reserved (RFC 4303).
  */
 export function spiOf(keyId: number, src: string, dst: string): number {
   const hash = fnv32(`${keyId}/${src}/${dst}`);

@@ -29,7 +29,10 @@ function networks(local: string, peers: string[], ids: number[]): readonly Desir
   }, { nodeId: "n0", dataPathAddr: local, dataPathMtu: 1500, apiPort: 2377 }).networks;
 }
 
-/** The kernel's IPsec tables: takes lines of `ip -batch`, and prints like `ip xfrm`. */
+/**
+ * A fake of the kernel's IPsec tables. It accepts `ip -batch` lines and prints its state like
+ * `ip xfrm`.
+ */
 class Kernel {
   readonly states = new Map<string, string>();
   readonly policies = new Map<string, string>();

@@ -10,8 +10,8 @@ export interface Hidden {
 }
 
 /**
- * Lists what a node cannot reach because of its overlay networks. `subnets` has their subnets by
- * name.
+ * Lists the outside addresses that a node cannot reach because its overlay networks shadow them.
+ * `subnets` maps each network's name to its subnet.
  */
 export function hiddenFrom(
   subnets: Readonly<Record<string, string>>,

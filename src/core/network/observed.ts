@@ -6,8 +6,8 @@ export interface ObservedState {
   readonly engineNetworks: readonly EngineNetwork[];
   /**
    * Whether the engine filters with nftables itself (from version 29, if configured). Such an
-   * engine has no chain for other programs' rules, and only networks created as `open` let packets
-   * from outside in.
+   * engine has no chain for other programs' rules, and only networks created as `open` accept
+   * packets from outside.
    */
   readonly engineFilters?: boolean;
   /** Names of the engine networks without fleet's label. */
@@ -22,11 +22,11 @@ export interface ObservedState {
   }[];
   /** IPv4 addresses of fleet's devices, with prefix length, by device. */
   readonly addresses: ReadonlyMap<string, readonly string[]>;
-  /** Permanent neighbour entries by VXLAN device: MAC address by IP address. */
+  /** Permanent neighbour entries. For each VXLAN device, maps an IP address to a MAC address. */
   readonly neighbours: ReadonlyMap<string, ReadonlyMap<string, string>>;
   /**
-   * Forwarding entries that lead to other nodes, by VXLAN device: the nodes' data path addresses by
-   * MAC address.
+   * Forwarding entries for other nodes. For each VXLAN device, maps a MAC address to the data path
+   * addresses of the nodes that its frames are sent to.
    */
   readonly forwarding: ReadonlyMap<string, ReadonlyMap<string, readonly string[]>>;
   /**
@@ -49,7 +49,7 @@ export interface EngineNetwork {
   readonly bridge: string;
   readonly subnet: string;
   readonly gateway: string;
-  /** The engine lets packets from outside into this network. */
+  /** Whether the engine allows outside packets into this network. */
   readonly open?: boolean;
   /**
    * The engine does not masquerade packets that leave the network, because its

@@ -8,7 +8,7 @@ import type { EngineNetwork, Link, ObservedState } from "./observed.ts";
 
 /**
  * One idempotent change to the node. `network` is the id of the network that needs the change; it
- * is absent when a leftover is removed.
+ * is absent if the operation removes a leftover.
  */
 export type Operation =
   | {
@@ -124,8 +124,8 @@ function problemOf(network: DesiredNetwork, observed: ObservedState): string | u
 }
 
 /**
- * Removals of devices and engine networks that the node no longer needs. `last` has the engine
- * networks that do not clash with a desired network; `first` has everything else.
+ * Plans the removal of devices and engine networks that the node no longer needs. Engine networks
+ * that do not clash with a desired network are returned in `last`; everything else is in `first`.
  */
 function removals(
   desired: DesiredState,
@@ -159,7 +159,7 @@ function removals(
   return { first: operations, last };
 }
 
-/** Whether the engine cannot have both networks at the same time. */
+/** Whether two networks conflict, so that they cannot both exist in the engine. */
 function clash(engine: EngineNetwork, network: DesiredNetwork): boolean {
   if (engine.name === network.name || engine.bridge === network.bridge) return true;
   const [a, b] = [parseCidr(engine.subnet), parseCidr(network.subnet)];

@@ -9,7 +9,9 @@ import { describeOperation, planOperations } from "./operations.ts";
 import type { Operation } from "./operations.ts";
 import type { Picture } from "./picture.ts";
 
-/** A simulated engine and kernel; an operation that they would refuse fails the test. */
+/**
+ * A simulated engine and kernel. The test fails on any operation that the real ones would refuse.
+ */
 class Machine {
   readonly engineNetworks: EngineNetwork[] = [];
   readonly links = new Map<string, Link>();

@@ -19,8 +19,8 @@ const FACTS: NodeFacts = {
 };
 
 /**
- * Creates `count` networks, each with a task on n1, a task on n2 and a service for both. The
- * service of network number `ingress` publishes port 8080.
+ * Creates `count` networks, each with a task on n1, a task on n2 and a service that owns both
+ * tasks. The service on the network with index `ingress` publishes port 8080.
  */
 function picture(count: number, ingress = -1): Picture {
   const networks = new Map();

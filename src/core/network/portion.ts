@@ -12,8 +12,8 @@ export interface Portion {
 }
 
 /**
- * Selects the groups for one pass, so that networks become ready one after the other and not all at
- * the end. Groups that failed before come last, so that they do not delay other networks.
+ * Selects the groups for one pass, so that some networks become ready early instead of all at the
+ * very end. Groups that failed before come last, so that they do not delay other networks.
  * @param failed subjects of the failed groups ({@link subjectsOf}), in the order of their next
  * attempts
  */
@@ -54,7 +54,10 @@ function isRemoval(group: OperationGroup, groups: readonly OperationGroup[]): bo
   return group === groups[0] && group.network === undefined;
 }
 
-/** Identifies the group in later plans: by its network, or by the engine networks that it removes. */
+/**
+ * Returns keys for recognizing the group in later plans: its network id, or the ids of the engine
+ * networks that it removes.
+ */
 export function subjectsOf({ network, operations }: OperationGroup): string[] {
   if (network !== undefined) return [network];
   return operations.flatMap((operation) =>

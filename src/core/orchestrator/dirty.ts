@@ -10,9 +10,9 @@ import { isOfVersion } from "./restart.ts";
 
 /**
  * Whether a task must be replaced to match its service's spec (SwarmKit's IsTaskDirty). Service
- * labels, counts, restart policy and update settings never matter. New constraints matter only if
- * the task is unscheduled or its node violates them. New pull credentials matter only until the
- * task has pulled its image. An omitted field equals its default value.
+ * labels, replica counts, restart policy and update settings never matter. New constraints matter
+ * only if the task is unscheduled or its node violates them. New pull credentials matter only until
+ * the task has pulled its image. An omitted field equals its default value.
  */
 export function isDirty(service: Service, task: Task, node: Node | undefined): boolean {
   if ((task.SpecVersion?.Index ?? 0) === (service.SpecVersion?.Index ?? 0)) return false;
@@ -32,10 +32,10 @@ export function isDirty(service: Service, task: Task, node: Node | undefined): b
 }
 
 /**
- * Whether a rollout must create a new task for the slot of `task`. This is also true of a task that
- * has the desired spec but keeps failing, as can happen after a resumed update or a rollback to a
- * spec that never worked. Replacing that task tests the spec before the rollout stops a serving
- * task.
+ * Whether a rollout must create a new task for the slot of `task`. Besides dirty tasks, this
+ * includes a task that has the desired spec but keeps failing, as can happen after a resumed update
+ * or a rollback to a spec that never worked. Replacing that task tests the spec before the rollout
+ * stops a serving task.
  */
 export function isOutdated(service: Service, task: Task, node: Node | undefined): boolean {
   if (isDirty(service, task, node)) return true;
@@ -45,8 +45,8 @@ export function isOutdated(service: Service, task: Task, node: Node | undefined)
 }
 
 /**
- * Whether the task is not yet on the routing mesh's network, through which the proxy reaches a
- * service with a domain.
+ * Whether the service has a domain but the task is not yet on the routing mesh's network. The proxy
+ * needs that network to reach the task.
  */
 function lacksMesh(service: Service, { NetworksAttachments = [] }: Task): boolean {
   const own = service.Spec.TaskTemplate?.Networks?.length ?? 0;

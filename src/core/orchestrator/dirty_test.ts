@@ -14,7 +14,7 @@ const SSD: Node = {
   Status: { State: "ready" },
 };
 
-/** Whether a task created from `before` is dirty once the service has `after`. */
+/** Whether a task created from `before` is dirty once the service's spec changes to `after`. */
 function dirty(before: ServiceSpec, after: ServiceSpec, state: TaskState = "running"): boolean {
   const service: Service = { ...META, ID: "s", Spec: after, SpecVersion: { Index: 2 } };
   return isDirty(service, {

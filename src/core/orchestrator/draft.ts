@@ -10,9 +10,9 @@ import { outcomeOf } from "./outcome.ts";
 import type { Outcome, Situation } from "./outcome.ts";
 
 /**
- * The most tasks that one pass changes. Short passes let the leader send heartbeats in between,
- * even for a service with 50,000 tasks. The last step of a pass may overshoot the limit. The next
- * pass starts immediately.
+ * The maximum number of tasks that one pass changes. Short passes let the leader send heartbeats in
+ * between, even for a service with 50,000 tasks. The last step of a pass may overshoot the limit.
+ * The next pass starts immediately.
  */
 const MAX_TOUCHED = 2_000;
 
@@ -50,7 +50,10 @@ export class Draft {
     return must(this.#service, "service of a draft");
   }
 
-  /** Whether this pass has planned enough changes; the next pass continues. */
+  /**
+   * Whether this pass has reached its limit of changes. The remaining work is left to the next
+   * pass.
+   */
   get isFull(): boolean {
     return this.#touched.size >= MAX_TOUCHED;
   }
@@ -60,7 +63,7 @@ export class Draft {
     for (const [id, task] of this.#planned) if (!this.#stored.has(id)) yield task;
   }
 
-  /** The task as planned so far. */
+  /** The task, including the changes that this pass has planned so far. */
   current(task: Task): Task {
     return this.#planned.get(task.ID) ?? this.#stored.get(task.ID) ?? task;
   }

@@ -68,7 +68,7 @@ function constraintsHold(view: View, task: Task, node: Node): boolean {
     .every((constraint) => matches(constraint, node));
 }
 
-/** The resources of a node that its tasks have not taken yet. */
+/** The resources that remain on a node after subtracting its tasks' reservations. */
 class Budget {
   #cpus: number;
   #memory: number;
@@ -107,7 +107,9 @@ class Budget {
   }
 }
 
-/** A named resource counts as one, under its own name; discrete resources are counted by kind. */
+/**
+ * A named resource has a count of 1 and is keyed by its name. Discrete resources are keyed by kind.
+ */
 function amountOf(resource: GenericResource): { key: string; count: number } {
   const { NamedResourceSpec: named, DiscreteResourceSpec: discrete } = resource;
   return named
@@ -137,7 +139,8 @@ function rejected(
 }
 
 /**
- * Whether a node changed in a way that can make its tasks unfit, so that {@link enforce} must run.
+ * Whether a node changed in a way that can disqualify its tasks from running there, so that
+ * {@link enforce} must run.
  */
 export function concernsEnforcer(node: Node, previous: Node | undefined): boolean {
   if (!previous) return false;

@@ -62,7 +62,10 @@ export function sortedNodes(draft: Draft): Node[] {
   return [...draft.situation.view.all("node")].sort((a, b) => a.ID < b.ID ? -1 : 1);
 }
 
-/** Removes the tasks of a removed node, and stops those of a node that no longer fits. */
+/**
+ * Removes the slot's tasks if their node was removed. Otherwise the node is no longer eligible, and
+ * the tasks are only stopped.
+ */
 export function stopOrRemove(draft: Draft, slot: Slot, node: Node | undefined): void {
   for (const task of node ? slot.tasks : occupantsOf(slot)) {
     if (!node) draft.raise(task, "remove");

@@ -11,7 +11,7 @@ import type { SlotState } from "./supervise.ts";
 /**
  * Runs a job's slots (0, 1, …) to completion, at most `MaxConcurrent` at a time. A completed slot
  * stays done until the job's next run. A failed slot gets new tasks until the restart policy allows
- * no more. Each open run of a schedule has slots of its own.
+ * no more. In a scheduled job, each open run has its own slots.
  */
 export function reconcileReplicatedJob(draft: Draft): void {
   const open = openIterations(draft.service);
@@ -100,8 +100,8 @@ function finish(draft: Draft, index: number, slots: readonly Slot[], complete: b
 }
 
 /**
- * Stops the tasks of all runs that are not open. With a schedule, the stopped tasks stay as
- * history, with their logs; otherwise they are removed.
+ * Stops the tasks of all runs that are not open. If the job has a schedule, the stopped tasks and
+ * their logs are kept as history; otherwise they are removed.
  */
 function stopOtherRuns(draft: Draft, open: readonly number[]): void {
   const desired = draft.service.Schedule ? "shutdown" : "remove";
@@ -112,8 +112,8 @@ function stopOtherRuns(draft: Draft, open: readonly number[]): void {
 }
 
 /**
- * All slots, each with its tasks of run `index`. `older` has the slot's tasks of closed runs, which
- * must stop before the slot's next task starts.
+ * All slots, each with its tasks of run `index`. `older` holds the slot's tasks from closed runs,
+ * which must stop before the slot's next task starts.
  */
 function slotsOfRun(
   draft: Draft,

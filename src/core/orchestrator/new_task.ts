@@ -26,7 +26,7 @@ export function placeOf(task: Task, global: boolean): Place {
   return task.Slot === undefined ? {} : { slot: task.Slot };
 }
 
-/** Creates a task; `more` overrides the fields that follow from the service. */
+/** Creates a task; `more` overrides the fields that are derived from the service. */
 export function newTask(
   situation: Situation,
   service: Service,
@@ -107,7 +107,8 @@ function initialState(view: View, service: Service): Pick<TaskStatus, "State" | 
 }
 
 /**
- * Whether the cluster assigns the network's addresses. Engines assign those of their own networks.
+ * Whether the cluster assigns the network's addresses. On an engine's own networks, the engine
+ * assigns them.
  */
 function needsAllocation(network: Network): boolean {
   return (network.Spec.Driver?.Name || "overlay") === "overlay";

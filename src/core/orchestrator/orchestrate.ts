@@ -9,9 +9,9 @@ import { keepSchedule } from "./schedule.ts";
 import { judgeRestart } from "./scheduled_restart.ts";
 
 /**
- * Returns the changes that one service needs now; after the service was deleted, these remove its
- * tasks. Call it again at `wakeAtMs`, and whenever the service, one of its tasks, a node with such
- * a task or (global modes) any node changed.
+ * Returns the changes that one service needs now. If the service was deleted, the changes remove
+ * its tasks. Call this function again at `wakeAtMs`, and after any change to the service, its tasks
+ * or their nodes. In the global modes, call it after a change to any node.
  */
 export function orchestrate(situation: Situation, serviceId: string): Outcome {
   const service = situation.view.get("service", serviceId);

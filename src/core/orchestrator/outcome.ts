@@ -1,13 +1,16 @@
 import type { Change, View } from "../../model/view.ts";
 
-/** The changes that a decision requires, and the latest time for the next decision. */
+/**
+ * The result of an orchestrator pass: the changes to store, and the time by which the next pass
+ * must run.
+ */
 export interface Outcome {
   readonly changes: readonly Change[];
   /** Milliseconds since 1970. */
   readonly wakeAtMs?: number;
 }
 
-/** The input of every decision of the orchestrator. */
+/** The input to every decision of the orchestrator. */
 export interface Situation {
   readonly view: View;
   /** Milliseconds since 1970. */

@@ -2,11 +2,12 @@ import type { DesiredNetwork } from "../desired_network.ts";
 import type { Picture } from "../picture.ts";
 
 /**
- * The load balancer in the kernel: nftables itself, or IPVS for the packets that nftables marks.
+ * Which kernel load balancer is used: nftables alone, or IPVS, which balances the packets that
+ * nftables marks.
  */
 export type MeshKind = "ipvs" | "nftables";
 
-/** A virtual address with its real servers, in terms that fit both IPVS and nftables. */
+/** A virtual address and its real servers. The same description is used for IPVS and nftables. */
 export interface VirtualServer {
   /** Unique, and constant for the life of the service on that network. */
   readonly key: string;
@@ -28,7 +29,10 @@ export interface RealServer {
   readonly weight: number;
 }
 
-/** A port that this node answers on all of its addresses, with the tasks behind it on any node. */
+/**
+ * A published port, served on all of this node's addresses. The tasks behind it can run on any
+ * node.
+ */
 export interface PublishedServer {
   readonly name: string;
   readonly protocol: "tcp" | "udp" | "sctp";
@@ -82,16 +86,22 @@ export function desiredBalancers(
 }
 
 interface PortOwners {
-  /** Id of the service that owns a port, by `protocol/port`: the oldest one that publishes it. */
+  /**
+   * Maps `protocol/port` to the id of its owner, which is the oldest service that publishes the
+   * port.
+   */
   readonly owners: ReadonlyMap<string, string>;
-  /** Why a service does not get its port, as a sentence. The key is `protocol/port of name`. */
+  /**
+   * Messages that explain why a service did not get its port. Keys have the form
+   * `<protocol>/<port> of <name>`.
+   */
   readonly clashes: ReadonlyMap<string, string>;
 }
 
 /**
  * Decides which service owns a published port. The managers refuse a second service on the same
- * port. If there is one anyway, only the oldest service gets the port, because the kernel would
- * treat all of them as one server.
+ * port. If several services publish a port anyway, only the oldest gets it; otherwise the kernel
+ * would merge them into one virtual server.
  */
 export function portOwners({ services }: Picture): PortOwners {
   const owners = new Map<string, string>();

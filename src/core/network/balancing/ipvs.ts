@@ -3,7 +3,7 @@ import type { PublishedServer, VirtualServer } from "./balancer.ts";
 import type { DesiredState } from "../desired.ts";
 
 /**
- * An IPVS service that gets its packets by firewall mark; nftables sets the marks. This way one
+ * An IPVS service that matches packets by firewall mark; nftables sets the marks. This way one
  * service answers on every address of the node, or on every port of a virtual address.
  */
 export interface IpvsService {
@@ -32,7 +32,10 @@ export type IpvsOperation =
     readonly real: IpvsReal;
   };
 
-/** Round robin is enough, because connections differ little and weights are only 1 or 0. */
+/**
+ * Round robin is enough, because connections put a similar load on tasks and weights are only 1 or
+ * 0.
+ */
 const SCHEDULER = "rr";
 /** Marks stay below 2^31, because `ipvsadm` prints them as signed numbers. */
 const PORT_MARKS = 0x7000_0000;
@@ -91,8 +94,8 @@ export function ipvsServices({ balancers, published }: DesiredState): IpvsServic
 }
 
 /**
- * Plans the steps from the observed services to the desired ones. Services that are not fleet's
- * stay untouched.
+ * Plans the operations that turn the observed IPVS services into the desired ones. Services of
+ * other programs are left untouched.
  */
 export function planIpvs(
   desired: readonly IpvsService[],

@@ -64,7 +64,7 @@ const state = (published: PublishedServer[], balancers: VirtualServer[] = []): D
   facts: { nodeId: "n1", dataPathAddr: "192.168.1.1", dataPathMtu: 1500, apiPort: 2377 },
 });
 
-/** IPVS in memory, changed by the lines that `ipvsadm -R` reads. */
+/** An in-memory fake of IPVS that accepts the same input lines as `ipvsadm -R`. */
 class Kernel {
   readonly services = new Map<string, Map<string, string>>();
   constructor(lines: readonly string[] = []) {

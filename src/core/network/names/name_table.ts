@@ -2,7 +2,7 @@ import { ownerOf, ownersWithWayOut } from "../confined.ts";
 import type { EndpointNames, NameTable, ServiceNames } from "./names.ts";
 import type { Picture } from "../picture.ts";
 
-/** The names on the networks that this node has an address on. */
+/** Builds the table of DNS names for all networks on which this node has an address. */
 export function nameTable(picture: Picture): NameTable {
   const networks = [...picture.networks].filter(([, { gateway }]) => gateway !== undefined);
   return {

@@ -1,16 +1,19 @@
 /**
- * Service discovery as a pure function: the answer follows from the asking container and the name.
- * The rules are those of Docker Swarm (service names and aliases, `tasks.<service>`, task names,
- * `<name>.<network>`); the wire format and forwarding are in `src/adapters/dns/`.
+ * Service discovery as a pure function: the answer depends only on the querying container and the
+ * name. The rules are those of Docker Swarm (service names and aliases, `tasks.<service>`, task
+ * names, `<name>.<network>`); the wire format and forwarding are in `src/adapters/dns/`.
  */
 
 import { parseRange, within } from "../../../base/address_range.ts";
 import type { Range } from "../../../base/address_range.ts";
 import { addressOfReverseName } from "./reverse_names.ts";
 
-/** All names that a node can resolve: those on the overlay networks that it has. */
+/**
+ * All names that a node can resolve: the names on the overlay networks that the node is attached
+ * to.
+ */
 export interface NameTable {
-  /** Searched in order: first all networks for service names, then for container names. */
+  /** Searched in list order, in two passes: first for service names, then for container names. */
   readonly networks: readonly NetworkNames[];
 }
 
@@ -19,7 +22,7 @@ export interface NetworkNames {
   readonly name: string;
   /** In CIDR form; reverse look-ups of addresses in these subnets are never forwarded. */
   readonly subnets: readonly string[];
-  /** Questions from an unknown address on an internal network are not forwarded. */
+  /** Queries from an unknown address on an internal network are not forwarded. */
   readonly internal?: boolean;
   readonly services: readonly ServiceNames[];
   readonly endpoints: readonly EndpointNames[];
@@ -34,13 +37,13 @@ export interface ServiceNames {
 }
 
 /**
- * The names and addresses of one container on a network: of a task, or of a plain container on an
- * attachable network.
+ * The names and addresses of one container on a network. The container is either a task or a
+ * standalone container on an attachable network.
  */
 export interface EndpointNames {
   /** Identifies the task or container on all of its networks. */
   readonly owner: string;
-  /** The service's name; undefined for a plain container. */
+  /** The service's name; undefined for a standalone container. */
   readonly service?: string;
   /**
    * The container's own names, such as its hostname and short id. If several containers have the
@@ -48,9 +51,15 @@ export interface EndpointNames {
    */
   readonly names: readonly string[];
   readonly addresses: readonly string[];
-  /** Running, healthy and not draining; only then does the service's name resolve to it. */
+  /**
+   * Whether the container is running, healthy and not draining. The service's name resolves only to
+   * such containers.
+   */
   readonly serving: boolean;
-  /** The container's own `--dns` servers; forwarded questions go to them instead of the host's. */
+  /**
+   * The container's own `--dns` servers. Queries are forwarded to them instead of the host's
+   * servers.
+   */
   readonly nameservers?: readonly string[];
   /**
    * Whether the container is on internal networks only. Its queries are then not forwarded, because
@@ -60,7 +69,7 @@ export interface EndpointNames {
 }
 
 export interface Question {
-  /** Upper and lower case are equal, and a final dot is ignored. */
+  /** The queried name. It is case-insensitive, and a trailing dot is ignored. */
   readonly name: string;
   /** `A`, `AAAA`, `PTR`, … */
   readonly type: string;
@@ -73,13 +82,17 @@ export type NameAnswer =
   | { readonly kind: "empty" }
   /** The name does not exist, and no other server may be asked (NXDOMAIN). */
   | { readonly kind: "absent" }
-  /** Not a name of the cluster: ask these servers, or the host's when there are none. */
+  /**
+   * The name is external. Forward the query to `nameservers`, or to the host's servers if none are
+   * given.
+   */
   | { readonly kind: "forward"; readonly nameservers?: readonly string[] };
 
-/** In seconds. A virtual address does not change during the life of its service. */
+/** TTL in seconds for virtual addresses, which do not change during the life of a service. */
 export const VIP_TTL = 5;
 /**
- * Seconds. A task's address can change at any time, but some resolvers do not handle a TTL of 0.
+ * TTL in seconds for task addresses. They can change at any time, so 0 would be ideal, but some
+ * resolvers do not handle a TTL of 0.
  */
 export const TASK_TTL = 1;
 
@@ -140,7 +153,8 @@ export class NameIndex {
   }
 
   /**
-   * Answers a question of the container with the address `asker`. Addresses keep the table's order.
+   * Answers a query from the container whose address is `asker`. The answer lists addresses in the
+   * same order as the table.
    */
   answer(asker: string, question: Question): NameAnswer {
     const networks = this.#askers.get(asker)?.networks ?? [];
@@ -155,7 +169,10 @@ export class NameIndex {
     return this.#forward(asker);
   }
 
-  /** Forwards the question to other name servers, unless the asker is only on internal networks. */
+  /**
+   * Forwards the query to other name servers, unless the querying container is on internal networks
+   * only.
+   */
   #forward(asker: string): NameAnswer {
     const who = this.#askers.get(asker);
     const confined = who?.confined ??

@@ -1,6 +1,9 @@
-/** Reverse names (RFC 1035 3.5, RFC 3596 2.5). */
+/** Names for reverse DNS lookups (RFC 1035 section 3.5, RFC 3596 section 2.5). */
 
-/** The address of a name under `in-addr.arpa` or `ip6.arpa`, in canonical form. */
+/**
+ * Converts a name under `in-addr.arpa` or `ip6.arpa` to the IP address it encodes, in canonical
+ * form.
+ */
 export function addressOfReverseName(name: string): string | undefined {
   const v4 = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.in-addr\.arpa$/.exec(name);
   if (v4) return v4.slice(1).reverse().map(Number).join(".");
@@ -11,7 +14,7 @@ export function addressOfReverseName(name: string): string | undefined {
   return formatIPv6(groups);
 }
 
-/** RFC 5952: lower case, the longest run of zero groups as `::`. */
+/** Formats an address per RFC 5952: in lower case, with `::` for the longest run of zero groups. */
 function formatIPv6(groups: readonly number[]): string {
   let [start, length] = [-1, 1];
   for (let i = 0; i < 8; i++) {

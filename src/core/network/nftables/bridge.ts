@@ -2,8 +2,8 @@ import type { DesiredState } from "../desired.ts";
 import { TABLE } from "./ruleset.ts";
 
 /**
- * Limits of the map in the bridge's rules: the number of connections, and the time after which an
- * idle connection is removed.
+ * Limits for the map in which the bridge's rules remember connections: the maximum number of
+ * entries, and the idle timeout of an entry.
  */
 const MAX_CONNECTIONS = 65_536;
 const FORGET_AFTER = "10m";
@@ -11,10 +11,11 @@ const FORGET_AFTER = "10m";
 export const NO_BRIDGE_RULES = `table bridge ${TABLE}\ndelete table bridge ${TABLE}\n`;
 
 /**
- * A script for published ports that keep the client's address on any node (`preserve`). It makes
- * the mesh's bridge remember which node a client's packets came through, and send the task's
- * answers to that node. Otherwise the answers would leave through the task's own node, which does
- * not know the connection. Only the destination MAC address of the frame changes.
+ * Builds the nftables script for published ports in `preserve` mode, where a task on any node sees
+ * the client's address. The script makes the mesh's bridge remember which node a client's packets
+ * came through, and send the task's answers to that node. Otherwise the answers would leave through
+ * the task's own node, which does not know the connection. Only the destination MAC address of the
+ * frame changes.
  *
  * The script is idempotent and keeps the remembered entries. Returns undefined when no port needs
  * the rules; {@link NO_BRIDGE_RULES} removes them.

@@ -9,11 +9,14 @@ export interface Cable {
 }
 
 /**
- * The most local containers in one network's rules. A network with more uses only the bridge. The
- * kernel accepts 256 devices in one chain.
+ * The maximum number of local containers in one network's shortcut rules. Above this limit, all of
+ * the network's traffic uses the bridge. The kernel accepts at most 256 devices in one chain.
  */
 export const MAX_CABLES = 128;
-/** The most remote addresses in one network's rules. A network with more uses only the bridge. */
+/**
+ * The maximum number of remote addresses in one network's shortcut rules. Above this limit, all of
+ * the network's traffic uses the bridge.
+ */
 export const MAX_REMOTES = 1_024;
 /**
  * The shortcut expires if the agent does not renew it for this long. The lease must outlast an
@@ -22,10 +25,10 @@ export const MAX_REMOTES = 1_024;
  */
 const LEASE = "{ ip timeout 10m }";
 
-/** Removes the shortcut; also works when there is none. */
+/** A script that removes the shortcut rules. It succeeds even if they do not exist. */
 export const NO_DIRECT_RULES = `table netdev ${TABLE}\ndelete table netdev ${TABLE}\n`;
 
-/** Renews the lease of the current rules and lists them; fails when there are none. */
+/** A script that renews the lease and lists the current rules. It fails if there are no rules. */
 export const RENEW_DIRECT_RULES = [
   `flush set netdev ${TABLE} lease`,
   `add element netdev ${TABLE} lease ${LEASE}`,
@@ -44,11 +47,14 @@ export const RENEW_DIRECT_RULES = [
  * host that tracks connections on bridges would treat packets as invalid if it saw only one
  * direction.
  *
- * This shortcut only works while it is renewed ({@link RENEW_DIRECT_RULES}). If the agent is
- * gone, or is too old to know the shortcut, no stale rules keep sending packets to a removed
- * device.
+ * This shortcut only works while it is renewed ({@link RENEW_DIRECT_RULES}). This keeps stale rules
+ * from sending packets to a removed device when the agent is gone, or is too old to support the
+ * shortcut.
  *
- * @param cables by bridge; only for containers whose veth pair rarely changes
+ *
+ *
+ *
+ * @param cables the containers' veth pairs, by bridge; include only pairs that rarely change
  */
 export function nftDirectScript(
   networks: readonly DesiredNetwork[],

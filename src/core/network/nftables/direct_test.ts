@@ -7,7 +7,7 @@ const FACTS = { nodeId: "n1", dataPathAddr: "192.168.1.1", dataPathMtu: 1500, ap
 const NOTHING = "table netdev fleet\ndelete table netdev fleet\n";
 const CABLE = { mac: "02:42:0a:00:01:0a", device: "veth1" };
 
-/** One network with a task and a container outside services on this node, and `far` tasks on n2. */
+/** One network with a task and a standalone container on this node, and `far` tasks on n2. */
 function network(far: number): DesiredNetwork {
   const at = (nodeId: string, address: string) => ({
     nodeId,
@@ -17,8 +17,8 @@ function network(far: number): DesiredNetwork {
   });
   const endpoints = new Map<string, ReturnType<typeof at> & { container?: string }>([
     ["t1", at("n1", "10.0.1.10")],
-    // This task does not serve yet, so it may have no veth pair. Another update follows when it
-    // serves.
+    // This task is not serving yet, so it may have no veth pair. The rules are updated again once
+    // it starts serving.
     ["t2", { ...at("n1", "10.0.1.12"), serving: false }],
     ["c1", { ...at("n1", "10.0.1.11"), container: "somebodys" }],
   ]);

@@ -2,9 +2,9 @@ import type { DesiredState } from "../desired.ts";
 import { TABLE } from "./ruleset.ts";
 
 /**
- * Seconds for which the kernel remembers finished connections to tasks; its default is two minutes.
- * This is long enough for a retransmission of the last packet, and shorter than the time until a
- * client uses the same port again.
+ * The conntrack timeout, in seconds, for finished connections to tasks (the kernel's default is two
+ * minutes). One second is long enough for a retransmission of the last packet, and expires before a
+ * client reuses its port.
  */
 const REMEMBERED_S = 1;
 

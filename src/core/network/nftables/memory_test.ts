@@ -23,7 +23,7 @@ const script = (...vnis: number[]) =>
 
 Deno.test("conntrack drops finished connections to tasks early, on all of the node's networks", () => {
   match(script(4096, 4097), /oifname \{ "fl-4096", "fl-4097" \} .* ct timeout set "brief"/);
-  // A second run adds no second rule.
+  // Running the script twice does not duplicate the rule.
   match(script(4096), /flush chain inet fleet memory\n[^]*ct timeout set/);
 });
 

@@ -3,7 +3,7 @@ import { TABLE } from "./ruleset.ts";
 /**
  * A script for `nft -f` that turns the rules of script `before` into those of script `after` in one
  * transaction. It only rewrites chains that differ. Returns all of `after` when either script has
- * no rules, and an empty text when nothing differs. Both must be scripts of `nftRuleset`.
+ * no rules, and an empty string when nothing differs. Both scripts must come from `nftRuleset`.
  */
 export function nftPatch(before: string, after: string): string {
   if (before === after) return "";
@@ -22,7 +22,7 @@ export function nftPatch(before: string, after: string): string {
   ].join("\n") + "\n";
 }
 
-/** The chains of a script by name, each as its whole text. */
+/** Maps the name of each chain in a script to the chain's full text. */
 function chainsOf(script: string): Map<string, string> {
   const chains = new Map<string, string>();
   for (const match of script.matchAll(/^ {2}chain (\S+) \{\n[^]*?^ {2}\}$/gm)) {

@@ -20,11 +20,13 @@ const LOCALHOST = "127.0.0.0/8";
 export const TABLE = "fleet";
 
 /**
- * The rules of this node as a script for `nft -f`, which applies them in one transaction: virtual
- * addresses, published ports, and what containers on overlay networks may not reach.
+ * The rules of this node as a script for `nft -f`, which applies them in one transaction. The rules
+ * implement virtual addresses and published ports, and restrict what containers on overlay networks
+ * can reach.
  *
  * Existing connections keep their real server, which conntrack or IPVS remembers. A task that is no
  * longer in the rules therefore drains.
+ *
  *
  * @param routed bridges whose packets the engine does not masquerade
  */
@@ -80,14 +82,15 @@ function publishedChains(published: readonly PublishedServer[]): string[] {
   });
 }
 
-/** Servers with a task that takes new connections. */
+/** The servers that have at least one task accepting new connections. */
 function served<T extends VirtualServer | PublishedServer>(servers: readonly T[]): T[] {
   return servers.filter(({ reals }) => reals.some(({ weight }) => weight > 0));
 }
 
 /**
  * Matches packets to any address of the node, except its addresses on overlay networks. The node's
- * name server answers there, and a service that publishes port 53 must not hide it from containers.
+ * name server listens on those addresses, and a service that publishes port 53 must not hide it
+ * from containers.
  */
 function atNode(networks: DesiredState["networks"], without?: string): string {
   const left = [...(without ? [without] : []), ...networks.map(({ subnet }) => subnet)];
@@ -194,8 +197,8 @@ function portRules(
 }
 
 /**
- * Translates the source of packets to tasks, so that replies come back through this node: a client
- * does not accept them from another address.
+ * Applies source NAT to packets sent to tasks, so that replies come back through this node. A
+ * client would reject replies from any other address.
  */
 function postroutingChain(
   { networks, published }: DesiredState,
@@ -218,8 +221,9 @@ function postroutingChain(
         ]
         : []),
     ]),
-    // Masquerade the packets that the engine does not: those from internal networks, and from
-    // networks that its `default-network-opts` exclude.
+    // Masquerade the packets that the engine does not masquerade itself: those from internal
+    // networks, and those from networks for which the engine's `default-network-opts` turn
+    // masquerading off.
     ...networks.flatMap(({ bridge, subnet, internal, leaving }) => {
       const from = internal ? leaving : routed.has(bridge) ? [subnet] : [];
       return from.length > 0
@@ -239,7 +243,7 @@ function unmarkChain({ networks }: DesiredState): string[] {
   const own = `meta mark & ${hex(OWN_MARKS.mask)} == ${hex(OWN_MARKS.value)}`;
   return [
     "  chain unmark {",
-    // This priority is after all source translation, which still needs the mark.
+    // With this priority, the chain runs after all source NAT rules, which still need the mark.
     "    type filter hook postrouting priority 110; policy accept;",
     `    oifname { ${bridges} } ${own} meta mark set 0`,
     "  }",
@@ -277,8 +281,8 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
   const ports = `{ ${[...new Set(networks.map(({ port }) => port))].join(", ")} }`;
   const sealed = new Set(networks.filter(({ encryption }) => encryption).map(({ port }) => port));
   return [
-    // This priority is before any translation of addresses, so the rules see the address that the
-    // container asked for.
+    // With this priority, the chain runs before any NAT, so the rules see the original destination
+    // address.
     "  chain isolate {",
     "    type filter hook prerouting priority -160; policy accept;",
     ...networks.map((network) =>
@@ -295,7 +299,7 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
       `    iifname "${network.bridge}" ip daddr 127.0.0.0/8 drop`
     ),
     // Containers must not reach the managers, neither on this node nor on others. The rules test
-    // the port first, which spares most packets between containers the address lookup.
+    // the port first, so most packets between containers skip the address lookup.
     `    iifname { ${bridges} } tcp dport ${facts.apiPort} fib daddr type local drop`,
     `    iifname { ${bridges} } tcp dport ${facts.apiPort} ip daddr { ${nodes} } drop`,
     "  }",
@@ -314,8 +318,9 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
     "  chain forward {",
     "    type filter hook forward priority -10; policy accept;",
     ...(peers.length > 0 ? [`    udp dport ${ports} ip daddr { ${peers.join(", ")} } drop`] : []),
-    // The engine may let everything into the mesh's network. Only connections to published ports
-    // may enter, and these have a translated destination.
+    // The engine's own rules might allow all traffic into the mesh's network. Admit only
+    // connections to published ports, which can be recognized by their translated destination
+    // (DNAT).
     ...networks.filter(({ ingress }) => ingress).map(({ bridge }) =>
       `    iifname != "${bridge}" oifname "${bridge}" ct state new ct status & dnat == 0 drop`
     ),
@@ -353,8 +358,8 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
 }
 
 /**
- * Matches all addresses except those of containers that may reach the outside via this internal
- * network.
+ * Matches every address except those in `leaving`: the containers that are allowed to reach the
+ * outside through this internal network.
  */
 function unless(which: "saddr" | "daddr", { leaving }: DesiredState["networks"][number]): string {
   return leaving.length > 0 ? `ip ${which} != { ${leaving.join(", ")} } ` : "";

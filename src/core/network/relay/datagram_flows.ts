@@ -1,6 +1,9 @@
 import type { RelayedPort } from "./relayed_ports.ts";
 
-/** A client's datagrams to one address and port of the node, and the task that gets them. */
+/**
+ * A flow: the datagrams that one client sends to one address and port of the node. All of them go
+ * to the same task.
+ */
 export interface DatagramFlow {
   /** Unique among the current flows. */
   readonly key: string;
@@ -12,7 +15,7 @@ export interface DatagramFlow {
 
 interface Known {
   port: RelayedPort;
-  /** Counts new flows, to select the next task. */
+  /** The round-robin counter that selects the task for the next new flow. */
   next: number;
 }
 
@@ -50,7 +53,8 @@ export class DatagramFlows {
   }
 
   /**
-   * Sets the relayed ports. Returns the flows that ended, by this change or because they were idle.
+   * Sets the relayed ports. Returns the flows that were closed, either because the ports changed or
+   * because the flows were idle.
    */
   serve(ports: readonly RelayedPort[], now: number): DatagramFlow[] {
     const wanted = new Set(ports.map(({ published }) => published));
@@ -95,7 +99,7 @@ export class DatagramFlows {
     return { flow, ...(oldest ? { ended: oldest.flow } : {}) };
   }
 
-  /** Marks the flow as used, because its task has answered. */
+  /** Marks the flow as used. Called when the flow's task has replied. */
   answered(flow: DatagramFlow, now: number): void {
     const entry = this.#entries.get(flow.key);
     if (entry?.flow === flow) this.#use(entry, now);

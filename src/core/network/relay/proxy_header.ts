@@ -6,7 +6,10 @@ export interface End {
   readonly port: number;
 }
 
-/** "\r\n\r\n\0\r\nQUIT\n", which servers of other protocols do not mistake for a request. */
+/**
+ * The header's signature, "\r\n\r\n\0\r\nQUIT\n". No other protocol's server mistakes it for a
+ * request.
+ */
 const SIGNATURE = [0x0d, 0x0a, 0x0d, 0x0a, 0x00, 0x0d, 0x0a, 0x51, 0x55, 0x49, 0x54, 0x0a];
 /** Version 2, command PROXY. */
 const VERSION_AND_COMMAND = 0x21;
@@ -48,8 +51,8 @@ function ipv4Bytes(text: string): number[] | undefined {
 }
 
 /**
- * Parses an address as in RFC 4291, section 2.2: groups of 16 bits, `::` once, IPv4 at the end.
- * Plain IPv4 becomes an IPv4-mapped address, and the zone is ignored.
+ * Parses an address as in RFC 4291, section 2.2: 16-bit groups, at most one `::`, and an optional
+ * IPv4 address at the end. Plain IPv4 becomes an IPv4-mapped address, and the zone is ignored.
  */
 function ipv6Bytes(hostname: string): number[] {
   const four = ipv4Bytes(hostname);

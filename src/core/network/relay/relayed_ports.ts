@@ -1,9 +1,9 @@
 import type { PublishedServer } from "../balancing/balancer.ts";
 
 /**
- * A published port that the agent proxies in user space. The agent does this for IPv6 clients,
- * because the kernel cannot translate IPv6 to the tasks' IPv4 addresses, and for ports that use the
- * PROXY protocol, over IPv4 or IPv6.
+ * A published port that the agent proxies in user space. The agent proxies IPv6 clients, because
+ * the kernel cannot translate IPv6 to the tasks' IPv4 addresses. On ports that use the PROXY
+ * protocol, it proxies both IPv4 and IPv6 clients.
  */
 export interface RelayedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
@@ -19,7 +19,8 @@ export interface RelayedPort {
    */
   readonly ipv4: boolean;
   /**
-   * Addresses of tasks that take new connections, sorted; empty only while draining tasks remain.
+   * Sorted addresses of the tasks that accept new connections. Empty only if all remaining tasks
+   * are draining.
    */
   readonly reals: readonly string[];
   /**
@@ -66,8 +67,8 @@ function tcp({ name, published, target, source, reals }: PublishedServer): [Rela
 }
 
 /**
- * The relayed port for UDP or SCTP. There is none with the PROXY protocol, which needs TCP; the
- * managers refuse this combination.
+ * The relayed port for a UDP or SCTP server. Returns no port if the server asks for the PROXY
+ * protocol, which needs TCP (the managers refuse that combination).
  */
 function others(server: PublishedServer): [RelayedPort] | [] {
   if (!isKernels(server)) return [];
