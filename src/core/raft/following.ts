@@ -50,7 +50,7 @@ export function handleHeartbeat(s: RaftState, m: Heartbeat): void {
   for (const [id, index] of m.known) {
     if (isMember(s.conf, id)) s.remember(id, index);
   }
-  // `checkRegression` has checked that the log reaches `m.commit`.
+  // `checkRegression` has already verified that the log contains index `m.commit`.
   s.log.commitTo(m.commit);
   s.send({
     type: "heartbeat-reply",
@@ -75,8 +75,8 @@ export function handleSnapshot(s: RaftState, m: InstallSnapshot): void {
 }
 
 /**
- * Reports that the log equals the leader's up to `index`. The message is sent once these entries
- * are on disk.
+ * Tells the leader that this log matches the leader's up to `index`. The reply is only sent once
+ * those entries are on disk.
  */
 function acknowledge(s: RaftState, m: Message, index: number): void {
   s.send({

@@ -74,7 +74,7 @@ export class RaftLog {
     return must(this.term(this.lastIndex()), "term of the last entry");
   }
 
-  /** Undefined before `firstIndex() - 1` and after `lastIndex()`. */
+  /** The term of the entry at `index`; undefined outside `firstIndex() - 1 .. lastIndex()`. */
   term(index: number): number | undefined {
     if (index >= this.#offset) return this.#unstable[index - this.#offset]?.term;
     if (this.#snapshot) {
@@ -103,7 +103,7 @@ export class RaftLog {
 
   /**
    * Adds the leader's entries. The caller has checked that the logs agree just before them (§5.3).
-   * Entries that this log already has stay. From the first conflict on, the leader's entries
+   * Entries that this log already has are kept. From the first conflict on, the leader's entries
    * replace the rest of this log.
    */
   merge(entries: readonly Entry[]): void {
@@ -175,9 +175,9 @@ export class RaftLog {
   }
 
   /**
-   * Returns the largest index, at most `index`, at which this log may match another log whose entry
-   * at `index` has `term`. Terms never decrease within a log, so only an entry with a term of at
-   * most `term` can match (end of §5.3).
+   * Finds the last index at which this log may match another log, given that the other log has
+   * `term` at `index`. The search goes backwards from `index`. Terms never decrease within a log,
+   * so entries with a higher term than `term` cannot match (end of §5.3).
    */
   findConflictByTerm(index: number, term: number): { index: number; term: number } {
     let at = Math.min(index, this.lastIndex());
@@ -243,7 +243,7 @@ export class RaftLog {
 
   /**
    * Marks the entries that `beginApply` returned as applied. Call it once the state machine has
-   * them all.
+   * applied them all.
    */
   acceptApplied(): void {
     this.#applied = this.#applying;

@@ -9,7 +9,7 @@ const entry = (index: number, term: number, size = 0): Entry => ({
   type: "normal",
   data: new Uint8Array(size),
 });
-/** Entries with these terms, from index 1. */
+/** Builds one entry for each given term, with indexes starting at 1. */
 const terms = (...list: number[]) => list.map((term, i) => entry(i + 1, term));
 
 function logOf(stored: readonly Entry[], unstable: readonly Entry[] = [], commit = 0) {

@@ -19,7 +19,7 @@ import type { ConfChange, ConfState, Entry } from "./types.ts";
 const MAX_PROMOTE_LAG = 1_000;
 
 /**
- * Refuses a change that is impossible now.
+ * Throws if the membership change cannot be made right now.
  * @throws FleetError invalid | conflict | unavailable
  */
 function checkChange(s: RaftState, change: ConfChange): void {
@@ -60,7 +60,9 @@ function checkChange(s: RaftState, change: ConfChange): void {
   }
 }
 
-/** Appends the change to the leader's log. The caller has checked that this member leads. */
+/**
+ * Appends the change to the leader's log. The caller has checked that this member is the leader.
+ */
 export function proposeConfChange(s: RaftState, change: ConfChange): Entry {
   checkChange(s, change);
   if (!s.rules.mayChangeConf(s.pendingConfIndex, s.log.applied, s.committedInTerm())) {

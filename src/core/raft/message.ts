@@ -4,8 +4,8 @@ interface Envelope {
   readonly from: RaftId;
   readonly to: RaftId;
   /**
-   * The sender's term. A pre-vote and a reply that grants it carry the term of the coming election
-   * instead.
+   * The sender's term. Pre-vote requests and granted pre-votes are the exception: they carry the
+   * term of the upcoming election.
    */
   readonly term: number;
 }
@@ -74,8 +74,8 @@ export interface Heartbeat extends Envelope {
   /** The leader's commit index, but never beyond what the receiver acknowledged in this term. */
   readonly commit: number;
   /**
-   * Number of the leader's heartbeat round. Replies from a majority confirm the reads that wait for
-   * this round (dissertation §6.4).
+   * Number of the leader's heartbeat round. Once a majority has replied, the reads waiting for this
+   * round are confirmed (dissertation §6.4).
    */
   readonly round: number;
   /**
@@ -112,7 +112,7 @@ export interface TimeoutNow extends Envelope {
   readonly type: "timeout-now";
 }
 
-/** A follower asks the leader to hand over the lead to `transferee`. */
+/** A follower asks the leader to transfer leadership to `transferee`. */
 export interface Transfer extends Envelope {
   readonly type: "transfer";
   readonly transferee: RaftId;

@@ -1,8 +1,9 @@
 /**
  * Encodes raft messages. A batch has a version, the ids of sender and receiver, and then the
  * messages. In an append, an entry normally has the next index and the same term as the previous
- * entry. Both are then omitted, leaving one flag byte, the length and the data. Snapshots are not
- * sent in batches: `snapshotHead` describes a snapshot, and its data follows in chunks.
+ * entry. In that case, index and term are omitted, leaving one flag byte, the length and the data.
+ * Snapshots are not sent in batches: `snapshotHead` describes a snapshot, and its data follows in
+ * chunks.
  */
 import { unreachable } from "../../base/assert.ts";
 import { FleetError } from "../../base/errors.ts";
@@ -90,8 +91,8 @@ export interface Batch {
 }
 
 /**
- * Decodes a batch. For invalid bytes, returns the reason as a sentence instead of throwing. The
- * data of entries are views into `bytes`.
+ * Decodes a batch. For invalid bytes, returns the reason as a sentence instead of throwing. Each
+ * entry's `data` is a view into `bytes`, not a copy.
  */
 export function decodeBatch(bytes: Uint8Array): Batch | string {
   try {

@@ -42,8 +42,8 @@ export class RaftNode {
   #softState: SoftState;
   #regressedReported = false;
   /**
-   * Set between `ready()` and `advance()`: the term of the Ready, and its membership changes that
-   * are not applied yet.
+   * Set between `ready()` and `advance()`: the term of the outstanding Ready, and its unapplied
+   * membership changes.
    */
   #outstanding: { readonly term: number; readonly conf: Entry[] } | undefined;
 
@@ -65,7 +65,7 @@ export class RaftNode {
     return this.#s.role;
   }
 
-  /** Empty while unknown. */
+  /** The leader's id; empty while the leader is unknown. */
   get leader(): RaftId | "" {
     return this.#s.leader;
   }
@@ -78,8 +78,8 @@ export class RaftNode {
 
   /**
    * Number of ticks until this member has something to do, unless other input comes first. The
-   * caller may sleep that long and then deliver all the ticks at once. At least 1; Infinity for a
-   * leader without other members.
+   * caller may sleep that long and then deliver all the ticks at once. At least 1; Infinity if the
+   * leader is the only member.
    */
   idleTicks(): number {
     const s = this.#s;
@@ -198,8 +198,8 @@ export class RaftNode {
 
   /**
    * Appends to the leader's log.
-   * @throws FleetError unavailable when this member does not lead, is handing over the lead, or has
-   * too many uncommitted bytes
+   * @throws FleetError unavailable when this member is not the leader, is transferring leadership,
+   * or has too many uncommitted bytes
    */
   propose(data: Uint8Array): Proposal {
     const s = this.#s;
@@ -217,8 +217,8 @@ export class RaftNode {
   }
 
   /**
-   * @throws FleetError invalid | conflict | unavailable when this member does not lead or is
-   * handing over the lead, another change is under way, or the learner has not caught up
+   * @throws FleetError invalid | conflict | unavailable when this member is not the leader or is
+   * transferring leadership, another change is under way, or the learner has not caught up
    */
   proposeConfChange(change: ConfChange): Proposal {
     this.#checkLeads();
@@ -260,7 +260,7 @@ export class RaftNode {
   /**
    * Asks for an index at which a read is linearizable. The answer comes in `Ready.readStates`. If
    * no answer comes, because the leader changed or a message was lost, ask again with a new
-   * `context`. A `context` must be unique among all members and runs.
+   * `context`. A `context` must be unique across all members and across restarts.
    * @throws FleetError unavailable
    */
   readIndex(context: string): void {
@@ -268,22 +268,22 @@ export class RaftNode {
   }
 
   /**
-   * Tries to move the lead to `to`, and gives up after an election timeout. A follower forwards the
-   * request to the leader.
+   * Tries to transfer leadership to `to`, and gives up after an election timeout. A follower
+   * forwards the request to the leader.
    * @throws FleetError unavailable | invalid
    */
   transferLeadership(to: RaftId): void {
     membership.transferLeadership(this.#s, to);
   }
 
-  /** Starts an election now (with pre-vote), if this member may lead. */
+  /** Starts an election now (with pre-vote), if this member is eligible to become leader. */
   campaign(): void {
     election.maybeCampaign(this.#s, "pre-vote");
   }
 
   /**
-   * Call when the connection to member `id` (default: the leader) has closed. If `id` leads, an
-   * election may start early.
+   * Call when the connection to member `id` (default: the leader) has closed. If `id` is the
+   * leader, an election may start early.
    */
   leaderLost(id?: RaftId): void {
     if (id === undefined || id === this.#s.leader) election.leaderLost(this.#s);

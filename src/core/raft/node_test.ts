@@ -361,7 +361,7 @@ Deno.test("messages between ready and advance can truncate entries that are bein
   assert.equal(member.storage.lastIndex(), lastIndex);
 });
 
-/** Counts the heartbeat rounds of member 1 while `ticks` pass. */
+/** Advances by `ticks` ticks and counts the heartbeat rounds that member 1 sends. */
 function heartbeats(cluster: TestCluster, ticks: number): number {
   let count = 0;
   for (let i = 0; i < ticks; i++) {

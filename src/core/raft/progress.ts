@@ -17,7 +17,7 @@ export class Progress {
   readonly inflights: Inflights;
   learner: boolean;
   state: ProgressState = "probe";
-  /** The member has persisted the same log as the leader up to this index. */
+  /** The member's persisted log matches the leader's up to this index. */
   match = 0;
   next: number;
   pendingSnapshot = 0;
@@ -36,7 +36,7 @@ export class Progress {
   commit = 0;
   /** The commit index that the last append carried. */
   sentCommit = 0;
-  /** The member was heard from since the last quorum check. */
+  /** Whether the leader has heard from the member since the last quorum check. */
   recentActive = false;
   /**
    * Ticks since the member's last message, or since it was added. If the member did not answer the
@@ -90,7 +90,7 @@ export class Progress {
     this.inflights.reset();
   }
 
-  /** Records an append that was sent with `count` entries from `next` on. */
+  /** Records that an append was sent with `count` entries, starting at index `next`. */
   sent(count: number, bytes: number): void {
     if (this.state === "probe") {
       this.probeSent = true;

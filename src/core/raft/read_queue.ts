@@ -1,7 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import type { RaftId } from "./types.ts";
 
-/** Limit of unconfirmed reads; more are refused. */
+/** Maximum number of unconfirmed reads; further reads are refused. */
 const MAX_PENDING_READS = 10_000;
 
 export interface PendingRead {
@@ -77,7 +77,7 @@ export class ReadQueue {
     return n === 0 ? [] : this.#confirming.splice(0, n);
   }
 
-  /** Drops all reads: a member that lost the lead cannot answer them. */
+  /** Drops all reads: a member that is no longer the leader cannot answer them. */
   clear(): void {
     this.#early = [];
     this.#confirming = [];

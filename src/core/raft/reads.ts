@@ -4,7 +4,7 @@ import type { ReadIndexReply, ReadIndexRequest } from "./message.ts";
 
 /** Linearizable reads without writing to the log: dissertation §6.4. */
 
-/** @throws FleetError unavailable without a leader, or when too many reads wait */
+/** @throws FleetError unavailable if there is no leader or too many reads are pending */
 export function readIndex(s: RaftState, context: string): void {
   if (s.role === "leader") {
     enqueue(s, s.id, context);
@@ -20,8 +20,8 @@ export function readIndex(s: RaftState, context: string): void {
 }
 
 /**
- * Handles a follower's read request. When too many reads wait, there is no reply, so the caller on
- * the follower needs a timeout.
+ * Handles a follower's read request. If too many reads are pending, the request is dropped without
+ * a reply, so the caller on the follower needs a timeout.
  */
 export function handleReadIndex(s: RaftState, m: ReadIndexRequest): void {
   if (s.role !== "leader") return;
@@ -42,7 +42,7 @@ function enqueue(s: RaftState, from: string, context: string): void {
 }
 
 /**
- * Starts confirming the reads that were queued until the leader's first commit in its term. Does
+ * Starts confirming the reads that were waiting for the leader's first commit in its term. Does
  * nothing before that commit.
  */
 export function releaseReads(s: RaftState): void {

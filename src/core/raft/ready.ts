@@ -23,7 +23,7 @@ export interface Regression {
   /** The index of a committed entry that this member once reported as persisted. */
   readonly expected: number;
   readonly lastIndex: number;
-  /** The member that remembered `expected`. */
+  /** The peer that reported `expected`. */
   readonly from: RaftId;
 }
 
@@ -38,9 +38,9 @@ export interface Regression {
  * 4. apply `snapshot`, then `committed` in order, passing each `conf` entry to `applyConfChange`;
  * 5. call `advance()`; answer the `readStates` whose index is applied.
  *
- * `step`, `tick` and `propose` may be called between `ready()` and `advance()`, a second `ready()`
- * may not. If step 2 fails, the process must stop using this core, because the state of the disk is
- * unknown.
+ * `step`, `tick` and `propose` may be called between `ready()` and `advance()`, but `ready()` must
+ * not be called again. If step 2 fails, the process must stop using this core, because the state of
+ * the disk is unknown.
  */
 export interface Ready {
   /** Set only when it changed. */
@@ -53,9 +53,7 @@ export interface Ready {
   readonly mustSync: boolean;
   readonly entries: readonly Entry[];
   readonly snapshot?: Snapshot;
-  /**
-   * May include entries that this Ready also persists, but never entries that the snapshot covers.
-   */
+  /** The entries to apply. They may overlap with `entries`, but never with the snapshot. */
   readonly committed: readonly Entry[];
   readonly messagesEarly: readonly Message[];
   readonly messages: readonly Message[];

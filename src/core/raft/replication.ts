@@ -11,7 +11,7 @@ import type { Entry, RaftId } from "./types.ts";
  * (dissertation §6.2).
  */
 
-/** Limit of appends to one follower in one Ready; further appends follow in the next Ready. */
+/** Maximum number of appends to one follower per Ready; the rest follow in the next Ready. */
 const MAX_APPENDS_PER_FLUSH = 64;
 /**
  * A snapshot is considered lost after this many election timeouts without a `reportSnapshot` call
@@ -152,8 +152,9 @@ function heartbeatPeriod(s: RaftState): number {
 }
 
 /**
- * Ticks until the next heartbeat. A quorum check that falls due earlier is deferred until then. The
- * delay is short when it matters, because a silent member shortens the heartbeat interval.
+ * Ticks until the next heartbeat. A quorum check that is due earlier waits until that heartbeat.
+ * The check only matters when a member is silent, and then the leader uses the short heartbeat
+ * interval, so the delay is small.
  */
 export function leaderIdleTicks(s: RaftState): number {
   return s.progress.size === 1 ? Infinity : heartbeatPeriod(s) - s.heartbeatElapsed;
@@ -174,8 +175,8 @@ export function tickLeader(s: RaftState): void {
   }
   if (s.electionElapsed >= s.config.electionTicks) {
     s.electionElapsed = 0;
-    // Give up a transfer: the transferee had a whole election timeout to take over (dissertation
-    // §3.10).
+    // Abort any leadership transfer: the transferee had a whole election timeout to take over
+    // (dissertation §3.10).
     s.transferee = "";
     if (!checkQuorum(s)) {
       s.becomeFollower(s.term, "");
@@ -239,7 +240,7 @@ export function handleHeartbeatReply(s: RaftState, m: HeartbeatReply): void {
   const progress = s.progress.get(m.from);
   if (progress === undefined) return;
   progress.regressed = m.regressed;
-  // A member that lost data counts neither for the quorum nor for reads.
+  // Replies from a member that lost data do not count for quorum checks or read confirmations.
   if (m.regressed) return;
   heard(progress);
   progress.commit = Math.max(progress.commit, m.commit);
@@ -261,14 +262,15 @@ function heard(progress: Progress): void {
   progress.silentTicks = 0;
 }
 
-/** Counts this leader's own entries on disk towards the majority. */
+/** Acknowledges the entries on the leader's own disk, so that they count towards the majority. */
 export function acknowledgeOwn(s: RaftState): void {
   if (s.role !== "leader") return;
   if (s.progress.get(s.id)?.acknowledge(s.log.stable)) maybeCommit(s);
 }
 
 /**
- * Commits the entries that a majority has persisted, if the last of them is of this term (§5.4.2).
+ * Commits the entries that a majority has persisted, provided that the last one is from the current
+ * term (§5.4.2).
  */
 export function maybeCommit(s: RaftState): void {
   const matches: number[] = [];

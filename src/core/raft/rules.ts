@@ -13,7 +13,7 @@ export interface LogPosition {
 }
 
 export interface Rules {
-  /** How many of `voters` members make a majority (§5.2). */
+  /** The size of a majority, given the number of voters (§5.2). */
   quorum(voters: number): number;
   /**
    * Each member votes for at most one candidate per term, first come first served (§5.2). `vote` is

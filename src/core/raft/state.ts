@@ -24,8 +24,8 @@ import type {
  * interface.
  *
  * Invariants: `term` never falls. Within a term, `vote` is set at most once, and `leader` is either
- * empty or always the same member. While this member leads, `progress` has exactly the members of
- * `conf`.
+ * empty or always the same member. On the leader, `progress` has exactly one entry for each member
+ * of `conf`.
  */
 export class RaftState {
   readonly id: RaftId;
@@ -52,20 +52,22 @@ export class RaftState {
    */
   electionTimeout = 0;
 
-  /** Sorted by id; empty unless this member leads. */
+  /** Sorted by id; empty unless this member is the leader. */
   progress = new Map<RaftId, Progress>();
   transferee: RaftId | "" = "";
   /** No membership change may be proposed before this index is applied. */
   pendingConfIndex = 0;
   uncommittedBytes = 0;
-  /** The index of the entry that removed this leader, until the leader steps down; 0 otherwise. */
+  /**
+   * While a removed leader has not stepped down yet: the index of its removal entry. Otherwise 0.
+   */
   resigning = 0;
   /** There may be appends to send. Checked once per Ready, so that proposals share messages. */
   flushNeeded = false;
-  /** All members answered and had all entries when the last heartbeat was sent. */
+  /** Whether all members were responsive and up to date when the last heartbeat was sent. */
   quiet = false;
   readonly reads = new ReadQueue();
-  /** The index of the no-op with which this member began to lead. */
+  /** The index of the no-op entry that this member appended when it became leader. */
   termStart = 0;
 
   /** The committed index that each other member is known to have persisted. */
@@ -122,7 +124,7 @@ export class RaftState {
       case "timeout-now":
       case "read-index-reply":
         // These messages need not wait for the disk: only a leader sends them, and its term and
-        // vote were on disk before it led.
+        // vote were on disk before it became leader.
         this.early.push(message);
         return;
       default:
@@ -179,7 +181,7 @@ export class RaftState {
     return entry;
   }
 
-  /** Rebuilds `progress` from `conf`, keeping the entries of the remaining members. */
+  /** Rebuilds `progress` from `conf`, keeping the `Progress` of each remaining member. */
   rebuildProgress(): void {
     const before = this.progress;
     this.progress = new Map();
@@ -192,7 +194,7 @@ export class RaftState {
       let progress = before.get(id);
       if (!progress) {
         progress = new Progress(id, learner, this.log.lastIndex() + 1, window);
-        // A new member has until the next quorum check to be heard from.
+        // Treat a new member as active until the next quorum check, to give it time to respond.
         progress.recentActive = true;
       }
       progress.learner = learner;
@@ -202,8 +204,8 @@ export class RaftState {
   }
 
   /**
-   * Whether this member leads and has committed an entry of its own term. Only then does it know
-   * the commit index.
+   * Whether this member is the leader and has committed an entry of its own term. Only then does it
+   * know the commit index.
    */
   committedInTerm(): boolean {
     return this.role === "leader" && this.log.committed >= this.termStart;

@@ -32,16 +32,16 @@ export interface RaftStatus {
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly conf: ConfState;
-  /** Every member including itself, sorted by id; empty unless this member leads. */
+  /** All members, including this one, sorted by id; empty unless this member is the leader. */
   readonly peers: readonly PeerStatus[];
-  /** The member to which the lead is being transferred, or empty. */
+  /** The target of the leadership transfer in progress; empty if there is none. */
   readonly transferee: RaftId | "";
   readonly uncommittedBytes: number;
   readonly pendingReads: number;
   readonly regressed: Regression | undefined;
   /**
-   * The committed index that each other member is known to have persisted. Pass it to the next run
-   * (`RaftConfig.remembered`), so that members that lost data are still detected.
+   * The committed index that each other member is known to have persisted. After a restart, pass
+   * this list as `RaftConfig.remembered`, so that data loss on other members can still be detected.
    */
   readonly remembered: readonly (readonly [id: RaftId, index: number])[];
 }

@@ -143,14 +143,14 @@ export class TestCluster {
     return any;
   }
 
-  /** Delivers one message, unless `drop` selects it or one of the two members is down. */
+  /** Delivers one message, unless `drop` selects it or its sender or receiver is down. */
   deliver(m: Message): void {
     const to = this.members.get(m.to);
     if (to === undefined || to.down || this.member(m.from).down || this.drop(m)) return;
     to.node.step(m);
   }
 
-  /** Pumps and delivers until every member is idle. */
+  /** Handles Readys and delivers messages until every member is idle. */
   settle(): void {
     for (let i = 0; i < MAX_ROUNDS; i++) {
       const pumped = this.pumpAll();
@@ -176,7 +176,7 @@ export class TestCluster {
     assert(this.node(id).status().role === "leader", `${id} was not elected`);
   }
 
-  /** Proposes a text and delivers until every member is idle. */
+  /** Proposes `text` as an entry and delivers messages until every member is idle. */
   propose(id: RaftId, text: string): void {
     this.node(id).propose(new TextEncoder().encode(text));
     this.settle();

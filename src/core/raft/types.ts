@@ -1,5 +1,5 @@
 /**
- * The basic values of the raft core. `node.ts` has the core itself, and `ready.ts` says what the
+ * The basic types of the raft core. `node.ts` has the core itself, and `ready.ts` says what the
  * core's owner (the manager role or the simulator) has to do.
  */
 /** The node id of a manager. Ids are ordered as strings. */
@@ -10,7 +10,7 @@ export type EntryType = "normal" | "conf";
 
 /** One position of the replicated log. A normal entry without data is a leader's no-op. */
 export interface Entry {
-  /** Counts from 1. */
+  /** The first entry has index 1. */
   readonly index: number;
   readonly term: number;
   readonly type: EntryType;
@@ -35,7 +35,7 @@ export interface ConfState {
 }
 
 export interface SnapshotMeta {
-  /** The last entry that the snapshot contains, and that entry's term. */
+  /** The index and term of the last entry that the snapshot covers. */
   readonly index: number;
   readonly term: number;
   readonly conf: ConfState;
@@ -49,7 +49,10 @@ export interface Snapshot {
   readonly data: Uint8Array;
 }
 
-/** A change of one member. Members join as learners and become voters once they have caught up. */
+/**
+ * A membership change that affects one member. Members join as learners and become voters once they
+ * have caught up.
+ */
 export type ConfChange =
   | { readonly type: "add-learner"; readonly id: RaftId; readonly context?: Uint8Array }
   /** Makes a learner a voter. */
@@ -72,11 +75,11 @@ export interface RaftLogStorage {
   firstIndex(): number;
   /** The last persisted index; `firstIndex() - 1` when there are no entries. */
   lastIndex(): number;
-  /** Undefined outside `firstIndex() - 1 .. lastIndex()`. */
+  /** The term of the entry at `index`; undefined outside `firstIndex() - 1 .. lastIndex()`. */
   term(index: number): number | undefined;
   /**
-   * Entries `lo` to `hi - 1`, cut to at most `maxBytes` but with at least one entry. The caller
-   * stays within `firstIndex() .. lastIndex() + 1`.
+   * Entries `lo` to `hi - 1`, cut to at most `maxBytes` but with at least one entry. `lo` and `hi`
+   * must be within `firstIndex() .. lastIndex() + 1`.
    */
   entries(lo: number, hi: number, maxBytes: number): readonly Entry[];
   /** The newest snapshot; undefined when none is available right now (the core asks again). */

@@ -6,12 +6,12 @@ import { isBooked, NodeInfo } from "./node_info.ts";
 export interface Room {
   /** Number of further tasks that the nodes can take, at most `wanted`. */
   readonly more: number;
-  /** Total CPUs of all nodes that are eligible for the task, including full nodes, in nano-CPUs. */
+  /** Total CPU capacity, in nano-CPUs, of the nodes eligible for the task, including full nodes. */
   readonly nanoCpus: number;
 }
 
 /**
- * Returns how many more tasks like `task` the nodes can take, by the scheduler's filters:
+ * Returns how many more tasks like `task` the nodes can take, according to the scheduler's filters:
  * reservations, constraints, ports and so on. Reads all tasks of the cluster.
  */
 export function roomFor(view: View, task: Task, wanted: number, nowMs: number): Room {

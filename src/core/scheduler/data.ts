@@ -12,9 +12,10 @@ import type { Placed } from "./group.ts";
 import { MANY_FAILURES, versionKey } from "./node_info.ts";
 
 /**
- * Places a task where the data of its volumes is. If the task cannot start there, `staysWithData`
- * decides whether it waits or goes elsewhere. Returns the reason if the task has to wait.
- * `pass.placed` has the tasks that this pass has already placed; in `view` they are still pending.
+ * Places a task on the node that holds its volume data. If the task cannot start there,
+ * `staysWithData` decides whether it waits or goes elsewhere. Returns the reason if the task has to
+ * wait. `pass.placed` has the tasks that this pass has already placed; in `view` they are still
+ * pending.
  */
 export function placeWithData(
   view: View,
@@ -68,9 +69,9 @@ function waitsForMove(view: View, { ID, Move, Job }: Volume): string {
 }
 
 /**
- * Whether another replica of the service is on the node. Existing data that is new to the service
- * is adopted by one replica only. The scheduler does not send further replicas to the node for that
- * data.
+ * Whether another replica of the service is on the node. When a service starts using an existing
+ * volume, only one replica adopts the data. The scheduler does not steer the other replicas to that
+ * node.
  */
 function hasSibling(
   view: View,

@@ -9,7 +9,7 @@ import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 
 /**
- * Returns in one sentence why a service's tasks must not start yet; undefined when they may start.
+ * Returns a sentence that says why a service's tasks must not start yet; undefined if they may.
  * `service_started` and `service_healthy` are only enforced until the service has run once, so that
  * it can restart without its dependencies. `service_completed_successfully` is enforced again on
  * each update: the new tasks wait for the setup job, unless that job was removed or scaled to 0.
@@ -39,7 +39,7 @@ function hasNoReplicas({ Spec }: Service): boolean {
 function hasRun(view: View, service: Service): boolean {
   for (const { Status, RunningAt } of view.tasksOfService(service.ID)) {
     if (["running", "complete", "failed"].includes(Status.State)) return true;
-    // A task that was replaced while it waited is in state `shutdown`, too, but has never run.
+    // A task that was replaced before it started is also in state `shutdown`, so check `RunningAt`.
     if (Status.State === "shutdown" && RunningAt !== undefined) return true;
   }
   return false;
@@ -59,7 +59,7 @@ function hasRunAsIs(view: View, service: Service): boolean {
   return newest !== undefined && hasSpecOf(service, newest);
 }
 
-/** The service's progress towards the condition; undefined when the condition is met. */
+/** Describes how far the service is from meeting the condition; undefined if it is met. */
 function lackOf(view: View, service: Service, condition: Condition): string | undefined {
   const tasks = [...view.tasksOfService(service.ID)].filter((task) => isCurrent(service, task));
   if (condition === "service_completed_successfully") {
@@ -89,8 +89,8 @@ function isCurrent(service: Service, task: Task): boolean {
 
 /**
  * Whether a task has the service's current spec. After a setup service is updated, only tasks with
- * its new spec can satisfy its dependents. Always true for jobs: `isCurrent` checks their run
- * number instead.
+ * its new spec can satisfy its dependents. Always true for jobs, where `isCurrent` compares the job
+ * iteration instead.
  */
 function hasSpecOf({ Spec }: Service, task: Task): boolean {
   if (isJobMode(modeOf(Spec))) return true;

@@ -26,7 +26,8 @@ export interface Refusal {
   /** If the node has too little of a resource: the amount that is free. */
   readonly free?: number;
   /**
-   * Docker's term for this refusal, if `say` uses other words: scripts search for Docker's term.
+   * Docker's wording of this refusal, if `say` words it differently. Users' scripts search the
+   * message for Docker's wording.
    */
   readonly kind?: string;
   /** The message for `count` refusing nodes. `free` is the largest free amount among them. */
@@ -37,8 +38,8 @@ const MIB = 1024 * 1024;
 const BUILTIN_LOG_DRIVERS: ReadonlySet<string> = new Set(["", "none"]);
 
 /**
- * The filters for a task, in SwarmKit's order. A node's first refusal is reported; static filters
- * are asked before dynamic filters.
+ * The filters for a task, in SwarmKit's order. Static filters run before dynamic filters, and only
+ * the first refusal of each node is reported.
  */
 export function filtersFor(view: View, task: Task, nowMs: number): Filter[] {
   const placement = task.Spec.Placement;
@@ -103,8 +104,8 @@ function resourceFilters(task: Task): Filter[] {
 }
 
 /**
- * Refuses generic resources that are requested by name. As in Docker Swarm, a task requests a
- * count, and the scheduler chooses from the node's names.
+ * Refuses tasks that request a generic resource by name. As in Docker Swarm, a task may only
+ * request a count, and the scheduler picks from the node's named resources.
  */
 function byName(kind: string): Filter {
   return {
@@ -201,8 +202,8 @@ function pathFilter(path: string, nowMs: number): Filter {
 }
 
 /**
- * Refuses nodes that report that they cannot have overlay networks. Only used for tasks that got
- * addresses from the managers, because only overlay networks have such addresses.
+ * Refuses nodes that report a problem with overlay networking. Only applies to tasks with IP
+ * addresses allocated by the managers, which happens only on overlay networks.
  */
 const overlay: Filter = {
   dynamic: false,
@@ -217,8 +218,8 @@ const overlay: Filter = {
 };
 
 /**
- * Refuses nodes that cannot encrypt. A task there could not reach the tasks on other nodes over an
- * encrypted network.
+ * Refuses nodes that cannot encrypt overlay traffic. A task there could not reach the tasks on
+ * other nodes over an encrypted network.
  */
 function encryption(network: string): Filter {
   return {
@@ -236,7 +237,7 @@ function encryption(network: string): Filter {
 
 /**
  * Refuses engines that are too old for a feature. Such engines ignore the feature's field silently:
- * a task that asks for a part of a volume would get all of it.
+ * for example, a task that mounts a subpath of a volume would get the whole volume.
  */
 function engineFilter(feature: EngineFeature): Filter {
   return {
@@ -325,7 +326,7 @@ function maxReplicasFilter(task: Task, limit: number): Filter {
   return {
     dynamic: true,
     passes: (info) => info.countOf(service) < limit,
-    // Docker's message, which has no count.
+    // Docker's exact message, which does not include the number of nodes.
     refusal: () => ({ what: "max replicas", say: () => "max replicas per node limit exceed" }),
   };
 }

@@ -52,8 +52,9 @@ export class PlacementGroup {
   }
 
   /**
-   * Returns where the task goes, or why no node can take it. The caller must count a placed task on
-   * its node before it places the next task. `only` is the id of the only node to consider.
+   * Returns where the task goes, or why no node can take it. The caller must add a placed task to
+   * its node's load before placing the next task. If `only` is set, only the node with that id is
+   * considered.
    */
   place(task: Task, only?: string): Placed | string {
     if (task.NodeID !== undefined) return this.#confirm(task, task.NodeID);
@@ -65,7 +66,7 @@ export class PlacementGroup {
     const chosen = only === undefined
       ? this.#preferred(task.PreferredNodeID) ?? this.#best(tree, banned)
       : this.#preferred(only);
-    // The predecessor's load is subtracted here, so the task can claim the same named resources.
+    // At this point the predecessor is discounted, so the task can claim its named resources.
     const generic = chosen?.info.claim(task) ?? [];
     if (old && beside) this.#discount(tree, beside, task, old, 1);
     if (!chosen) {
@@ -184,7 +185,7 @@ export class PlacementGroup {
   }
 }
 
-/** Refuses the node that a task has to leave, although the task would fit there. */
+/** The refusal reported for the node that a task must leave, even if the task would fit there. */
 const LEAVING: Refusal = { what: "leaving", say: () => "1 node is the one that the task leaves" };
 
 /**

@@ -8,7 +8,7 @@ export interface Candidate {
   readonly order: number;
   /** Recent failures of the service's spec version on this node. */
   readonly failures: number;
-  /** Number of tasks on the node: of the service, and in total. */
+  /** The number of this service's tasks on the node, and the number of all tasks on the node. */
   ofService: number;
   total: number;
   /** Index in the heap; -1 when the node cannot take a task. */
@@ -16,8 +16,8 @@ export interface Candidate {
 }
 
 /**
- * Whether `a` is the better node, in SwarmKit's order: first a node where the service does not fail
- * often, then fewer tasks of the service, then fewer tasks in total, then fewer recent failures.
+ * Whether `a` is the better node, by SwarmKit's criteria. In order of priority: the service does
+ * not fail often there, fewer tasks of the service, fewer tasks in total, fewer recent failures.
  */
 export function isBetter(a: Candidate, b: Candidate): boolean {
   const penaltyA = a.failures >= MANY_FAILURES ? a.failures : 0;
@@ -30,7 +30,7 @@ export function isBetter(a: Candidate, b: Candidate): boolean {
 }
 
 /**
- * A heap of candidates with the best on top. Each candidate knows its `position`, so that the heap
+ * A heap of candidates with the best on top. Each candidate stores its `position`, so that the heap
  * can move it when its load changes.
  */
 export class NodeHeap {

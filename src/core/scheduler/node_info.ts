@@ -12,11 +12,11 @@ import type { Task } from "../../model/task.ts";
  */
 export const MANY_FAILURES = 5;
 const FAILURE_WINDOW_MS = 5 * 60_000;
-/** Limit of failures that are kept per node and service version. */
+/** Maximum number of failures recorded per node and service version. */
 const MAX_FAILURES_KEPT = 4 * MANY_FAILURES;
 /**
- * Limit of missing paths and image variants that are remembered per node. Beyond it, all are
- * forgotten.
+ * Maximum number of missing paths and image variants recorded per node. When the limit is exceeded,
+ * the node's whole record is cleared.
  */
 const MAX_MISSING = 256;
 /**
@@ -44,9 +44,8 @@ export class NodeInfo {
   readonly #failures = new Map<string, number[]>();
 
   /**
-   * Host paths and images that are missing on this node, each with the expiry time of its entry in
-   * milliseconds. An image's key is `image NAME`; the image has no variant for this node's
-   * platform.
+   * Maps the host paths and image variants that this node lacks to an expiry time in milliseconds.
+   * The key `image NAME` means that the image has no variant for this node's platform.
    */
   readonly #missing = new Map<string, number>();
 
@@ -80,8 +79,8 @@ export class NodeInfo {
   usesHostPort(port: string, leaves: (task: Task) => boolean = () => false): boolean {
     if (!this.#hostPorts.has(port)) return false;
     const holding = [...this.#tasks.values()].filter((task) => hostPortsOf(task).includes(port));
-    // The port's count also includes tasks that the current pass placed but has not booked. These
-    // tasks keep the port.
+    // `#hostPorts` also counts tasks that the current pass has placed but not booked. Such tasks
+    // will not release the port.
     return holding.length < this.#hostPorts.get(port)! || !holding.every(leaves);
   }
 
@@ -113,8 +112,8 @@ export class NodeInfo {
   }
 
   /**
-   * Adds or removes what a task uses until it has stopped: reservations, host ports, generic
-   * resources.
+   * Adds or removes the resources that a task holds until it has stopped: reservations, host ports
+   * and generic resources.
    */
   countHeld(task: Task, sign: 1 | -1): void {
     const reserved = task.Spec.Resources?.Reservations;
@@ -221,7 +220,7 @@ export function isBooked(task: Task): boolean {
     compareStates(task.Status.State, "assigned") >= 0;
 }
 
-/** Whether a task's end counts as a failure on its node. */
+/** Whether the task ended in a way that counts as a failure on its node. */
 export function isNodeFailure(task: Task): boolean {
   return (task.Status.State === "failed" || task.Status.State === "rejected") && !isEvicted(task);
 }
@@ -237,7 +236,10 @@ function isOfNodeAlone({ Status }: Task): boolean {
   return OF_NODE_ALONE.test(Status.Err ?? "");
 }
 
-/** Host paths that must exist for a task's bind mounts, as written in the spec, with templates. */
+/**
+ * Host paths that must exist for a task's bind mounts, as written in the spec (templates are not
+ * expanded).
+ */
 export function bindSources(task: Task): string[] {
   return (task.Spec.ContainerSpec?.Mounts ?? NONE).flatMap(({ Type, Source, BindOptions }) =>
     (Type ?? "bind") === "bind" && Source !== undefined && !BindOptions?.CreateMountpoint

@@ -13,7 +13,7 @@ import { isBooked, NodeInfo } from "./node_info.ts";
 export interface Move {
   readonly taskId: string;
   readonly serviceId: string;
-  /** The slot's name as in tables: `web.3`. */
+  /** The task's display name, such as `web.3`. */
   readonly name: string;
   readonly from: string;
   readonly to: string;
@@ -22,13 +22,13 @@ export interface Move {
 
 export interface RebalanceScope {
   readonly nowMs: number;
-  /** Only this service; default: all replicated services. */
+  /** Restricts the plan to this service. By default, it covers all replicated services. */
   readonly serviceId?: string;
-  /** Only moves to this node, for example after it joined. */
+  /** Restricts the plan to moves onto this node, for example after the node has joined. */
   readonly toNodeId?: string;
 }
 
-/** Limit of moves in one plan; the next plan continues from there. */
+/** Maximum number of moves in one plan; the rest are left for the next plan. */
 const MAX_MOVES = 1_000;
 /**
  * A task only moves if its node has at least this many more tasks than the target node. A smaller
@@ -50,7 +50,7 @@ export function planRebalance(view: View, scope: RebalanceScope): Move[] {
   for (const service of services) {
     if (scope.serviceId !== undefined && service.ID !== scope.serviceId) continue;
     if (modeOf(service.Spec) !== "replicated" || isBusy(view, service, scope.nowMs)) continue;
-    // The service's update failed. A moved task would get the new spec, whose tasks fail.
+    // The service's update failed. A moved task would restart with the new, failing spec.
     if (isPaused(service)) continue;
     // Tasks of this service must run only once, so they cannot start again on another node.
     if (restartPolicyOf(service.Spec).Condition === "none") continue;
@@ -102,7 +102,7 @@ function bestMove(
     if (!task) continue;
     const { NodeID: _, Relocate: __, Replaces: ___, ...fresh } = task;
     const group = new PlacementGroup(view, infos, byId, fresh, scope.nowMs);
-    // Choose the best node as if the task were not yet running on its current node and zone.
+    // Unbook the task while choosing, so that it does not count against its current node and zone.
     from.unbook(task.ID);
     const place = group.place(fresh);
     from.book(task);
@@ -127,7 +127,8 @@ function bestMove(
 }
 
 /**
- * The service's youngest running task here that may move. The youngest task has the least to lose.
+ * The service's most recently created task on this node that is running and may be moved. The
+ * newest task has the least to lose.
  */
 function movable(info: NodeInfo, serviceId: string): Task | undefined {
   let found: Task | undefined;
@@ -146,7 +147,7 @@ function movable(info: NodeInfo, serviceId: string): Task | undefined {
   return found;
 }
 
-/** Whether the task has data on its node that its successor elsewhere would miss. */
+/** Whether the task has data on its node that a replacement on another node would not have. */
 function hasLocalData(task: Task): boolean {
   return (task.Spec.ContainerSpec?.Mounts ?? []).some(({ Type, VolumeOptions }) => {
     if (Type === "tmpfs" || Type === "image") return false;

@@ -7,7 +7,10 @@ import { planRebalance } from "./rebalance.ts";
 const NOW = Date.UTC(2026, 0, 1);
 const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: "" };
 
-/** Nodes in zones, with the number of tasks that each runs of a service spread over the zones. */
+/**
+ * Builds a store with one service that is spread over zones. `nodes` gives each node's zone and its
+ * number of tasks.
+ */
 function storeOf(nodes: Record<string, { zone: string; tasks: number }>): MemoryStore {
   const Placement = { Preferences: [{ Spread: { SpreadDescriptor: "node.labels.zone" } }] };
   const changes: Change[] = [{

@@ -17,7 +17,10 @@ export interface Schedule {
   readonly wakeAtMs?: number;
 }
 
-/** Minimum interval between updates of a pending task's reason. The numbers in it change often. */
+/**
+ * Minimum interval between updates of the message that says why a task is pending. The numbers in
+ * that message change often.
+ */
 const REASON_REFRESH_MS = 10_000;
 
 /**
@@ -35,8 +38,8 @@ export class Scheduler {
   readonly #nodes = new Map<string, NodeInfo>();
   readonly #pending = new Map<string, Task>();
   /**
-   * Whether tasks wait for services that their own service depends on. Changes of services and of
-   * task states then trigger a pass.
+   * Whether any pending task is waiting for a dependency of its service. If so, every change to a
+   * service or to a task's state triggers a pass.
    */
   #dependent = false;
 
@@ -50,7 +53,7 @@ export class Scheduler {
 
   /**
    * Applies changes of the store. Returns true when a new pass is worthwhile: waiting tasks may fit
-   * now, or there are new ones.
+   * now, or there are new pending tasks.
    */
   apply(changes: readonly Applied[]): boolean {
     let look = false;
@@ -99,7 +102,7 @@ export class Scheduler {
   }
 
   /**
-   * Places the pending tasks. `view` must be the state after all changes that {@link apply} got.
+   * Places the pending tasks. `view` must be the state after all changes passed to {@link apply}.
    * Tasks of one service and spec version are placed together, in the order of their slots. The
    * service with the oldest pending task comes first.
    */
@@ -160,13 +163,13 @@ export class Scheduler {
     return wakeAtMs === Infinity ? { changes } : { changes, wakeAtMs };
   }
 
-  /** For tests: the nodes with their load, by id. Later changes alter this map. */
+  /** For tests: the nodes with their load, by id. The map is live, not a copy. */
   nodes(): ReadonlyMap<string, NodeInfo> {
     return this.#nodes;
   }
 }
 
-/** Makes one pass with a new scheduler, for tests. */
+/** For tests: runs one pass with a new scheduler. */
 export function schedule(view: View, nowMs: number): Schedule {
   const scheduler = new Scheduler();
   scheduler.resync(view);
@@ -177,7 +180,7 @@ function oldest(tasks: readonly Task[]): string {
   return tasks.reduce((min, { CreatedAt }) => CreatedAt < min ? CreatedAt : min, "9");
 }
 
-/** When a task's reason may be rewritten. */
+/** The earliest time at which the message that says why the task is pending may be updated. */
 function refreshAtMs(task: Task): number {
   if (task.Status.Err === undefined) return 0;
   return Date.parse(task.Status.Timestamp ?? "") + REASON_REFRESH_MS;

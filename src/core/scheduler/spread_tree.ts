@@ -62,8 +62,8 @@ export class SpreadTree {
   }
 
   /**
-   * Changes a candidate's number of the service's tasks by `tasks`. `open` says whether the
-   * candidate can take another task.
+   * Adds `tasks` (which may be negative) to the candidate's task count for this service. `open`
+   * says whether the candidate can take another task.
    */
   changed(candidate: Candidate, tasks: number, open: boolean): void {
     const leaf = this.#leaves.get(candidate);

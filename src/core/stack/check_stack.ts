@@ -16,9 +16,8 @@ type Note = (path: readonly string[], message: string) => void;
 
 /**
  * Checks that every network, volume, secret and config that a service names is declared, that
- * volumes are mounted at absolute paths, and that no services wait for each other. A missing
- * service in `depends_on` only causes a note, because another file of the same stack may declare
- * it.
+ * volumes are mounted at absolute paths, and that `depends_on` has no cycles. A missing service in
+ * `depends_on` only causes a note, because another file of the same stack may declare it.
  */
 export function checkReferences(file: StackFile, fail: Fail, note: Note): void {
   for (const [service, entry] of Object.entries(file.services)) {
@@ -105,14 +104,14 @@ export function checkSpecs(stack: string | undefined, file: StackFile, fail: Fai
 }
 
 /**
- * The API's field name at the start of a message from `src/model`. It is removed, because compose
- * files use other names.
+ * Matches the API field name at the start of an error message from `src/model`. The name is
+ * stripped from the message, because compose files use different names.
  */
 const FIELD = /^(ContainerSpec|EndpointSpec|TaskTemplate)[\w.]*: /;
 
 /**
  * Patterns for messages from `src/model`, each with the compose key that the message is about. The
- * first match counts.
+ * first match wins.
  */
 const KEYS: readonly (readonly [RegExp, ...string[]])[] = [
   [/^ContainerSpec\.Mounts/, "volumes"],

@@ -1,6 +1,9 @@
 import type { Path } from "./yaml_source.ts";
 
-/** Returns `value` without the part at `path`, if there is one. Paths into lists have no effect. */
+/**
+ * Returns `value` with the property at `path` removed, if it exists. A path that leads into a list
+ * removes nothing.
+ */
 function withoutPath<T>(value: T, path: Path): T {
   const [key, ...rest] = path;
   if (key === undefined || typeof value !== "object" || value === null || Array.isArray(value)) {

@@ -5,10 +5,10 @@ import type { Deploy, EnvFile, Healthcheck, ServiceEntry, StackFile } from "./st
 import { scalarValue } from "./yaml_scalar.ts";
 
 /**
- * The merged files as one compose file, which Docker's client can read, too. Declared objects and
- * the keys of services are sorted by name. Dollar signs are doubled, so that they are not read as
- * variables. With `interpolated: false`, `file` still has its variables, and dollar signs stay as
- * they are.
+ * Serializes the merged files as one compose file, which Docker's client can read, too. Declared
+ * objects and the keys of services are sorted by name. Dollar signs are doubled, so that they are
+ * not read as variables. With `interpolated: false`, `file` still has its variables, and dollar
+ * signs stay as they are.
  */
 export function configText(
   file: StackFile,
@@ -41,8 +41,8 @@ export function configText(
   const write = () => yaml.toString({ lineWidth: 0 });
   const text = write();
   if (printable(text) === text) return text;
-  // Write control characters as escapes, so that they cannot act on a terminal. Only quoted texts
-  // can have escapes.
+  // Write control characters as escapes, so that they cannot act on a terminal. YAML allows escapes
+  // only in quoted strings.
   visit(yaml, {
     Scalar(_key, node) {
       if (typeof node.value !== "string" || escaped(node.value) === node.value) return;
@@ -134,7 +134,7 @@ function deployDocument(deploy: Deploy): unknown {
   const limits = resources?.limits;
   const reservations = resources?.reservations;
   return {
-    // Global services cannot have `replicas`, which may come from an earlier file.
+    // Drop `replicas` from global services: it is invalid there, but an earlier file may set it.
     ...(mode === "global" || mode === "global-job" ? rest : deploy),
     ...(deploy.update_config ? { update_config: withDurations(deploy.update_config) } : {}),
     ...(deploy.rollback_config ? { rollback_config: withDurations(deploy.rollback_config) } : {}),

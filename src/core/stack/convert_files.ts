@@ -41,7 +41,7 @@ function target(use: FileUse) {
   };
 }
 
-/** A secret or config that belongs to the stack. Its data is not read yet. */
+/** A secret or config that belongs to the stack. Its data has not been read yet. */
 export interface FileRequest {
   readonly kind: "secret" | "config";
   readonly name: string;

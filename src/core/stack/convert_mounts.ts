@@ -5,7 +5,8 @@ import { nameOf, STACK_LABEL } from "./naming.ts";
 import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
 
 /**
- * The mounts of a service: its volumes, then its short `tmpfs` entries. @throws FleetError invalid
+ * The mounts of a service: its volumes, then the entries of its `tmpfs` key. @throws FleetError
+ * invalid
  */
 export function convertMounts(stack: string, entry: ServiceEntry, file: StackFile): Mount[] {
   return [
@@ -85,7 +86,7 @@ function namedVolume(stack: string, use: VolumeUse, file: StackFile): Partial<Mo
   };
 }
 
-/** Converts a short entry, such as `/run:size=64m,mode=1777`. */
+/** Converts a `tmpfs` entry in short syntax, such as `/run:size=64m,mode=1777`. */
 function convertTmpfs(text: string): Mount {
   const [target = "", options = ""] = text.split(":", 2);
   const out: { SizeBytes?: number; Mode?: number } = {};

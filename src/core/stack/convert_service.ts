@@ -177,8 +177,8 @@ function convertHealthcheck({ healthcheck: check }: ServiceEntry): ContainerSpec
 const ON_FAILURE = "on-failure";
 
 /**
- * Uses `deploy.restart_policy`, otherwise `restart`. Without both, and also with `restart: no`, the
- * cluster's default applies.
+ * Converts `deploy.restart_policy`, falling back to `restart`. If neither is set, or with
+ * `restart: no`, the cluster's default applies.
  */
 function convertRestart({ deploy, restart }: ServiceEntry): TaskSpec["RestartPolicy"] {
   const policy = deploy?.restart_policy;
@@ -295,7 +295,7 @@ function convertEndpoint({ deploy, ports = [] }: ServiceEntry): EndpointSpec {
   });
 }
 
-/** Removes members that are undefined or an empty text, list or object. */
+/** Removes properties whose value is undefined or an empty string, array or object. */
 export function dropEmpty<T extends object>(
   value: { readonly [K in keyof T]: T[K] | undefined },
 ): T {

@@ -6,9 +6,9 @@ import type { Path, Source, Value, Values } from "./yaml_source.ts";
 
 /** Findings that do not stop a deployment. */
 export interface Remarks {
-  /** Keys without a meaning on a cluster, with the places where they occur. */
+  /** Keys that have no effect on a cluster, each with the source locations where it occurs. */
   readonly unsupported: Map<string, string[]>;
-  /** Messages, each with its place. */
+  /** Messages for the user, each prefixed with its source location. */
   readonly notes: string[];
 }
 
@@ -17,8 +17,9 @@ export function noRemarks(): Remarks {
 }
 
 /**
- * A value and its place in the file. Every reading method throws FleetError invalid for a wrong
- * value; the message begins with `file:line:column: path:` and says what is allowed there.
+ * A YAML value and its location in the file. Each accessor throws FleetError invalid if the value
+ * is not acceptable; the message begins with `file:line:column: path:` and says what is allowed
+ * there.
  */
 export class Cursor {
   readonly source: Source;
@@ -102,7 +103,7 @@ export class Cursor {
     return this.fail(`must be a text${this.#instead()}`);
   }
 
-  /** A text, number or boolean as text, for values of labels, options and variables. */
+  /** Reads a string, number or boolean as a string. Used for labels, options and variables. */
   scalar(): string {
     return typeof this.value === "boolean" ? String(this.value) : this.text();
   }

@@ -21,8 +21,8 @@ export interface NetworkRequest {
 
 /**
  * The objects that a stack needs in the cluster. They refer to each other by name, not by id. The
- * lists are sorted by name, with two exceptions: secrets precede configs, and a service follows its
- * dependencies.
+ * lists are sorted by name, with two exceptions: secrets precede configs, and a service comes after
+ * its dependencies.
  */
 export interface DesiredStack {
   readonly name: string;

@@ -4,8 +4,8 @@ import type { ServiceSpec } from "../../model/service_spec.ts";
 import { endpointText, significant, trimmed } from "../../model/significant_spec.ts";
 
 /**
- * One field that a deployment would change. `before` and `after` are short texts, "" for nothing;
- * for a list they show the entries that differ.
+ * One field that a deployment would change. `before` and `after` are abbreviated values, or "" if
+ * there is no value. For a list, they show only the entries that differ.
  */
 export interface FieldChange {
   readonly field: string;
@@ -16,7 +16,7 @@ export interface FieldChange {
 }
 
 const MAX_TEXT = 80;
-/** Number of list entries that are shown. */
+/** Maximum number of list entries to show. */
 const MAX_ENTRIES = 10;
 
 /**
@@ -25,7 +25,7 @@ const MAX_ENTRIES = 10;
  * same way, by name or by id.
  */
 export function specDifferences(before: ServiceSpec, after: ServiceSpec): FieldChange[] {
-  // The API writes out default values that files leave out.
+  // Normalize both specs: the API fills in default values that compose files omit.
   const [now, next] = [shownSpec(before), shownSpec(after)];
   const out: FieldChange[] = [];
   const [a, b] = [now.TaskTemplate ?? {}, next.TaskTemplate ?? {}];
@@ -73,8 +73,8 @@ function compare(
     return;
   }
   out.push({
-    // Strip the `ContainerSpec.` prefix, except where it tells container labels from service
-    // labels.
+    // Strip the `ContainerSpec.` prefix, except from container labels, which would look like
+    // service labels without it.
     field: field.replace(/^ContainerSpec\.(?!Labels)/, ""),
     ...(isList(before) && isList(after)
       ? entries(before ?? [], after ?? [])
@@ -126,7 +126,7 @@ function joined(items: readonly string[]): string {
   return more > 0 ? `${shown} and ${more} more` : shown;
 }
 
-/** Shortens long texts so that the first difference stays visible. */
+/** Formats both values, truncating long ones so that their first difference stays visible. */
 function texts(
   before: unknown,
   after: unknown,

@@ -27,8 +27,8 @@ export function parseEnvFile(
 }
 
 /**
- * Values that Docker Compose reads differently: quoted, followed by a comment, or with outer
- * spaces.
+ * These patterns match values that Docker Compose would read differently: quoted values, values
+ * followed by a comment, and values with leading or trailing spaces.
  */
 const QUOTED = /^\s*(["']).*\1\s*(#.*)?$/;
 const COMMENTED = /\s#/;
@@ -37,9 +37,9 @@ const SPACED = /^\s|\s$/;
 const VARIABLE = /\$[$_{a-zA-Z]/;
 
 /**
- * The variables of an `env_file` that Docker Compose reads differently: it removes quotes, comments
- * and outer spaces, and replaces variables. `docker stack deploy` and fleet take each value as it
- * is written.
+ * Lists the variables of an `env_file` that Docker Compose would read differently. Compose strips
+ * quotes, comments and surrounding spaces, and interpolates variables. `docker stack deploy` and
+ * fleet take each value literally.
  */
 export function readDifferently(text: string): string[] {
   return text.replace(/^\uFEFF/, "").split("\n").flatMap((raw) => {
@@ -52,10 +52,11 @@ export function readDifferently(text: string): string[] {
 }
 
 /**
- * Parses a `.env` file, or one of `--env-file`, in the compose specification's format. Quotes are
- * removed, ` #` begins a comment, and `export` may come first. Values can use variables of `lookup`
- * and of earlier lines, unless they have single quotes; values in double quotes can have escapes.
- * `onUnset` is called for each reference to an unset variable without a default.
+ * Parses a `.env` file or a file passed with `--env-file`, in the compose specification's format.
+ * Quotes are removed, ` #` begins a comment, and a line may start with `export`. Values can refer
+ * to variables from `lookup` and from earlier lines, unless they are single-quoted. Double-quoted
+ * values can contain escapes. `onUnset` is called for each reference to an unset variable without a
+ * default.
  * @throws FleetError invalid
  */
 export function parseDotEnv(
@@ -150,8 +151,8 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Replaces the escapes of a double-quoted value. `\$` becomes `$$`, from which
- * {@link substituteLoosely} makes a single dollar sign.
+ * Replaces the escapes of a double-quoted value. `\$` becomes `$$`, which {@link substituteLoosely}
+ * later turns into a single dollar sign.
  */
 function unescape(text: string): string {
   return text.replace(/\\(.)/gs, (whole, c: string) => c === "$" ? "$$" : ESCAPES[c] ?? whole);

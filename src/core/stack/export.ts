@@ -76,10 +76,10 @@ export function exportStack(stack: string, running: RunningStack): StackFile {
   return { services, networks, volumes, secrets, configs, extensions: {} };
 }
 
-/** Functions that return an object's key in the file for its name in the cluster. */
+/** For each kind of object, a function that maps its name in the cluster to its key in the file. */
 type Keys = Readonly<Record<"network" | "secret" | "config" | "volume", (name: string) => string>>;
 
-/** The name without the stack's name in front. */
+/** Strips the `<stack>_` prefix from a name. */
 function shortName(stack: string, name = ""): string {
   return name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
 }
@@ -211,8 +211,8 @@ function healthcheck(check: ContainerSpec["Healthcheck"]): ServiceEntry["healthc
 }
 
 /**
- * The service's networks, with its aliases there. The service's own name is left out, because it is
- * always an alias.
+ * The service's networks, with the service's aliases on each. The service's own name is left out,
+ * because it is always an alias.
  */
 function networks(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntry["networks"] {
   const own = shortName(stack, spec.Name);

@@ -9,10 +9,13 @@ export const MAX_INCLUDES = 16;
 /** Maximum number of included files in total, across all nesting levels. */
 export const MAX_INCLUDED_FILES = 200;
 
-/** One entry of `include`: a separate project, whose relative paths start at its own folder. */
+/**
+ * One entry of `include`: a separate project, whose relative paths are resolved against its own
+ * folder.
+ */
 export interface Include {
   readonly at: Cursor;
-  /** Absolute; later files are merged over the first. */
+  /** Absolute paths of the project's compose files. Later files are merged over the first. */
   readonly paths: readonly string[];
   readonly folder: string;
   /**
@@ -48,7 +51,7 @@ function pathsOf(at: Cursor, places: Places): string[] {
   return items.map((item) => localPath(item, places));
 }
 
-/** Addresses that Docker Compose would download from. */
+/** Matches remote addresses, which Docker Compose would download. */
 const REMOTE = /^([a-z][a-z0-9+.-]*:\/\/|oci:|git@)/i;
 
 /** The absolute path of a file. @throws FleetError invalid for a remote address */

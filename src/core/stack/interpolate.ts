@@ -60,8 +60,8 @@ function located(source: Source, path: Path, run: () => string): string {
 }
 
 /**
- * Replaces the variables in one text. `onUnset` is called for variables that are unset and have no
- * default.
+ * Replaces the variables in one string. `onUnset` is called for variables that are unset and have
+ * no default.
  * @throws FleetError invalid
  */
 export function substitute(

@@ -6,17 +6,17 @@ import type { Cursor } from "./cursor.ts";
  */
 export interface Keys {
   readonly known: readonly string[];
-  /** Keys without a meaning on a cluster: ignored with a warning. */
+  /** Keys that have no effect on a cluster. They are ignored with a warning. */
   readonly unsupported?: readonly string[];
-  /** Keys that are ignored with a message of their own. */
+  /** Keys that are ignored, each mapped to its own warning message. */
   readonly ignored?: Readonly<Record<string, string>>;
-  /** Keys that cannot work, each with what to write instead. */
+  /** Keys that cause an error, each mapped to advice on what to write instead. */
   readonly refused?: Readonly<Record<string, string>>;
 }
 
 /**
- * Returns the mapping's entries with a known key and a value. Other keys cause an error or a
- * warning.
+ * Returns the mapping's entries whose key is known and whose value is not null. Other keys cause an
+ * error or a warning.
  */
 export function checkedEntries(at: Cursor, keys: Keys): [string, Cursor][] {
   const out: [string, Cursor][] = [];

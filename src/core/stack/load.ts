@@ -25,17 +25,17 @@ import type { EnvFile, ServiceEntry, StackFile } from "./stack_file.ts";
 import { parseYaml } from "./yaml_source.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
 
-/** The text of a compose file. `name` is the file's path, with which error messages begin. */
+/** The text of a compose file. `name` is the file's path, used as a prefix in error messages. */
 export interface ComposeText {
   readonly name: string;
   readonly text: string;
 }
 
 export interface LoadOptions {
-  /** The first file's folder, where relative paths start, and the user's home folder. */
+  /** The base folder for relative paths (the first file's folder) and the user's home folder. */
   readonly places: Places;
   readonly lookup: Lookup;
-  /** The stack's name if it is known; otherwise the file's own name applies. */
+  /** The stack's name if it is known; otherwise the file's top-level `name` is used. */
   readonly stack?: string;
   /**
    * Reads another file that is needed, such as an `env_file` or an included file. `path` is
@@ -46,8 +46,8 @@ export interface LoadOptions {
   /** `false` keeps `${…}` unchanged. */
   readonly interpolate?: boolean;
   /**
-   * Selected profiles; `*` selects all. Services that have profiles are left out unless one of them
-   * is selected.
+   * Selected profiles; `*` selects all. Services that have profiles are left out unless one of
+   * their profiles is selected.
    */
   readonly profiles?: readonly string[];
 }
@@ -56,8 +56,7 @@ export interface LoadedStack {
   readonly file: StackFile;
   readonly remarks: Remarks;
   /**
-   * Variables that hold the data of secrets and configs, if they were set in the env file of an
-   * included project.
+   * Variables from the env files of included projects that supply the data of secrets and configs.
    */
   readonly variables: ReadonlyMap<string, string>;
 }
@@ -117,7 +116,7 @@ class Loader {
   readonly shared: Shared;
   readonly #options: LoadOptions;
   readonly #extended = new Map<string, Source>();
-  /** The `env_file` key that names each variable file. */
+  /** For each env file, the `env_file` key that refers to it. */
   readonly #named = new WeakMap<EnvFile, Cursor>();
   /** The chain of files that included the current files, outermost first. */
   readonly #trail: readonly string[];
@@ -143,8 +142,8 @@ class Loader {
     const sources = texts.map(({ name, text }) => this.#source(name, text));
     let merged: StackFile | undefined;
     for (const [i, source] of sources.entries()) {
-      // Drop the parts that later files reset now, so that files referenced only there are never
-      // opened.
+      // If a later file resets a key, drop the key before reading this file. Files that only this
+      // key refers to are then never opened.
       const later = [...sources.slice(i + 1).flatMap((one) => one.cleared), ...cleared];
       const file = await this.#read({ ...source, root: withoutPaths(source.root, later) }, later);
       merged = merged ? mergeFiles([withoutPaths(merged, source.cleared), file]) : file;
@@ -268,7 +267,7 @@ class Loader {
     }
   }
 
-  /** Throws an error with the place of `path`. */
+  /** Throws an error prefixed with the source location of `path`. */
   readonly fail = (path: readonly string[], message: string): never => {
     throw new FleetError("invalid", this.#placed(path, message));
   };
@@ -306,8 +305,8 @@ class Loader {
   }
 
   /**
-   * Reads a service, with the services that it extends. Its variable files are only noted here, and
-   * read later.
+   * Reads a service, with the services that it extends. Its env files are only recorded here; they
+   * are read later.
    */
   async #service(at: Cursor, places: Places, trail: readonly string[]): Promise<ServiceEntry> {
     if (!at.isMap) at.fail("must be a mapping with an image");
@@ -361,7 +360,7 @@ class Loader {
   }
 
   /**
-   * Combines a service's variable files with its own `environment`, which takes precedence. A name
+   * Combines a service's env files with its own `environment`, which takes precedence. A name
    * without a value gets its value from `lookup`.
    */
   async #withEnvironment(entry: ServiceEntry): Promise<ServiceEntry> {
@@ -393,7 +392,7 @@ function isAbsent(error: unknown): boolean {
   return error instanceof FleetError && error.kind === "not-found";
 }
 
-/** The `paths` that lead into the value at `at`, relative to `at`. */
+/** Keeps the `paths` that point inside the value at `at`, and makes them relative to `at`. */
 function within(at: Cursor, paths: readonly Path[]): Path[] {
   return paths.filter((path) =>
     path.length > at.path.length && at.path.every((part, i) => path[i] === part)
@@ -428,7 +427,7 @@ function active(
   );
 }
 
-/** Sets the project's folder as context of each `build` that names no folder. */
+/** Sets the context of each `build` to the project's folder, unless the `build` has a context. */
 function withSourceFolders(file: StackFile, folder: string): StackFile {
   const services = Object.entries(file.services).map(([name, entry]) => {
     const { build } = entry;

@@ -6,7 +6,7 @@ import { desiredStack } from "./desired.ts";
 import { loadStack } from "./load.ts";
 import { load, web } from "./test_support.ts";
 
-/** The message with which a file is refused. */
+/** Loads an invalid compose file and returns the error message. */
 async function refusal(text: string | readonly string[], files = {}): Promise<string> {
   try {
     await load(text, { files });
@@ -298,7 +298,7 @@ networks:
   strictEqual(command, undefined);
   strictEqual(deploy?.replicas, 3);
   deepStrictEqual(Object.keys(deploy?.resources?.limits ?? {}), ["cpus"]);
-  // A service can drop parts that it inherits by extends.
+  // A service can drop parts that it inherits through `extends`.
   const { file: extended } = await load(`services:
   base: {image: x, ports: ["80:80"], labels: {a: b, c: d}}
   web:
@@ -308,8 +308,8 @@ networks:
   strictEqual(extended.services["web"]!.ports, undefined);
   deepStrictEqual(extended.services["web"]!.labels, { e: "f" });
   strictEqual(extended.services["base"]!.ports?.length, 1);
-  // As in Docker Compose, `!reset` does not remove what a merge key of the same service provides. A
-  // remark says so.
+  // As in Docker Compose, `!reset` does not remove values that the service gets from a YAML merge
+  // key (`<<`). The user gets a remark about this.
   const { file: merged, remarks } = await load(`x-a: &a {ports: ["80:80"]}
 services:
   web:
@@ -432,13 +432,13 @@ Deno.test("an env_file that is reset is never read, wherever it comes from", asy
   deepStrictEqual(file.services["web"]!.environment, { C: "base", D: "1" });
   deepStrictEqual(file.services["own"]!.environment, { B: "file", C: "base" });
   deepStrictEqual(file.services["both"]!.environment, { A: "file", B: "file", C: "base" });
-  // The reset file does not even have to exist.
+  // An env file that was removed with `!reset` does not even have to exist.
   const { file: unread } = await load(
     `services: {web: {extends: {file: base.yml, service: base}, env_file: !reset []}}`,
     { files: { "/work/base.yml": "services: {base: {image: x, env_file: nowhere.env}}" } },
   );
   deepStrictEqual(unread.services["web"], { image: "x" });
-  // An included file names the variable file, and a later file resets it.
+  // An included file sets `env_file`, and a later file resets that key.
   const reset = "services: {db: {env_file: !reset []}}";
   const { file: later } = await load(["include: [db.yml]", reset], {
     files: { "/work/db.yml": "services: {db: {image: x, env_file: nowhere.env}}" },
@@ -450,7 +450,7 @@ Deno.test("an env_file that is reset is never read, wherever it comes from", asy
     { files: { "/work/base.yml": base } },
   );
   deepStrictEqual(inherited.services["db"], { image: "x" });
-  // A missing file is reported at the place that names it.
+  // The error for a missing file points to the line that refers to the file.
   match(
     await refusal("services:\n  a: {extends: {file: base.yml, service: base}}", {
       "/work/base.yml": base,

@@ -66,8 +66,8 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
       ? { ...base, ...over, options: { ...base.options, ...over.options } }
       : over,
   networks: (base, over) => mergeMaps(base, over, spread),
-  // A published port can lead to only one target, so it identifies the entry. Entries without a
-  // published port are identified by their target.
+  // A published port maps to only one target, so the published port is the merge key. For entries
+  // without a published port, the target is the key.
   ports: byKey((port: Port) =>
     port.published === undefined
       ? `target ${port.target}/${port.protocol}`
@@ -82,7 +82,7 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
 
 /**
  * Merges a service from two files. If the first file has mounts, all mounts are sorted by target,
- * as by Docker's client.
+ * as Docker's client does.
  */
 function mergeAcrossFiles(base: ServiceEntry, over: ServiceEntry): ServiceEntry {
   const merged = mergeServices(base, over);
@@ -161,7 +161,10 @@ function spread<T extends object>(base: T, over: T): T {
   return { ...base, ...over };
 }
 
-/** Later entries replace earlier ones with the same key, at the same position; new ones follow. */
+/**
+ * Returns a function that merges two lists by key. A later entry replaces the earlier entry with
+ * the same key in place; entries with new keys are appended.
+ */
 function byKey<T>(keyOf: (item: T) => string): (base: T[], over: T[]) => T[] {
   return (base, over) => {
     const out = new Map(base.map((item) => [keyOf(item), item]));

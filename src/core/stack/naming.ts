@@ -4,12 +4,14 @@ import { taggedImage } from "../../model/tagged_image.ts";
 import { clusterReference } from "../../model/image.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
 
-/** Label with the stack's name on each of its objects. Docker's clients use it, too. */
+/**
+ * Every object of a stack has this label, set to the stack's name. Docker's clients use it, too.
+ */
 export const STACK_LABEL = "com.docker.stack.namespace";
 /** Service label that records the image as written in the file, before its digest is resolved. */
 export const IMAGE_LABEL = "com.docker.stack.image";
 
-/** Whether a service still runs the image of its file, and not one that was set by hand since. */
+/** Whether a service still runs the image from its compose file, rather than one set manually. */
 export function runsLabelledImage({ Labels, TaskTemplate }: ServiceSpec): boolean {
   const label = Labels?.[IMAGE_LABEL];
   const runs = TaskTemplate?.ContainerSpec?.Image;
@@ -18,16 +20,16 @@ export function runsLabelledImage({ Labels, TaskTemplate }: ServiceSpec): boolea
 }
 
 /**
- * The cluster's name for an image that is built for a service: the image's name in the file, or one
- * made from the names of the stack and the service.
+ * The name under which the cluster stores the image built for a service. It is based on the
+ * service's `image`, or on `<stack>/<service>` if `image` is not set.
  */
 export function builtImage(stack: string, service: string, { image }: ServiceEntry): string {
   return clusterReference(image ?? `${stack}/${service}`);
 }
 
 /**
- * Whether a service runs an image that the stack builds. Several services often run an image that
- * one of them builds.
+ * Whether a service runs an image that the stack builds. The `build` section may belong to another
+ * service that uses the same image.
  */
 export function runsBuiltImage({ build, image }: ServiceEntry, { services }: StackFile): boolean {
   const named = taggedImage(image ?? "");
@@ -45,7 +47,7 @@ export function checkStackName(name: string): void {
   }
 }
 
-/** The name in the cluster of the network that the file calls `key`. */
+/** Maps a network's key in the compose file to the network's name in the cluster. */
 export function networkName(stack: string, key: string, file: StackFile): string {
   return nameOf(stack, key, file.networks[key]);
 }

@@ -1,6 +1,9 @@
 import { FleetError } from "../../base/errors.ts";
 
-/** Non-breaking spaces. Texts from web pages often have them, and YAML reads them as letters. */
+/**
+ * Non-breaking spaces. Text copied from web pages often contains them, and YAML does not treat them
+ * as whitespace.
+ */
 const ODD_SPACE = /[\u00a0\u2007\u202f]/;
 /** The start of a line up to its value: the indentation, dashes of lists, and a key. */
 const BEFORE_VALUE = /^[ \t-]*([^\s#-][^\s#]*: *)?$/;
@@ -17,8 +20,8 @@ export function withOddSpace(error: unknown, texts: ReadonlyMap<string, string>)
       const column = line.search(ODD_SPACE);
       if (column < 0) continue;
       const place = `${name}:${i + 1}:`;
-      // Non-breaking spaces are legal in values and comments: report those only on the error's
-      // line.
+      // Non-breaking spaces are legal in values and comments: report them there only if they are on
+      // the same line as the error.
       if (!BEFORE_VALUE.test(line.slice(0, column)) && !error.message.startsWith(place)) continue;
       const hint = `${place}${column + 1} has a non-breaking space: replace it with a plain one`;
       return new FleetError("invalid", `${error.message}; ${hint}`, { cause: error });

@@ -12,7 +12,7 @@ import type { ServiceEntry, StackFile } from "./stack_file.ts";
  * that they can be recognised afterwards.
  */
 const NOWHERE = "/the-folder-of-the-file";
-/** Longest run of `..` with which a relative path is recognised. */
+/** Maximum number of `..` segments that a relative path can have and still be recognised. */
 const MAX_UP = 32;
 /**
  * Placeholder folder, nested `MAX_UP` times to form the pretend location of a pasted file. Each
@@ -24,7 +24,7 @@ const FOLDER = `${NOWHERE}${ABOVE.repeat(MAX_UP)}`;
 const HOME = `${FOLDER}/the-home-folder`;
 const RELATIVE = new RegExp(`${HOME}|${NOWHERE}((?:${ABOVE}){0,${MAX_UP}})`, "g");
 
-/** The text with relative paths as the user wrote them. */
+/** Turns the placeholder paths in `text` back into the relative paths that the user wrote. */
 function asWritten(text: string): string {
   return text.replaceAll(RELATIVE, (_, levels?: string) => {
     if (levels === undefined) return "~";
@@ -40,7 +40,7 @@ export interface PastedStack {
 }
 
 /**
- * Reads a compose file that is only a text: there are no other files and no variables beside it.
+ * Reads a pasted compose file, which has no access to other files or environment variables.
  * @throws FleetError invalid, with line and column
  */
 export async function readPasted(stack: string, text: string): Promise<PastedStack> {
@@ -89,12 +89,13 @@ async function load(
 }
 
 /**
- * The text without the values of secrets: those are in the cluster, and only tasks may read them.
+ * Removes secret values from the compose text. They are stored in the cluster, and only tasks may
+ * read them.
  * @throws FleetError invalid
  */
 export async function withoutSecretValues(stack: string, text: string): Promise<string> {
-  // Load all profiles, so that their services are kept. If that fails, load without profiles: those
-  // services are not deployed, so their errors don't matter.
+  // Load all profiles, so that their services are kept. If that fails, load without profiles:
+  // services that have a profile are not deployed, so their errors don't matter.
   const { file } = await load(stack, text, ["*"]).catch(() => load(stack, text));
   const entries = Object.entries(file.secrets);
   if (!entries.some(([, { content }]) => content !== undefined)) return text;
@@ -121,7 +122,7 @@ export async function keptText(
     const alone = await readPasted(stack, only.text).catch(() => undefined);
     if (alone && meaning(alone.desired) === meaning(desiredStack(stack, file))) return only.text;
   }
-  // Leave out what only works with the file's folder and the options of this deployment.
+  // Leave out the keys that depend on the file's folder or on the options of this deployment.
   const complete = (name: string, entry: ServiceEntry): ServiceEntry => {
     const { env_file: _files, profiles: _profiles, build: _build, ...rest } = entry;
     return runsBuiltImage(entry, file) ? { ...rest, image: builtImage(stack, name, entry) } : rest;

@@ -4,7 +4,7 @@ import { keptText, readPasted, withoutSecretValues } from "./pasted.ts";
 
 const PLAIN = "# the shop\nservices:\n  web:\n    image: nginx\n";
 
-/** Returns the text that is kept after `fleet stack deploy` of a file in /srv/shop. */
+/** Returns the compose text that `fleet stack deploy` would store for a file in /srv/shop. */
 async function kept(text: string, variables: Record<string, string> = {}) {
   const texts = [{ name: "compose.yaml", text }];
   const { file } = await loadStack(texts, {
