@@ -4,7 +4,7 @@ import { modeOf, replicasOf } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { MAX_REPLICAS } from "./validate_service.ts";
 
-/** Labels of a service whose number of replicas follows its load. */
+/** The service labels that configure autoscaling. */
 export const MIN_LABEL = "fleet.replicas.min";
 export const MAX_LABEL = "fleet.replicas.max";
 export const CPU_LABEL = "fleet.target.cpu";
@@ -23,7 +23,7 @@ export const SCALING_LABELS = [
 const DEFAULT_COOLDOWN_MS = 3 * 60_000;
 const MIN_COOLDOWN_MS = 10_000;
 
-/** The use of one resource per task that scaling aims for. */
+/** The per-task usage of one resource that autoscaling tries to maintain. */
 export interface Target {
   readonly resource: "CPU" | "memory" | "requests";
   /**
@@ -35,7 +35,7 @@ export interface Target {
   readonly perTask: number;
 }
 
-/** Formats a target or a measured use, such as `60%` or `20/s`. */
+/** Formats a target or a measured usage, such as `60%` or `20/s`. */
 export const amountText = (resource: Target["resource"], amount: number): string =>
   resource === "requests" ? `${amount}/s` : `${amount}%`;
 
@@ -51,7 +51,7 @@ export interface Scaling {
 }
 
 /**
- * Reads how a service scales with its load from its labels; undefined without such labels.
+ * Parses a service's autoscaling labels. Returns undefined if the service has none.
  * @throws FleetError invalid
  */
 export function scalingOf(spec: ServiceSpec): Scaling | undefined {

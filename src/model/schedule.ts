@@ -7,8 +7,9 @@ import { isJobMode, modeOf } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 
 /**
- * Labels of a service that runs on a schedule. Every Docker client and compose file can set labels,
- * and a client that does not know these labels keeps them when it updates the service.
+ * The service labels that configure a schedule. Labels are used because every Docker client and
+ * compose file can set them, and a client that does not know these labels keeps them when it
+ * updates the service.
  */
 export const ZONE_LABEL = "fleet.schedule.zone";
 export const OVERLAP_LABEL = "fleet.schedule.overlap";
@@ -16,7 +17,7 @@ export const LATE_LABEL = "fleet.schedule.late";
 export const KEEP_LABEL = "fleet.schedule.keep";
 export const SCHEDULE_LABELS = [SCHEDULE_LABEL, ZONE_LABEL, OVERLAP_LABEL, LATE_LABEL, KEEP_LABEL];
 
-/** What happens to a due run while the previous one has not ended. */
+/** What to do if a run is due while the previous run is still in progress. */
 const OVERLAPS = ["skip", "replace", "both"] as const;
 export type Overlap = typeof OVERLAPS[number];
 
@@ -29,12 +30,15 @@ export interface Schedule {
   readonly rule: CronRule;
   readonly expression: string;
   readonly zone: string;
-  /** Expression and zone. If this text changes, the service has a new schedule. */
+  /** The cron expression and the time zone. A change of this text means a new schedule. */
   readonly text: string;
   readonly overlap: Overlap;
   /** How long after its due time a run may still start. */
   readonly lateMs: number;
-  /** Number of started runs to keep. The runs of a job keep their tasks and logs. */
+  /**
+   * How many started runs are kept in the history. For a job, the tasks and logs of these runs are
+   * kept too.
+   */
   readonly keep: number;
   /** Set by swarm-cronjob's labels: the number of replicas that a run starts. */
   readonly cronjobReplicas?: number;

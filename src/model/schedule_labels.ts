@@ -2,12 +2,12 @@ import type { ServiceSpec } from "./service_spec.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
-/** The label of a service that makes it run on a schedule; see `schedule.ts`. */
+/** The label that makes a service run on a schedule; see `schedule.ts`. */
 export const SCHEDULE_LABEL = "fleet.schedule";
 /** Prefix of swarm-cronjob's labels, which have the same effect as in that program. */
 export const CRONJOB = "swarm.cronjob";
 
-/** Whether the labels of swarm-cronjob set the schedule, not fleet's own. */
+/** Whether the schedule comes from swarm-cronjob's labels rather than from fleet's own label. */
 export const isCronjob = ({ Labels = {} }: ServiceSpec): boolean =>
   Labels[SCHEDULE_LABEL] === undefined && isTrue(Labels, `${CRONJOB}.enable`);
 

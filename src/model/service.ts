@@ -35,9 +35,12 @@ export type UpdateStatus = Infer<typeof UpdateStatus>;
 
 const RUN_STATES = ["running", "complete", "failed", "replaced", "skipped", "missed"] as const;
 
-/** A run of a scheduled service, or due times that passed without a run. Times are RFC 3339. */
+/**
+ * A history entry of a scheduled service: either one run, or a series of runs that were skipped or
+ * missed. Times are RFC 3339.
+ */
 export const ScheduledRun = obj({
-  /** When the run was due, or the first of several skipped or missed runs. */
+  /** When the run was due. For several skipped or missed runs: when the first of them was due. */
   Due: str,
   State: oneOf(RUN_STATES),
   StartedAt: opt(str),
@@ -48,15 +51,20 @@ export const ScheduledRun = obj({
   Until: opt(str),
   /** The number of skipped or missed runs. */
   Count: opt(int),
-  /** Internal: the job's iteration; for other services, the spec version that the run created. */
+  /**
+   * Internal. For a job: its iteration. For other services: the spec version that the run created.
+   */
   Index: opt(int),
 });
 export type ScheduledRun = Infer<typeof ScheduledRun>;
 
 export const ScheduleStatus = obj({
-  /** Expression and zone of the schedule; empty for a job whose schedule was removed. */
+  /** Cron expression and time zone; empty for a job whose schedule was removed. */
   Rule: str,
-  /** All due times up to this one were handled, or passed before the service had this schedule. */
+  /**
+   * Only runs due after this time are still to be handled. Earlier ones were already handled, or
+   * were due before the service had this schedule.
+   */
   After: str,
   /** Oldest first. */
   Runs: list(ScheduledRun),
@@ -93,7 +101,7 @@ export const Service = obj({
   Endpoint: opt(Endpoint),
   UpdateStatus: opt(UpdateStatus),
   JobStatus: opt(obj({ JobIteration: Version, LastExecution: opt(str) })),
-  /** Internal: number of the spec's version. Each task records the version that created it. */
+  /** Internal: the spec's version number. Each task records the version it was created from. */
   SpecVersion: opt(Version),
   PreviousSpecVersion: opt(Version),
   /** Internal: the W3C trace context of the request that created or last changed the service. */
@@ -144,8 +152,8 @@ export function ingressPorts(spec: ServiceSpec): readonly PortConfig[] {
 }
 
 /**
- * Whether tasks are on the network of the routing mesh: if the service publishes ports, or has a
- * domain that is not only a redirect.
+ * Whether the service's tasks join the routing mesh's network. They do if the service publishes
+ * ports, or has a domain that is not just a redirect.
  */
 export function isMeshed({ Spec, Domains = [] }: Pick<Service, "Spec" | "Domains">): boolean {
   return ingressPorts(Spec).length > 0 || Domains.some(({ To }) => To === undefined);

@@ -18,7 +18,7 @@ export const DOMAIN_LABEL = "fleet.domain";
  */
 export const LOGINS_LABEL = "fleet.domain.logins";
 const MAX_DOMAINS = 100;
-/** The ports of HTTP and HTTPS, which the proxy answers. */
+/** The HTTP and HTTPS ports, on which the proxy listens. */
 export const WEB_PORTS: readonly number[] = [80, 443];
 
 /**
@@ -82,8 +82,8 @@ const isTraefik = ({ TaskTemplate }: ServiceSpec): boolean =>
   /(^|\/)traefik([:@]|$)/.test(TaskTemplate?.ContainerSpec?.Image ?? "");
 
 /**
- * Whether a change makes a service start running Traefik, or start publishing port 80 or 443. From
- * then on, fleet's proxy no longer serves domains from Traefik labels.
+ * Whether an update turns a service into a Traefik service, or makes it publish port 80 or 443.
+ * After such an update, fleet's proxy no longer serves domains from Traefik labels.
  */
 export const replacesProxy = (spec: ServiceSpec, before: ServiceSpec = {}): boolean =>
   (isTraefik(spec) && !isTraefik(before)) ||

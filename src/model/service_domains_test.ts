@@ -119,7 +119,7 @@ Deno.test("a router with a restriction that fleet does not understand is not ser
     assert.deepEqual(of({ "traefik.enable": no }), { domains: [], remarks: [] });
   }
   // In Traefik, the login for this prefix also protects /wp-login.php. Fleet's proxy would serve
-  // that page without a login, so fleet serves neither router.
+  // that page without a login, so fleet ignores both Traefik routers.
   const { domains, remarks } = of({
     "traefik.http.routers.b.rule": "Host(`a.lan`) && PathPrefix(`/wp-login`)",
     "traefik.http.routers.b.middlewares": "who",

@@ -4,8 +4,8 @@ import type { Infer } from "./json.ts";
 import { annotationFields, Driver } from "./meta.ts";
 
 /**
- * Resources that engines cannot measure, such as GPUs. `Value` is the count of a discrete resource,
- * or the name of a single named one.
+ * Resources that engines cannot measure, such as GPUs. `Value` is a count in
+ * `DiscreteResourceSpec`, and the name of a single unit in `NamedResourceSpec`.
  */
 export const GenericResource = obj({
   NamedResourceSpec: opt(obj({ Kind: opt(str), Value: opt(str) })),
@@ -58,11 +58,11 @@ export const TaskSpec = obj({
     ContainerID: opt(str),
     /** The container's own name servers, for names that the cluster does not know. */
     Nameservers: opt(list(str)),
-    /** The user chose the container's address. */
+    /** True if the user chose the container's address. */
     Fixed: opt(bool),
     /**
-     * The container does not run. Its names do not resolve, and it only has an address if one is
-     * reserved for it.
+     * True if the container is not running. Its names then do not resolve, and it has no address
+     * unless one is reserved for it.
      */
     Idle: opt(bool),
     /**
@@ -109,7 +109,7 @@ export type PortConfig = Infer<typeof PortConfig>;
 export const EndpointSpec = obj({ Mode: opt(str), Ports: opt(list(PortConfig)) });
 export type EndpointSpec = Infer<typeof EndpointSpec>;
 
-/** At most one member is set. Without any, the service is replicated. */
+/** At most one field is set. If none is set, the service is replicated. */
 export const ServiceMode = obj({
   Replicated: opt(obj({ Replicas: opt(uint) })),
   Global: opt(obj({})),

@@ -21,8 +21,8 @@ export type FromAgent =
   /** The agent is about to restart with another version; its containers keep running. */
   | { readonly type: "restarting" }
   /**
-   * The node runs no tasks until its next session, because its engine is gone or the node leaves
-   * the cluster.
+   * The node runs no tasks until its next session, because its engine is gone or the node is
+   * leaving the cluster.
    */
   | { readonly type: "away" };
 
@@ -48,7 +48,7 @@ export type FromDispatcher =
      * the root CA.
      */
     readonly renewCertificate: boolean;
-    /** The node's host name in the cluster, which templates of its tasks use. */
+    /** The node's host name in the cluster. Used to expand templates in the node's tasks. */
     readonly hostname?: string;
     /** The root CAs to trust from now on, as PEM. */
     readonly trustRoot?: string;
@@ -91,7 +91,7 @@ export interface FileAssignment {
   readonly name: string;
   /** Base64. */
   readonly data: string;
-  /** The data is a template that is expanded for each task. */
+  /** Set if the data is a template, to be expanded for each task. */
   readonly template?: true;
 }
 
@@ -159,7 +159,7 @@ export interface EndpointAssignment {
   readonly addresses: readonly { readonly networkId: string; readonly address: string }[];
   /** The task runs, is healthy and is not about to stop. Only such tasks get new connections. */
   readonly serving: boolean;
-  /** The task still runs but will be stopped: it only keeps its existing connections. */
+  /** The task still runs but is about to stop. It keeps its connections but gets no new ones. */
   readonly draining?: true;
   readonly nameservers?: readonly string[];
 }
@@ -173,7 +173,7 @@ export interface ServiceAssignment {
     /** The service's virtual IP address; absent with endpoint mode dnsrr. */
     readonly vip?: string;
   }[];
-  /** Ports that every node answers. */
+  /** Ports on which every node accepts traffic for this service. */
   readonly ports?: readonly PublishedPort[];
   /**
    * When the service was created; only set with `ports`. If two services publish the same port, the
@@ -194,8 +194,8 @@ export interface PublishedPort {
 }
 
 /**
- * The domains that the proxy on this node answers. Other assignments contain the services' tasks
- * (kind `endpoint`) and the certificates (kind `certificate`).
+ * The domains that this node's proxy serves. Other assignments contain the services' tasks (kind
+ * `endpoint`) and the certificates (kind `certificate`).
  */
 export interface WebAssignment {
   /** Id of the proxy's service. */
@@ -212,5 +212,5 @@ export interface WebSite extends Domain {
   readonly service: string;
 }
 
-/** Limit for the status updates in one message. */
+/** Maximum number of status updates in one message. */
 export const MAX_STATUS_BATCH = 1_000;

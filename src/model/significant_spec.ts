@@ -2,14 +2,14 @@ import { withDefaults } from "./defaults.ts";
 import type { EndpointSpec, ServiceSpec, TaskSpec } from "./service_spec.ts";
 
 /**
- * Compares specs by their meaning: a default value counts the same whether a client writes it out
- * or not. The orchestrator uses this to decide which tasks to replace, and `stack deploy` to show
+ * Compares specs by their meaning: a field set to its default value is equal to an omitted field.
+ * The orchestrator uses this to decide which tasks to replace, and `stack deploy` to show
  * differences in advance.
  */
 
 /**
- * The parts of a task's spec whose change always requires a new task. With `pulled`, the task
- * already has its image, so the pull credentials are left out.
+ * The fields of a task's spec that cannot change without replacing the task. If `pulled` is true,
+ * the task already has its image, so the pull credentials are left out.
  */
 export function significant(spec: TaskSpec, pulled: boolean): Record<string, unknown> {
   const { RestartPolicy: _, Placement, ContainerSpec, Runtime, ...rest } = spec;
@@ -28,8 +28,8 @@ export function significant(spec: TaskSpec, pulled: boolean): Record<string, unk
 }
 
 /**
- * Whether both specs create the same tasks, so that a failure with one is also expected with the
- * other.
+ * Whether two specs create identical tasks. If so, and one spec's tasks failed, the other's are
+ * expected to fail too.
  */
 export function makesSameTasks(a: ServiceSpec, b: ServiceSpec): boolean {
   return tasksText(a) === tasksText(b);
@@ -46,7 +46,7 @@ export function isSameSpec(a: ServiceSpec, b: ServiceSpec): boolean {
   return text(a) === text(b);
 }
 
-/** The endpoint's mode and ports as a text. Endpoints with the same meaning have the same text. */
+/** The endpoint's mode and ports as a string. Equivalent endpoints yield the same string. */
 export function endpointText(endpoint: EndpointSpec | undefined): string {
   const ports = (endpoint?.Ports ?? []).map((port) =>
     [
@@ -66,8 +66,8 @@ const ZERO_MATTERS: ReadonlySet<string> = new Set(["Init", "StopGracePeriod", "M
 const OWN_KEYS: ReadonlySet<string> = new Set(["Labels", "Sysctls", "Options", "DriverOpts"]);
 
 /**
- * Sorts keys, and removes members without a meaning: empty texts, lists and objects, zeros and
- * false. {@link ZERO_MATTERS} and {@link OWN_KEYS} are exceptions.
+ * Sorts keys, and removes properties whose value is empty: `""`, `[]`, `{}`, 0 or false.
+ * {@link ZERO_MATTERS} and {@link OWN_KEYS} are exceptions.
  */
 export function trimmed(value: unknown): unknown {
   if (Array.isArray(value)) {

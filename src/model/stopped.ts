@@ -2,15 +2,15 @@ import { FleetError } from "../base/errors.ts";
 import { isCronjob } from "./schedule_labels.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 
-/** Label with the number of replicas that `fleet restart` restores. */
+/** Label that records a stopped service's replica count, for `fleet restart` to restore. */
 export const STOPPED = "fleet.stopped.replicas";
 
-/** Whether a user has stopped the service, and no user has given it replicas since. */
+/** Whether a user has stopped the service, and has not scaled it up since. */
 export const isStopped = ({ Labels, Mode }: ServiceSpec): boolean =>
   Labels?.[STOPPED] !== undefined && Mode?.Replicated?.Replicas === 0;
 
 /**
- * The spec that stops the service; undefined if there is nothing to stop.
+ * Returns the spec changed so that the service stops, or undefined if there is nothing to stop.
  * @throws FleetError invalid for a service without a number of replicas
  */
 export function stoppedSpec(spec: ServiceSpec): ServiceSpec | undefined {
@@ -25,8 +25,8 @@ export function stoppedSpec(spec: ServiceSpec): ServiceSpec | undefined {
   if (isScheduled ? isStopped(spec) : replicas === 0) return undefined;
   return {
     ...spec,
-    // Each run of swarm-cronjob's schedule sets the number of replicas, so there is no number to
-    // restore.
+    // With a swarm-cronjob schedule, each run sets the replica count itself, so there is no count
+    // to restore.
     Labels: { ...spec.Labels, [STOPPED]: isScheduled ? "0" : String(replicas ?? 1) },
     Mode: { Replicated: { Replicas: 0 } },
   };

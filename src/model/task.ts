@@ -43,7 +43,10 @@ export const Task = obj({
   Labels: opt(labels),
   Spec: TaskSpec,
   ServiceID: opt(str),
-  /** From 1 for replicated services, from 0 for replicated jobs, absent for global services. */
+  /**
+   * Numbered from 1 for replicated services and from 0 for replicated jobs. Absent for global
+   * services.
+   */
   Slot: opt(int),
   NodeID: opt(str),
   Status: TaskStatus,
@@ -54,8 +57,8 @@ export const Task = obj({
   /** Internal: the service's spec version that the task was created from. */
   SpecVersion: opt(Version),
   /**
-   * Internal: the service's name and labels at the task's creation. They stay when the service is
-   * removed.
+   * Internal: the service's name and labels at the task's creation. They remain available after the
+   * service is removed.
    */
   ServiceAnnotations: opt(obj({ Name: opt(str), Labels: opt(labels) })),
   /** Internal: the service's `EndpointSpec` at the task's creation. */
@@ -63,7 +66,8 @@ export const Task = obj({
   Endpoint: opt(Endpoint),
   LogDriver: opt(Driver),
   /**
-   * Internal: the earliest start of a restarted task, whose `DesiredState` is `ready` until then.
+   * Internal: the earliest time at which a restarted task may start. Until then, its `DesiredState`
+   * is `ready`.
    */
   NotBefore: opt(str),
   /**
@@ -77,10 +81,11 @@ export const Task = obj({
    */
   RestartCount: opt(int),
   /**
-   * Internal: restarts so far in this slot with this spec; the policy's MaxAttempts limits them.
+   * Internal: how often this slot has been restarted with this spec. Limited by the restart
+   * policy's `MaxAttempts`.
    */
   Attempts: opt(int),
-  /** Internal: times of the attempts within the policy's window, oldest first. */
+  /** Internal: times of the restart attempts within the restart policy's `Window`, oldest first. */
   AttemptTimes: opt(list(str)),
   /**
    * Internal: when the leader recorded the task as running. An update's delay and monitoring period
@@ -106,8 +111,8 @@ export function slotName(task: Task): string {
 }
 
 /**
- * The name of a task and its container: `service.slot.taskID`, or the own name of a task without a
- * service.
+ * The name of a task and its container: `service.slot.taskID`. A task that belongs to no service
+ * uses its own name.
  */
 export function taskName(task: Task): string {
   return task.ServiceID === undefined ? task.Name ?? task.ID : `${slotName(task)}.${task.ID}`;
@@ -126,7 +131,7 @@ export function containerKey({ Status }: Pick<Task, "Status">): string | undefin
  */
 const RELOCATE_EXPIRES_MS = 10 * 60_000;
 
-/** Until when the task is marked to move, in milliseconds since 1970; 0 without a mark. */
+/** When the task's `Relocate` mark expires, in milliseconds since 1970; 0 if there is no mark. */
 export function relocatesUntilMs(task: Task, nowMs: number): number {
   if (!task.Relocate) return 0;
   const untilMs = timeMs(task.Relocate.At) + RELOCATE_EXPIRES_MS;
@@ -136,15 +141,15 @@ export function relocatesUntilMs(task: Task, nowMs: number): number {
 /** The constraint enforcer's message for a task that may no longer run on its node. */
 export const REJECTED_BY_ENFORCER = "task rejected by constraint enforcer";
 
-/** The `Err` of a task that had to stop for a moment, because its volume's data must not change. */
+/** The `Err` of a task that was stopped temporarily so that it cannot write to its volume. */
 export const DATA_MOVES = "its volume is being moved, backed up or restored";
 
-/** The agent's message for a task whose program was ended by a user or a stopping engine. */
+/** The agent's message for a task whose process was killed by a user or by an engine shutdown. */
 export const INTERRUPTED = "interrupted";
 
 /**
- * Whether a task ended without a failure of its own: it had to leave its node, or a user or a
- * stopping engine ended its program.
+ * Whether a task ended through no fault of its own: it was evicted from its node, or its process
+ * was killed by a user or by an engine shutdown.
  */
 export function isEvicted({ Status: { State, Message } }: Task): boolean {
   return (State === "rejected" && Message === REJECTED_BY_ENFORCER) ||

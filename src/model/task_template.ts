@@ -15,8 +15,8 @@ export interface TemplateNode {
 }
 
 /**
- * Expands the placeholders that Swarm documents for environment, mounts and host name, in Go's
- * template language: `.Service.{ID,Name,Labels}`,
+ * Expands a Go template in an environment variable, a mount or a host name. Supports the
+ * placeholders that Swarm documents: `.Service.{ID,Name,Labels}`,
  * `.Node.{ID,Hostname,Platform.OS,Platform.Architecture}`, `.Task.{ID,Name,Slot}`.
  * @throws FleetError invalid for other placeholders, and for a missing label
  */
@@ -25,8 +25,8 @@ export function expand(text: string, task: Task, node: TemplateNode): string {
 }
 
 /**
- * Like {@link expand}, for an environment variable as `NAME=value`. Errors contain the variable's
- * name.
+ * Like {@link expand}, for an environment variable of the form `NAME=value`. Errors contain the
+ * variable's name.
  * @throws FleetError invalid
  */
 export function expandVariable(entry: string, task: Task, node: TemplateNode): string {
@@ -78,14 +78,14 @@ function environmentOf(task: Task, node: TemplateNode, name: string): string {
 const MAX_HOSTNAME_BYTES = 64;
 
 /**
- * Expands a task's host name. A name that is too long for Linux is cut to the length of a DNS
- * label, because the container could not start with it.
+ * Expands a task's host name. A name that is too long for Linux would keep the container from
+ * starting, so it is truncated to the length of a DNS label.
  */
 export function expandHostname(text: string, task: Task, node: TemplateNode): string {
   const name = expand(text, task, node);
   const bytes = new TextEncoder().encode(name);
   if (bytes.length <= MAX_HOSTNAME_BYTES) return name;
-  // With `stream`, the decoder leaves out a character that the cut has split.
+  // With `stream: true`, the decoder drops an incomplete multi-byte character at the end.
   const cut = new TextDecoder().decode(bytes.subarray(0, MAX_HOSTNAME_BYTES - 1), { stream: true });
   return cut.replace(/[-.]+$/, "");
 }
@@ -125,14 +125,14 @@ function expandWith(
   }
 }
 
-/** Longest template that an error message repeats, in characters. */
+/** Maximum number of characters of a template that an error message quotes. */
 const MAX_SHOWN = 100;
 const PLACEHOLDER = /(\{\{-?\s*\.[\w.]*\s*-?\}\})/;
 
 /**
  * Replaces the literal text of a template with `…`, because an error message must not show
- * passwords: `user:password@{{.Nope}}` becomes `…{{.Nope}}`. Only simple placeholders stay, because
- * any other expression can contain a password, too.
+ * passwords: `user:password@{{.Nope}}` becomes `…{{.Nope}}`. Only simple placeholders are kept,
+ * because any other expression can contain a password, too.
  */
 function withoutTexts(text: string): string {
   return text.split(PLACEHOLDER).map((part, i) => {
@@ -141,7 +141,7 @@ function withoutTexts(text: string): string {
   }).join("");
 }
 
-/** Why the template cannot be expanded, without repeating any of its texts. */
+/** Explains why the template cannot be expanded, without quoting its literal text. */
 function reasonOf(error: FleetError, text: string): string {
   const sentence = messageOf(error);
   const known = !sentence.startsWith(BAD) || sentence === `${BAD}"{{" without "}}"` ||

@@ -6,11 +6,11 @@ type Labels = Readonly<Record<string, string>>;
 type Place = Pick<Domain, "Host" | "Path">;
 
 /**
- * The domains in labels that were written for Traefik. Labels that only change headers or speed are
- * ignored with a remark.
+ * Extracts the domains from a service's Traefik labels. Labels that only affect headers or
+ * performance are ignored, and a remark tells the user so.
  *
- * If fleet does not understand the rule or a middleware of any router, no domain is served: that
- * router may restrict access, and the other routers often lead to the same pages.
+ * If even one router has a rule or a middleware that fleet does not understand, no domain is
+ * served: that router may restrict access, and the other routers often lead to the same pages.
  */
 export function traefikDomains(labels: Labels): Domains {
   // Traefik ignores the case of label names.
@@ -29,7 +29,7 @@ export function traefikDomains(labels: Labels): Domains {
       for (const domain of domainsOf(all, router, remarks)) {
         const name = domainName(domain);
         const known = found.get(name);
-        // Two routers for the same name, one for HTTP and one for HTTPS, are common: combine their
+        // A domain often has two routers, one for HTTP and one for HTTPS. Combine their
         // requirements.
         const { Plain: _, ...both } = { ...domain, ...known };
         const isPlain = domain.Plain && (!known || known.Plain);
@@ -67,8 +67,8 @@ function routersIn(all: Labels): Router[] {
 }
 
 /**
- * Converts a rule of Traefik 1, such as `Host:a.example.com,b.example.com;PathPrefix:/x`, to the
- * form of newer versions.
+ * Converts a Traefik 1 rule, such as `Host:a.example.com,b.example.com;PathPrefix:/x`, to the
+ * syntax of newer versions.
  */
 function newRule(old: string): string {
   return old.split(";").map((part) => {
@@ -183,7 +183,7 @@ function middlewares(all: Labels, list: string, remarks: string[]) {
 }
 
 const TOKEN = /\s*(\|\||&&|[()!]|[A-Za-z]+|`[^`]*`|"[^"]*"|'[^']*'|,)/y;
-/** Limit for combinations of host and path; no rule that people write has more. */
+/** Maximum number of host and path combinations in a rule. No hand-written rule has more. */
 const MAX_PLACES = 100;
 
 /** Parses Traefik's rules that consist of `Host`, `PathPrefix`, `&&`, `||` and brackets. */

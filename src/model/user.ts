@@ -11,14 +11,18 @@ export const UserSpec = obj({
   /** Patterns for the names of the stacks that the person may change; absent means all stacks. */
   Stacks: opt(list(str)),
   /**
-   * How the single sign-on provider names the person: the subject, or a confirmed e-mail address.
+   * The person's identity at the single sign-on provider: the `sub` claim, or a verified e-mail
+   * address.
    */
   SignOn: opt(str),
   Disabled: opt(bool),
 });
 export type UserSpec = Infer<typeof UserSpec>;
 
-/** A change of an account. Omitted fields keep their values; an empty list or text clears a field. */
+/**
+ * An update to an account. Omitted fields keep their values; an empty list or string clears a
+ * field.
+ */
 export const UserChange = obj({
   Role: opt(oneOf(ROLES)),
   Stacks: opt(list(str)),
@@ -27,9 +31,10 @@ export const UserChange = obj({
 });
 export type UserChange = Infer<typeof UserChange>;
 
-/** The spec after a change, without empty fields. */
+/** Applies `change` to the spec and drops the fields that are then empty. */
 export function changedUserSpec(spec: UserSpec, change: UserChange): UserSpec {
-  // Viewers and administrators have no stacks, so remove those of the old role.
+  // Viewers and administrators have no list of stacks, so clear the list left from the previous
+  // role.
   const old = change.Role === "viewer" || change.Role === "administrator"
     ? { ...spec, Stacks: [] }
     : spec;
@@ -42,7 +47,7 @@ export function changedUserSpec(spec: UserSpec, change: UserChange): UserSpec {
   };
 }
 
-/** A token for programs. The cluster stores only a hash of the token's text. */
+/** An API token for use by programs. The cluster stores only a hash of the token. */
 const UserToken = obj({
   ID: str,
   Name: str,
@@ -70,7 +75,9 @@ export const User = obj({
   Spec: UserSpec,
   /** Internal: the password's hash, with the parameters of the hash function. */
   Password: opt(str),
-  /** Whether a rule of single sign-on created the account. The rules then also decide its role. */
+  /**
+   * Whether a single sign-on rule created the account. If so, the rules also determine its role.
+   */
   ByRule: opt(bool),
   /**
    * The sign-on provider that issued the identity in `Spec.SignOn`. Absent if the account predates
@@ -95,7 +102,7 @@ export const SignOn = obj({
   /** Internal: never shown by the API. */
   ClientSecret: opt(str),
   Scopes: opt(list(str)),
-  /** The claim that the rules are about, such as `groups`. */
+  /** The claim that the rules match against, such as `groups`. */
   Claim: opt(str),
   /**
    * The first matching rule applies. Without a match, only people whose account an administrator
@@ -112,9 +119,9 @@ export interface Person {
   readonly role: Role;
   /** Patterns for the names of the person's stacks; absent means all stacks. */
   readonly stacks?: readonly string[];
-  /** The session of the dashboard that the person uses. */
+  /** The person's current dashboard session. */
   readonly session?: string;
-  /** Set if a program uses one of the person's tokens. */
+  /** Set if the request was authenticated with one of the person's tokens. */
   readonly byToken?: true;
 }
 

@@ -13,7 +13,7 @@ const MIN_MEMORY = 4 * 1024 * 1024;
 const MOUNT_TYPES = ["bind", "volume", "tmpfs", "image"];
 const PROPAGATIONS = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];
 /**
- * Limit for the tasks of one service. A leader can handle this many, and a larger number is
+ * Maximum number of tasks per service. A leader can handle this many, and a larger number is
  * probably a mistake.
  */
 export const MAX_REPLICAS = 50_000;
@@ -165,7 +165,7 @@ function validateMounts(mounts: readonly Mount[]): void {
   }
 }
 
-/** Resolves a path: `/a/../..` is `/`. */
+/** Normalizes a path by resolving `.` and `..`. For example, `/a/../..` becomes `/`. */
 function withoutDots(path: string): string {
   const parts: string[] = [];
   for (const part of path.split("/")) {

@@ -28,11 +28,11 @@ export interface View {
   waitingTasks(): Iterable<Task>;
   /** Tasks with attachments to networks, in any state. */
   attachedTasks(): Iterable<Task>;
-  /** The task of a container, by its {@link containerKey}. */
+  /** Finds a task by the {@link containerKey} of its container. */
   taskOfContainer(key: string): Task | undefined;
 }
 
-/** A change of one object, as a decision (see {@link View}) returns it. */
+/** A change to one object. Decision functions return these; see {@link View}. */
 export type Change =
   | { readonly [T in TableName]: { op: "create"; table: T; object: Objects[T] } }[TableName]
   /** `object.Version` must be the version that was read. */

@@ -22,26 +22,26 @@ export const VolumePlace = obj({
   /** The slots that used the data, newest last. */
   Users: opt(list(VolumeUser)),
   /**
-   * The id of another node that holds newer data, or the data that the slot used before. Set when a
-   * task started here regardless.
+   * Set if a task started on this node although newer data, or the data that its slot used before,
+   * is on another node. The value is the id of that other node.
    */
   NewerOn: opt(str),
   /**
-   * Set if a copy of a lost node's data took over: the time of the copy, and when the node was
-   * lost.
+   * Set if this data is a copy that replaced the data of a lost node. `At` is when the copy was
+   * made, and `LostAt` is when the node was lost.
    */
   FromCopy: opt(obj({ At: str, LostAt: opt(str) })),
   /**
-   * The last backup of this node's data. Only stored while tasks use different data on several
-   * nodes.
+   * The last backup of this node's data. Only stored while the volume is in use on several nodes,
+   * each with its own data.
    */
   Backup: opt(JobResult),
 });
 export type VolumePlace = Infer<typeof VolumePlace>;
 
 /**
- * A copy of the data on the node `From`, or of lost data if `From` is empty. No task uses a copy
- * until it takes the place of lost data.
+ * A standby copy of a volume's data. `From` is the source node, and is empty if the original data
+ * is lost. No task uses a copy until it replaces lost data.
  */
 export const VolumeCopy = obj({ NodeID: str, From: str, At: str, Bytes: int });
 export type VolumeCopy = Infer<typeof VolumeCopy>;
@@ -52,13 +52,13 @@ export const VolumeMove = obj({
   From: str,
   To: str,
   /**
-   * Set if this volume moves only because the same tasks also use a volume that a user moved: the
-   * name of that volume.
+   * The name of the volume that the user asked to move. Only set if this volume is moved along with
+   * it because the same tasks use both.
    */
   With: opt(str),
   Phase: oneOf(["copy", "switch"]),
   StartedAt: str,
-  /** Bytes sent so far, of `Total` bytes. */
+  /** Bytes sent so far, out of `Total`. */
   Bytes: opt(int),
   Total: opt(int),
 });
@@ -81,12 +81,12 @@ export type MoveResult = Infer<typeof MoveResult>;
 
 /** How a volume is copied to other nodes. */
 export const CopyPlan = obj({
-  /** Number of nodes with the data: 2 means one copy beside the data that tasks use. */
+  /** How many nodes hold the data. For example, 2 means the original plus one copy. */
   Count: int,
   EveryMs: int,
   /**
-   * How long the node with the data must be down before a copy takes over; 0 means only at a user's
-   * request. If the node was removed, a copy takes over at once.
+   * How long the node with the data must be down before a copy takes over; 0 turns off this
+   * automatic failover. If the node was removed, a copy takes over at once.
    */
   TakeOverMs: int,
 });
@@ -114,8 +114,9 @@ export const isVolumeName = (text: string): boolean => NAME.test(text);
 export const isAnonymous = (name: string): boolean => /^[0-9a-f]{64}$/.test(name);
 
 /**
- * Service label for tasks whose data is on another node: `stay` makes them wait for that node, and
- * `anywhere` lets them start without the data. Takes precedence over the cluster's policy.
+ * Service label that decides what tasks do if their data is on another node: `stay` makes them wait
+ * for that node, and `anywhere` lets them start without the data. Takes precedence over the
+ * cluster's policy.
  */
 export const VOLUMES_LABEL = "io.fleet.volumes";
 export const VOLUME_POLICIES = ["anywhere", "stay"] as const;
@@ -129,8 +130,8 @@ const NODE: Parameters<typeof expand>[2] = { id: "", hostname: "", architecture:
 const PASSING = /\.Node\.|\.Task\.(ID|Name)/;
 
 /**
- * Names of the task's volumes whose data is on one node only. Volumes with another driver than
- * `local`, or with options such as those for NFS, are left out: their data is elsewhere.
+ * Names of the task's volumes that store their data on the node itself. Excludes volumes that store
+ * it elsewhere: those with a driver other than `local`, or with driver options (as for NFS).
  */
 export function localVolumes(task: Task): string[] {
   const names = (task.Spec.ContainerSpec?.Mounts ?? []).flatMap(

@@ -3,17 +3,17 @@ import { int, labels, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 
 /**
- * The cluster's backup repository. The API returns only the names of the variables, and the
- * password only once, if fleet has generated it.
+ * The cluster's backup repository. The API returns the names in `Env` but not the values. It
+ * returns the password only if fleet generated it, and then only once.
  */
 export const BackupRepository = obj({
-  /** The repository's address, as restic writes it: a folder, `sftp:…`, `s3:…`, `rest:…`. */
+  /** The repository's address, in restic's syntax: a folder, `sftp:…`, `s3:…`, `rest:…`. */
   URL: str,
   Password: str,
-  /** Environment variables with the storage's keys, such as AWS_ACCESS_KEY_ID. */
+  /** Environment variables with credentials for the storage backend, such as AWS_ACCESS_KEY_ID. */
   Env: labels,
   CreatedAt: str,
-  /** When data that no snapshot needs was last removed from the repository. */
+  /** When the repository was last pruned of data that no snapshot needs. */
   PrunedAt: opt(str),
 });
 export type BackupRepository = Infer<typeof BackupRepository>;
@@ -41,7 +41,7 @@ export const accessOf = (
 
 /**
  * How many snapshots are kept. For example, `Daily` keeps the newest snapshot of each day, for that
- * number of days. Without any number, all snapshots are kept.
+ * number of days. If no field is set, all snapshots are kept.
  */
 export const KeepRules = obj({
   Last: opt(int),
@@ -54,7 +54,10 @@ export const KeepRules = obj({
 export type KeepRules = Infer<typeof KeepRules>;
 
 export const BackupPlan = obj({
-  /** A cron expression, `@daily` or `@every 12h`; without a schedule, only users start backups. */
+  /**
+   * A cron expression, `@daily` or `@every 12h`; without a schedule, backups are only started
+   * manually.
+   */
   Schedule: opt(str),
   Zone: opt(str),
   Keep: opt(KeepRules),
@@ -63,11 +66,14 @@ export const BackupPlan = obj({
    * `docker-volume-backup.exec-label` label has this value.
    */
   ExecLabel: opt(str),
-  /** When the last backup began or the plan last changed. Earlier due times need no backup. */
+  /**
+   * When the last backup began or the plan last changed. Backups that were due before this time are
+   * not run.
+   */
   Since: str,
   /**
-   * When the last round of scheduled backups began. If tasks use different data on several nodes, a
-   * round backs up one node after the other.
+   * When the last round of scheduled backups began. If the volume is in use on several nodes, a
+   * round backs them up one at a time.
    */
   RoundAt: opt(str),
 });
@@ -108,7 +114,10 @@ export const JobResult = obj({
   Added: opt(int),
   /** How long containers were frozen, or no task could use the data. */
   PauseMs: opt(int),
-  /** A problem after the data was safe, for example while removing old snapshots. */
+  /**
+   * A problem that occurred after the data had been saved, for example while removing old
+   * snapshots.
+   */
   Note: opt(str),
 });
 export type JobResult = Infer<typeof JobResult>;
@@ -151,14 +160,17 @@ export const LOCKED_WORDS = "another run uses the repository";
 const SNAPSHOT = /^[0-9a-f]{8,64}$/;
 export const isSnapshotId = (text: string): boolean => SNAPSHOT.test(text);
 
-/** Labels of services and containers for commands and pauses around a backup. */
+/** Service and container labels that run hook commands or pause containers around a backup. */
 const BACKUP_LABELS = {
   before: "io.fleet.backup.before",
   after: "io.fleet.backup.after",
   user: "io.fleet.backup.user",
   stop: "io.fleet.backup.stop",
 } as const;
-/** Labels of docker-volume-backup with the same effect, so that its users need not change them. */
+/**
+ * The equivalent labels of docker-volume-backup. They are supported so that its users can keep
+ * their labels.
+ */
 const OTHER_LABELS = {
   before: "docker-volume-backup.archive-pre",
   after: "docker-volume-backup.archive-post",
@@ -181,7 +193,7 @@ export const stopsForBackup = (all: Labels): boolean =>
 
 /** A command that runs in a container around a backup. */
 export interface ContainerCommand {
-  /** With `shell`, a line for the container's shell; otherwise a program with its arguments. */
+  /** A shell command line if `shell` is true; otherwise a program and its arguments. */
   readonly line: string;
   readonly shell: boolean;
   readonly user?: string;
@@ -211,8 +223,8 @@ export function commandsAt(
 
 const MAX_VARIABLES = 50;
 /**
- * The variables that users may set for restic: keys for storages, and proxies. Others are refused,
- * because they could make restic start programs or load libraries.
+ * The environment variables that users may set for restic: storage credentials and proxy settings.
+ * Others are refused, because they could make restic start programs or load libraries.
  */
 const VARIABLE =
   /^((AWS|B2|AZURE|GOOGLE|OS|ST)_[A-Z0-9_]+|RESTIC_REST_(USERNAME|PASSWORD)|(HTTPS?|NO)_PROXY)$/;
@@ -252,5 +264,5 @@ export function checkRepository(url: string, env: Labels): void {
   }
 }
 
-/** The address of a repository, with a password in it replaced by `***`. */
+/** The address of a repository, with any embedded password replaced by `***`. */
 export const shownUrl = (url: string): string => url.replace(/(:\/\/[^:/]*):[^/]*@/, "$1:***@");

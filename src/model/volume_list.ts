@@ -5,14 +5,14 @@ export interface ListedVolume {
   readonly Name: string;
   readonly Node: string;
   readonly NodeID: string;
-  /** Whether the node answers. */
+  /** Whether the node is reachable. */
   readonly Available: boolean;
   /** Slots of the tasks that use the data now. */
   readonly Tasks: readonly string[];
   /** Whether the data cannot be moved to another node, because the service runs on every node. */
   readonly Fixed?: boolean;
   readonly UsedAt?: string;
-  /** Size on disk; absent if the node did not say. */
+  /** Size on disk; absent if the node did not report it. */
   readonly Bytes?: number;
   readonly CreatedAt?: string;
   readonly Copies: readonly {
@@ -28,13 +28,13 @@ export interface ListedVolume {
   readonly BackupProblem?: string;
   readonly Move?: VolumeMove & { readonly ToName: string };
   readonly LastMove?: MoveResult;
-  /** A warning about this data for users. */
+  /** A warning to show to users about this data. */
   readonly Note?: string;
 }
 
 /**
- * Data on a node that belongs to no volume: it was set aside when other data took its place, or its
- * transfer was interrupted.
+ * Leftover data that belongs to no volume. Either it was set aside when other data took its place,
+ * or its transfer was interrupted.
  */
 export interface AsideVolume {
   /** `VOLUME@TIME`, or `VOLUME@unfinished` after an interrupted transfer. */

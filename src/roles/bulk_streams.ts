@@ -34,9 +34,8 @@ interface Shared {
 }
 
 /**
- * Opens streams that last long or carry much data, such as followed logs and terminals, on separate
- * connections (the bulk lane). So they never slow down raft's messages, sessions and calls, which
- * have their own connections.
+ * Opens long-lived or high-volume streams, such as followed logs and terminals, on separate
+ * connections (the bulk lane). This keeps them from slowing down raft messages, sessions and calls.
  */
 export class BulkStreams {
   readonly #dialer: RpcDialer;

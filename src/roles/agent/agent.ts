@@ -23,7 +23,7 @@ import type { LocalTask } from "./worker.ts";
 /** One session with the leader. */
 export interface OpenSession {
   send(message: FromAgent): Promise<void>;
-  /** Ends, or throws, when the session ends. */
+  /** The iteration finishes or throws when the session ends. */
   readonly messages: AsyncIterable<FromDispatcher>;
   /**
    * Opens the stream that the leader asked for in the `question` with this id.
@@ -53,8 +53,8 @@ export interface AgentExecutor extends Executor {
 /** The node's overlay networks; `network_sync.ts` implements it. */
 export interface AgentNetworks {
   /**
-   * Calls `done` once the kernel has applied the assignments. If newer assignments arrive before
-   * that, only their `done` is called.
+   * Calls `done` once the assignments are applied in the kernel. If newer assignments arrive first,
+   * only the newer call's `done` is called.
    */
   apply(assignments: Assignments, done: () => void): void;
   run(signal: AbortSignal): Promise<void>;
@@ -63,7 +63,10 @@ export interface AgentNetworks {
 /** The cluster's proxy on this node; `web_proxy.ts` implements it. */
 export interface AgentProxy {
   apply(assignments: Assignments): void;
-  /** Resolves when the proxy routes requests by the last assignments, or after a time limit. */
+  /**
+   * Resolves when the proxy routes requests according to the latest assignments, or after a
+   * timeout.
+   */
   settled(): Promise<void>;
   run(signal: AbortSignal): Promise<void>;
 }
@@ -83,8 +86,8 @@ export interface AgentOptions {
    */
   readonly attached?: (signal: AbortSignal) => Promise<void>;
   /**
-   * Connects to the engine for managers' requests (`src/roles/exchange`); without it, the node
-   * answers none.
+   * Connects to the engine to serve requests from managers (`src/roles/exchange`). If absent, the
+   * node answers no such requests.
    */
   readonly dialEngine?: DialEngine;
   /** Counts tasks' connections; without it tasks are stopped without draining. */
@@ -92,7 +95,7 @@ export interface AgentOptions {
   /** Answers managers' requests about this node itself. */
   readonly answers?: OwnAnswers;
   readonly onSession: (session: Extract<FromDispatcher, { type: "session" }>) => void;
-  /** This node's certificate; its facts are part of the node's description. */
+  /** This node's certificate; its details are included in the node's description. */
   readonly tls?: {
     info(): TLSInfo;
     /** Calls `listener` when the certificate changes. The returned function unsubscribes. */
@@ -113,7 +116,7 @@ const QUIET_FAILURES = 3;
 const HELLO_TIMEOUT_MS = 10_000;
 /** How often the node's description is checked for changes, as in Docker. */
 const DESCRIBE_EVERY_MS = 20_000;
-/** Pause after a failed attempt to remove containers without a task. */
+/** Retry delay after a failure to remove orphaned containers (containers that have no task). */
 const SWEEP_RETRY_MS = 5_000;
 
 /**
@@ -186,7 +189,7 @@ export class Agent {
     await this.#session?.send({ type: "away" }).catch(() => {});
   }
 
-  /** Ends the session and the loops; containers keep running. */
+  /** Closes the session and stops the background loops; containers keep running. */
   async stop(): Promise<void> {
     await this.#group?.stop();
     await this.worker.close();
@@ -208,7 +211,7 @@ export class Agent {
     }
   }
 
-  /** The tasks of this node and their containers, from local data. */
+  /** This node's tasks and their containers, according to the agent's local state. */
   localTasks(): LocalTask[] {
     return this.worker.localTasks();
   }
@@ -347,8 +350,8 @@ export class Agent {
   }
 
   /**
-   * Removes containers without a task. Tries again after a failure, for example while the engine is
-   * unavailable.
+   * Removes orphaned containers (containers that have no task). Tries again after a failure, for
+   * example while the engine is unavailable.
    */
   async #sweep(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;

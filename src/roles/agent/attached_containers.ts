@@ -12,7 +12,7 @@ export interface SeenContainer {
   readonly createdMs: number;
   /** Ids of the attachments that the container was created with. */
   readonly taskIds: readonly string[];
-  /** Addresses by network name; each is an empty text while the container does not run. */
+  /** Addresses by network name; each is an empty string while the container is not running. */
   readonly addresses: Readonly<Record<string, string>>;
 }
 
@@ -23,7 +23,7 @@ export interface ContainerLook {
    * Whether the container has a restart policy, so that the engine may start it again by itself.
    */
   startsByItself(id: string, signal: AbortSignal): Promise<boolean>;
-  /** Gives a running container another address. */
+  /** Changes the address of a running container. */
   move(
     id: string,
     place: { readonly network: string; readonly address: string; readonly mac: string | undefined },
@@ -61,15 +61,15 @@ const IDLE_LOOK_EVERY_MS = 5_000;
 /** Minimum pause between two checks. Events come in bursts, and one check handles a whole burst. */
 const MIN_REST_MS = 100;
 /**
- * Number of checks after an event. One is not enough, because the engine reports the end of a
- * container before its own list shows it.
+ * Number of checks after an event. One is not enough, because the engine sends a container's exit
+ * event before its container list shows the exit.
  */
 const LOOKS_PER_EVENT = 4;
 /** How long a newly created container may take to start before it counts as stopped. */
 const FRESH_MS = 10_000;
 /**
  * How long a container's address may differ from the managers' record before the container gets a
- * new address. The managers' next message may resolve the mismatch.
+ * new address. The delay gives the managers' next message a chance to resolve the mismatch.
  */
 const SETTLE_MS = 2_000;
 
@@ -86,8 +86,8 @@ export class AttachedContainers {
    */
   #differs = new Map<string, number>();
   /**
-   * Attachments whose move to another address has failed. Their containers may be off the network
-   * already, so a later check tries to move them again.
+   * Attachments whose address change has failed. Their containers may already be disconnected from
+   * the network, so a later check retries the change.
    */
   readonly #cut = new Set<string>();
   /** Containers with attachments, as of the last check. */
@@ -107,8 +107,8 @@ export class AttachedContainers {
       soon = LOOKS_PER_EVENT;
       this.#wake();
     };
-    // With attachments, each check lists all containers, which is slow. Skip the frequent events of
-    // service containers.
+    // If the node has attachments, each check lists all containers, which is slow. So ignore the
+    // frequent events from containers of services.
     const unwatch = look.onChange((id) => {
       if (id === undefined || this.#isIdle || this.#known.has(id)) ring();
     });

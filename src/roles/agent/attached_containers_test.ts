@@ -6,8 +6,8 @@ import { AttachedContainers } from "./attached_containers.ts";
 import type { SeenContainer } from "./attached_containers.ts";
 
 /**
- * A node with one attachment. `said` records the reports to the managers and the moves by the
- * engine; `refuse` makes both fail.
+ * Sets up a node with one attachment. `said` records the reports sent to the managers and the
+ * address changes requested from the engine. `refuse` makes these calls fail.
  */
 async function world(
   more: Partial<SeenContainer>,
@@ -104,7 +104,7 @@ Deno.test("attached containers: a stop and a start are reported at once", async 
     deepStrictEqual(looks(), before);
     event();
     await clock.advance(50);
-    // The engine's list shows the end only after the event.
+    // The engine's container list shows the exit only some time after the event.
     container({ state: "exited", addresses: { back: "" } });
     await clock.advance(100);
     deepStrictEqual(said, ["stopped t1"]);

@@ -29,8 +29,8 @@ export interface DirectPathsOptions {
 }
 
 /**
- * Pause between two updates, because each one sends requests to the engine. Changes during the
- * pause are part of the next update.
+ * Minimum interval between updates, because each update sends requests to the engine. Changes in
+ * the meantime are batched into the next update.
  */
 const REST_MS = 1_000;
 /**
@@ -50,8 +50,8 @@ export class DirectPaths {
   #wanted: readonly DesiredNetwork[] | undefined;
   #unplugged = new Set<string>();
   /**
-   * The networks of the last update; undefined before the first update. Until then, rules of an
-   * earlier agent stay in place.
+   * The networks of the last update; undefined before the first update. Until then, the rules that
+   * the previous agent process installed are left in place.
    */
   #last: readonly DesiredNetwork[] | undefined;
   #asked: string | undefined;
@@ -133,7 +133,7 @@ export class DirectPaths {
     }
     const networks = this.#wanted ?? [];
     const restMs = this.#nextLook - clock.monotonic();
-    // A node without networks, for example one that leaves the cluster, skips the pause.
+    // A node without networks, for example one that is leaving the cluster, skips the pause.
     if (restMs > 0 && networks.length > 0) return await this.#rest(restMs, signal);
     this.#wanted = undefined;
     try {

@@ -32,11 +32,11 @@ export interface DrainingOptions {
  */
 export const DRAIN_LABEL = "fleet.drain";
 const DEFAULT_DRAIN_MS = 10_000;
-/** Upper limit for the label. */
+/** Maximum duration that the `fleet.drain` label can set. */
 const MAX_DRAIN_MS = 10 * 60_000;
 /**
  * How long to wait for the managers' confirmation that no node sends new connections to the task.
- * This is long enough to elect a new leader, and to find that a silent node is down.
+ * This is long enough to elect a new leader, and to mark an unresponsive node as down.
  */
 const OUT_TIMEOUT_MS = 20_000;
 const LOOK_EVERY_MS = 100;
@@ -67,7 +67,7 @@ export class Draining {
     this.#options = options;
   }
 
-  /** Notes the managers' confirmation that no node sends new connections to the task. */
+  /** Records the managers' confirmation that no node sends new connections to the task. */
   drained(taskId: string): void {
     if (this.#out.size >= MAX_KEPT) this.#out.clear();
     this.#out.add(taskId);

@@ -11,8 +11,8 @@ const GATHER_MS = 250;
 const RETRY_MS = 5_000;
 
 /**
- * Stops the container of an ended task if someone restarts it, because a replacement task may
- * already be running. Runs until the signal aborts.
+ * If someone restarts the container of a task that has ended, stops the container again, because a
+ * replacement task may already be running. Runs until the signal aborts.
  */
 export async function keepEnded(
   { worker, executor, clock, logger }: {

@@ -21,8 +21,8 @@ export class FileObjects {
 
   /**
    * Returns undefined when the managers did not send the object.
-   * @throws TemporaryError before the managers have sent anything: a restarted agent has its tasks
-   * on disk, but no secrets and configs
+   * @throws TemporaryError if the managers have sent nothing yet: a restarted agent loads its tasks
+   * from disk, but secrets and configs are not stored there
    */
   get(kind: Kind, id: string): FileObject | undefined {
     const found = this.#held[kind].get(id);

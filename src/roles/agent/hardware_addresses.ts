@@ -25,7 +25,7 @@ export interface HardwareAddressesOptions {
   readonly logger: Logger;
 }
 
-/** Pause between two checks. Events come in groups, and one check can handle a whole group. */
+/** Pause between two checks. Events come in bursts, and one check handles a whole burst. */
 const REST_MS = 100;
 
 /**

@@ -16,7 +16,10 @@ import type { ObservedState } from "../../core/network/observed.ts";
 export interface RulesHost {
   /** Replaces fleet's services in IPVS; called only if `observe` has reported IPVS. */
   applyIpvs(services: readonly IpvsService[], signal: AbortSignal): Promise<void>;
-  /** Replaces all of fleet's rules with those of the script; returns the new listing. */
+  /**
+   * Replaces all of fleet's rules with those of the script; returns a listing of the resulting
+   * ruleset.
+   */
   applyRuleset(script: string, signal: AbortSignal): Promise<string>;
   /** Atomically applies a script that changes some of the rules. */
   patchRuleset(script: string, signal: AbortSignal): Promise<void>;
@@ -35,13 +38,14 @@ export interface RulesHost {
 }
 
 /**
- * Placeholder for the listing of the rules when listing was skipped; it is slow with many rules.
+ * Stands in for the ruleset listing when the rules were not listed. Listing is slow if there are
+ * many rules.
  */
 export const NOT_LISTED = "not listed";
 
 /**
- * After an address is removed, its conntrack entries are deleted again in this many audits
- * (periodic checks of the kernel's state). By then, clients have given up or found another task.
+ * Number of audits (periodic checks of the kernel's state) that repeat the deletion of a removed
+ * address's conntrack entries. After that many, clients have given up or found another task.
  */
 const LOOKS_AFTER = 12;
 
@@ -125,7 +129,7 @@ export class MeshRules {
   }
 
   /**
-   * Shortens conntrack time-outs for finished connections to tasks, so that an engine that removes
+   * Shortens conntrack time-outs for finished connections to tasks, so that the engine's removal of
    * a container does not break other connections; see `nftables/memory.ts`.
    */
   async #shortenMemory(script: string, again: boolean, signal: AbortSignal): Promise<void> {
@@ -186,9 +190,9 @@ export class MeshRules {
     this.#balanced = now;
     if (audit) await this.#letGoAgain(now, signal);
     try {
-      // A restarted agent does not know which tasks were removed, and their clients keep retrying
-      // for minutes. So treat every address on these networks that has unanswered connections as a
-      // possibly removed task.
+      // A restarted agent does not know which tasks were removed, yet clients of those tasks keep
+      // retrying for minutes. So if an address on these networks has unanswered connections, assume
+      // that it may belong to a removed task.
       const before = known ??
         (networks.length === 0 ? [] : await this.#host.unanswered(signal)).filter((address) =>
           networks.some(({ subnet }) => inCidr(address, subnet))

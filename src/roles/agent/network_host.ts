@@ -7,8 +7,8 @@ import type { RulesHost } from "./mesh_rules.ts";
 /** The operations on the host machine; `src/adapters/network` implements them. */
 export interface NetworkHost extends RulesHost {
   /**
-   * Reads the state of the machine's networks. With `leaving`, a failure to read IPVS is ignored,
-   * and the state has no IPVS.
+   * Reads the state of the machine's networks. If `leaving` is true, a failure to read IPVS is
+   * ignored, and IPVS is omitted from the result.
    */
   observe(signal: AbortSignal, leaving?: boolean): Promise<ObservedState>;
   execute(
@@ -17,7 +17,7 @@ export interface NetworkHost extends RulesHost {
   ): Promise<readonly { readonly operation: Operation; readonly reason: string }[]>;
   /** Sets up encryption between nodes for encrypted networks; returns the number of changes. */
   applyEncryption(networks: readonly DesiredNetwork[], signal: AbortSignal): Promise<number>;
-  /** The programs that listen at these ports on this machine, by `protocol/port`. */
+  /** The programs that listen on these ports on this machine, by `protocol/port`. */
   portUsers(
     ports: readonly { readonly protocol: "tcp" | "udp" | "sctp"; readonly port: number }[],
   ): Promise<ReadonlyMap<string, string>>;
@@ -33,7 +33,7 @@ export interface NetworkHost extends RulesHost {
 
 /** The node's name server; `src/adapters/dns` implements it. */
 export interface NameServer {
-  /** Sets the source of the answers. `table` is called at the first query after this call. */
+  /** Sets the name table used to answer queries. `table` is evaluated lazily, on the next query. */
   setTable(table: () => NameTable): void;
   listenOn(
     addresses: readonly string[],

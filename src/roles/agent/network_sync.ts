@@ -45,23 +45,23 @@ export interface NetworkSyncOptions {
   readonly direct?: Pick<DirectPaths, "run" | "update" | "settled">;
   /** Gives containers the MAC addresses that other nodes expect. */
   readonly hardware?: Pick<HardwareAddresses, "run" | "update" | "problems">;
-  /** Other problems of this node, by their subject. */
+  /** Returns this node's other problems, keyed by what each problem concerns. */
   readonly others?: (() => ReadonlyMap<string, string> | undefined) | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** The current state of a node's overlay networks, for users. */
+/** The current state of a node's overlay networks, as shown to users. */
 export interface NetworkState {
   /** The load balancer in use; absent before the first check. */
   readonly mesh?: MeshKind;
   readonly networks: number;
   /** Subnets by network name. */
   readonly subnets: Readonly<Record<string, string>>;
-  /** How many changes by other programs this agent has repaired since its start. */
+  /** How many changes made by other programs this agent has undone since it started. */
   readonly drift: number;
   readonly audits: number;
-  /** Problems on this node, by network name, port or another subject. */
+  /** Problems on this node, keyed by what they concern, such as a network name or a port. */
   readonly problems: Readonly<Record<string, string>>;
   readonly balancing: Balancing;
 }
@@ -71,19 +71,19 @@ const AUDIT_EVERY_MS = 10_000;
 /** Pause after a failure. It doubles with each further failure, up to the time between audits. */
 const RETRY_MS = 1_000;
 /**
- * Pause before checking again a port that a task will soon release. It doubles with each further
- * check, up to the time between audits.
+ * Delay before rechecking a port that a task will soon release. It doubles with each further check,
+ * up to the time between audits.
  */
 const PORTS_RETRY_MS = 250;
 const TASK_PORTS_TIMEOUT_MS = 5_000;
 
-/** Limit for the repairs that one log message describes; further ones are only counted. */
+/** Maximum number of repairs listed in one log message. Further repairs are only counted. */
 const MAX_NAMED = 5;
 
 /**
- * Keeps the node's overlay networks as the managers described them. Each pass creates missing parts
- * and removes unused ones. Every 10 s, a pass is also an audit: it reads the node's state again, to
- * find changes by other programs.
+ * Keeps the node's overlay networks in sync with the desired state from the managers. Each pass
+ * creates missing parts and removes unused ones. Every 10 s, a pass is also an audit: it reads the
+ * node's state again, to find changes by other programs.
  */
 export class NetworkSync {
   readonly #options: NetworkSyncOptions;
@@ -99,7 +99,7 @@ export class NetworkSync {
   #problems = new Map<string, string>();
   /** Networks with a problem that needs an administrator; other problems may be transient. */
   #lasting: ReadonlySet<string> = new Set();
-  /** Networks that a later pass creates, because each pass creates only a few. */
+  /** Networks deferred to a later pass, because each pass creates only a few networks. */
   #queued: ReadonlySet<string> = new Set();
   /**
    * Ids of the networks that could not be set up and of the engine networks that could not be
@@ -345,7 +345,7 @@ export class NetworkSync {
     this.#portProblems = taken.problems;
     this.#passingPorts = taken.passing;
     this.#portClashes = portOwners(picture).clashes;
-    // A node that leaves the cluster does everything now, because there is no later pass.
+    // A node that is leaving the cluster runs all operations now, because there is no later pass.
     const { now, later } = this.#leaving
       ? { now: plan.groups, later: [] }
       : portionOf(plan.groups, this.#failed);
@@ -432,7 +432,8 @@ export class NetworkSync {
   /** Ports that are still in use by tasks which are being replaced. */
   #passingPorts: ReadonlySet<string> = new Set();
   /**
-   * Number of passes since the managers' last message in which {@link #passingPorts} was not empty.
+   * Counts the passes that found {@link #passingPorts} non-empty. Reset by each message from the
+   * managers.
    */
   #passingLooks = 0;
   /** Messages about published ports that are in use already, by `protocol/port`. */

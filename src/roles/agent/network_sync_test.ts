@@ -38,8 +38,8 @@ const ASSIGNED: Assignments = {
 };
 
 /**
- * A machine that carries out operations at once, but fails the first `failures` times. With
- * `foreign`, its engine has a local network with the name of the cluster's network.
+ * Sets up a fake host that executes operations instantly, but fails the first `failures` times.
+ * With `foreign`, its engine has a local network with the same name as the cluster's network.
  */
 function setUp(options: { failures?: number; foreign?: boolean } = {}) {
   const clock = new ManualClock();
@@ -492,7 +492,7 @@ Deno.test("network sync: if two services publish the same port, the newer one is
   }));
   await clock.settle();
   deepStrictEqual(Object.keys(sync.state().problems), ["tcp/8080 of young", "udp/8080 of young"]);
-  // The port problem of one service does not keep tasks of another service from this node.
+  // One service's port conflict does not prevent another service's tasks from running on this node.
   strictEqual(await sync.ready("net", "back", new AbortController().signal, "s1"), "10.0.0.2");
   await end();
 });

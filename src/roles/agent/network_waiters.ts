@@ -19,7 +19,7 @@ export interface PassState {
   readonly problems: ReadonlyMap<string, string>;
   /** Networks with a problem that needs an administrator; other problems may be transient. */
   readonly lasting: ReadonlySet<string>;
-  /** Networks that a later pass creates, because each pass creates only a few. */
+  /** Networks deferred to a later pass, because each pass creates only a few networks. */
   readonly queued: ReadonlySet<string>;
   /** When a pass last completed, in monotonic milliseconds. */
   readonly movedMs: number;
@@ -50,7 +50,7 @@ export class NetworkWaiters {
     this.#state = state;
   }
 
-  /** Lets every waiting task look at the state again; called after each pass. */
+  /** Wakes all waiting tasks so that they recheck the state; called after each pass. */
   look(): void {
     for (const waiter of [...this.#waiters]) waiter();
   }
@@ -85,7 +85,7 @@ export class NetworkWaiters {
         const told = picture.networks.get(networkId);
         if (found && told) {
           const ports = told.ingress ? picture.services.get(serviceId)?.ports ?? [] : [];
-          // A new service's ports are only known to be free after the next pass, so wait for it.
+          // Wait for the next pass if it has yet to check that a new service's ports are free.
           if (late || ports.every(hasLooked)) {
             this.#refuseTakenPorts(ports);
             return found.gateway;
@@ -106,8 +106,8 @@ export class NetworkWaiters {
   }
 
   /**
-   * Refuses a task if another program uses the task's published port, so that the task runs on
-   * another node.
+   * Refuses a task if another program uses the task's published port, so that the task is
+   * rescheduled to another node.
    */
   #refuseTakenPorts(ports: readonly PublishedPort[]): void {
     const { takenPorts, passingPorts } = this.#state();

@@ -4,7 +4,7 @@ import type { Logger } from "../../base/log.ts";
 
 /** The operations on the host machine; `src/adapters/network` implements them. */
 export interface OffloadHost {
-  /** Whether a name server at `to` answers over UDP, asked from this machine's address `from`. */
+  /** Whether the name server at `to` answers a UDP query sent from the local address `from`. */
   answers(from: string, to: string, signal: AbortSignal): Promise<boolean>;
   /** Whether the device offloads the checksums of outgoing packets to the underlying hardware. */
   leavesChecksums(device: string, signal: AbortSignal): Promise<boolean>;
@@ -87,8 +87,8 @@ export class OffloadProbe {
       if (this.#proven.has(nodeId) || (this.#looks.get(nodeId) ?? 0) >= MAX_LOOKS) continue;
       await this.#lookAt(nodeId, networks, signal);
     }
-    // If no silent peer has answered within its maximum number of checks, checksums were not the
-    // cause, so turn offloading back on.
+    // If every silent peer has used up its checks without answering, checksums were not the cause.
+    // So turn offloading back on.
     const open = [...this.#looks.values()].some((looks) => looks < MAX_LOOKS);
     if (this.#mode === "trial" && !open) {
       this.#mode = "hardware";
@@ -96,7 +96,10 @@ export class OffloadProbe {
     }
   }
 
-  /** Recovers the mode that an earlier agent chose, by reading the devices' offload settings. */
+  /**
+   * Recovers the mode that the previous agent process chose, by reading the devices' offload
+   * settings.
+   */
   async #recall(networks: readonly ProbedNetwork[], signal: AbortSignal): Promise<void> {
     for (const { vxlan } of networks) {
       if (!await this.#options.host.leavesChecksums(vxlan, signal)) this.#mode = "kernel";

@@ -3,12 +3,13 @@ import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
 import type { TakenLook } from "./taken_ports.ts";
 
 /**
- * Serves the published ports of one protocol where the kernel cannot: over IPv6, and with the PROXY
- * protocol.
+ * A userspace relay for the published ports of one protocol. It handles the cases that the kernel
+ * cannot: IPv6 and the PROXY protocol.
  */
 export interface PortRelay {
   /**
-   * Serves exactly these ports. Returns the reason for each port that fails, by `protocol/port`.
+   * Serves exactly these ports. Returns an error message for each port that cannot be served, keyed
+   * by `protocol/port`.
    */
   serve(ports: readonly RelayedPort[]): ReadonlyMap<string, string>;
 }

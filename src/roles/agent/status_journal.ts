@@ -15,7 +15,7 @@ const RETRY_MS = 5_000;
 /**
  * Writes the statuses of tasks to the disk, in the background. The managers may get a status before
  * it is on the disk. This is safe: after a crash the state is read from the container again, and
- * managers ignore a lower state than the one they know.
+ * managers ignore a state that is earlier than the one they have recorded.
  */
 export class StatusJournal {
   readonly #store: TaskStore;

@@ -7,7 +7,7 @@ import type { TaskStatus } from "../../model/task.ts";
 
 /** How long statuses are buffered, so that a burst becomes one message. */
 const GATHER_MS = 50;
-/** Limit for messages that the managers have not acknowledged yet; further statuses wait. */
+/** Maximum number of unacknowledged messages. At this limit, further statuses are queued. */
 const MAX_IN_FLIGHT = 8;
 
 /**
@@ -34,7 +34,7 @@ export class StatusReporter {
     this.#wake();
   }
 
-  /** Notes that the managers have stored the first `count` messages of the session. */
+  /** Records that the managers have stored the first `count` messages of the session. */
   acknowledged(count: number): void {
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.count <= count) this.#inFlight.shift();
     this.#wake();

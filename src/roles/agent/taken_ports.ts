@@ -6,7 +6,7 @@ type Port = { readonly protocol: "tcp" | "udp" | "sctp"; readonly port: number }
 export interface TakenLook {
   /** Ports that the mesh may serve. */
   readonly free: readonly PublishedServer[];
-  /** Messages about the ports at which another program listens, by `protocol/port`. */
+  /** Messages about the ports on which another program listens, by `protocol/port`. */
   readonly problems: ReadonlyMap<string, string>;
   /**
    * The ports in {@link problems} that a task on this node publishes in host mode. They become free
@@ -16,9 +16,9 @@ export interface TakenLook {
 }
 
 /**
- * Finds published ports that a program on this machine already listens at. The mesh does not take
+ * Finds published ports that a program on this machine already listens on. The mesh does not take
  * them over: publishing port 22, for example, must not lock out administrators. If a program starts
- * to listen at a port that the mesh already serves, the mesh keeps the port, and a problem is
+ * to listen on a port that the mesh already serves, the mesh keeps the port, and a problem is
  * reported.
  */
 export class TakenPorts {

@@ -141,7 +141,10 @@ export class TaskManager {
     this.#add({ ...this.#status, Message });
   }
 
-  /** Reports the status only if the state is unchanged and some other field has changed. */
+  /**
+   * Reports new details within the current state. Does nothing if `status` has a different state,
+   * or if nothing has changed.
+   */
   #add(status: TaskStatus): void {
     if (this.#status.State !== status.State || isEqual(this.#status, status)) return;
     this.#status = status;

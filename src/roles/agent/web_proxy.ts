@@ -11,7 +11,7 @@ import type { LocalTask } from "./worker.ts";
 
 /** Configures the proxies; `src/adapters/web_proxy` implements it. */
 export interface ProxyHost {
-  /** @throws FleetError if the proxy does not take the whole state */
+  /** @throws FleetError if the proxy does not accept all of `state` */
   apply(task: ProxyTask, state: WebState, signal: AbortSignal): Promise<void>;
   /** Returns why HAProxy refuses the configuration for this state; undefined if it accepts. */
   check(task: ProxyTask, state: WebState, signal: AbortSignal): Promise<string | undefined>;
@@ -36,8 +36,8 @@ const SETTLE_MS = 5_000;
 const APPLY_TIMEOUT_MS = 60_000;
 
 /**
- * Keeps the proxy on this node as the managers described it: domains, certificates, and the tasks
- * behind them.
+ * Keeps this node's proxy in sync with the desired state from the managers: domains, certificates,
+ * and the tasks behind them.
  */
 export class WebProxy {
   readonly #options: WebProxyOptions;
@@ -45,7 +45,10 @@ export class WebProxy {
   #web: WebAssignment | undefined;
   #certificates = new Map<string, string>();
   #isTold = false;
-  /** Number of changes so far. {@link #applied} of them have reached the proxy or have failed. */
+  /**
+   * Counts the changes to the desired state. {@link #applied} counts those that have reached the
+   * proxy or have failed.
+   */
   #wanted = 0;
   #applied = 0;
   #waiting: (() => void)[] = [];
@@ -106,7 +109,7 @@ export class WebProxy {
   }
 
   /**
-   * Writes the files that a task of the proxy starts with.
+   * Writes the files that a proxy task needs at startup.
    * @throws TemporaryError before the managers have sent the domains, FleetError forbidden for a
    * task of another service
    */

@@ -37,11 +37,13 @@ export class Worker {
   readonly #journal: StatusJournal;
   readonly #fileObjects = new FileObjects();
   readonly #managers = new Map<string, TaskManager>();
-  /** Tasks that are being removed. A task with the same id may start only after that. */
+  /**
+   * Removals in progress, by task id. A task with the same id must wait for the removal to finish.
+   */
   readonly #removals = new Map<string, Promise<void>>();
   /**
-   * Tasks that were removed and assigned again, for example after a change of leader. They start
-   * once their removal is complete.
+   * Tasks that were unassigned from this node and then assigned to it again, for example after a
+   * change of leader. They start once their removal is complete.
    */
   readonly #returning = new Map<string, Task>();
   /** Tasks that were removed while the disk was full; the next write deletes their rows. */
@@ -66,7 +68,7 @@ export class Worker {
   }
 
   /**
-   * Resumes the tasks of an earlier agent. Running containers are taken over, not started again.
+   * Resumes the tasks of the previous agent process. Running containers are adopted, not restarted.
    */
   async start(): Promise<void> {
     for (const { task, status } of await this.#options.store.list()) {

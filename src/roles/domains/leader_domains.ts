@@ -8,22 +8,22 @@ import { clusterOf } from "../../model/view.ts";
 import type { Account, Authority, NameLook, Order } from "../../model/certificate_order.ts";
 import type { LeaderDomainsOptions } from "./tools.ts";
 
-/** How often a name that waits for its certificate is checked. */
+/** Interval between checks of a host name that is waiting for its certificate. */
 const LOOK_EVERY_MS = 60_000;
 /**
- * How long to wait for the proxies to answer under a new name before ordering its certificate
- * anyway. The proxies of a new cluster need time to start.
+ * How long to wait for the proxies to become reachable at a new host name before ordering its
+ * certificate anyway. The proxies of a new cluster need time to start.
  */
 const START_MS = 2 * 60_000;
 const START_LOOK_MS = 3_000;
 /**
  * Minimum time between the last recorded attempt and an early retry. An order is retried ahead of
- * schedule when the proxies begin to answer under its name.
+ * schedule when the proxies become reachable at its host name.
  */
 const EARLY_MS = 12 * 60_000;
-/** How often authorities are asked whether a certificate has to be renewed early. */
+/** How often certificate authorities are asked whether a certificate has to be renewed early. */
 const PLAN_EVERY_MS = 12 * 60 * 60_000;
-/** The shortest time from an order to the renewal of its certificate. */
+/** Minimum time between ordering a certificate and renewing it. */
 const MIN_AGE_MS = 60 * 60_000;
 const MAX_REST_MS = 60 * 60_000;
 const MIN_REST_MS = 1_000;
@@ -34,11 +34,11 @@ const ORDER_TIMEOUT_MS = 15 * 60_000;
 interface Known {
   readonly sinceMs: number;
   nextMs: number;
-  /** Whether the proxies answered under the name at the last check. */
+  /** Whether the proxies were reachable at this host name during the last check. */
   answered?: boolean;
 }
 
-/** A mail address that could not be sent to the authority's account at `url`. */
+/** An e-mail address that could not be set on the certificate authority account at `url`. */
 interface UnsentEmail {
   readonly url: string;
   readonly email: string;
@@ -53,8 +53,8 @@ export function startDomains(group: Group, options: LeaderDomainsOptions): void 
 }
 
 /**
- * Orders and renews certificates one after the other, so that many names do not exceed an
- * authority's limits at once.
+ * Orders and renews certificates one at a time, so that a large number of domains does not exceed
+ * the certificate authority's rate limits.
  */
 class LeaderDomains {
   readonly #options: LeaderDomainsOptions;
@@ -105,12 +105,12 @@ class LeaderDomains {
       const nowMs = clock.now();
       const known = this.#known.get(host) ?? { sinceMs: nowMs, nextMs: 0 };
       this.#known.set(host, known);
-      // When a user asks for a retry, the recorded problem is cleared. So check a host without a
-      // recorded problem now, not at its scheduled time.
+      // A missing `Problem` can mean that a user has asked for a retry, which clears the field. So
+      // check such a host now instead of at its scheduled time.
       const isAsked = store.byName("certificate", host)?.Problem === undefined;
       if (known.nextMs > nowMs && !(isAsked && known.nextMs > nowMs + START_LOOK_MS)) continue;
-      // Check the plan again: an earlier order may have taken minutes, or brought a wildcard
-      // certificate for this host.
+      // Check the plan again: an earlier order may have taken minutes, or obtained a wildcard
+      // certificate that covers this host.
       if (!planCertificates(store, nowMs).order.includes(host)) continue;
       const order = this.#tryOrder(host, known, signal);
       known.nextMs = nowMs + await this.#signDuring(order, host);
@@ -265,8 +265,8 @@ class LeaderDomains {
   }
 
   /**
-   * Sends a changed mail address to the authority. Returns the time of the next attempt after a
-   * failure, otherwise infinity.
+   * Sends a changed e-mail address to the authority. Returns when to retry if this fails, and
+   * infinity otherwise.
    */
   async #sendEmail(signal: AbortSignal): Promise<number> {
     const { store, clock, tools, perform, logger } = this.#options;
@@ -297,8 +297,8 @@ class LeaderDomains {
   }
 
   /**
-   * Records why a host waits. This does not count as a failed attempt, because no order was sent to
-   * the authority.
+   * Records why a host's certificate cannot be ordered yet. This does not count as a failed
+   * attempt, because no order was sent to the authority.
    */
   async #wait(host: string, problem: string): Promise<number> {
     const { store, clock, perform } = this.#options;
@@ -389,7 +389,7 @@ class LeaderDomains {
   }
 }
 
-/** The last word of the authority's error type, such as `accountDoesNotExist`. */
+/** The last segment of the ACME error type, such as `accountDoesNotExist`. */
 const reasonOf = (error: unknown): unknown => (error as { readonly reason?: unknown }).reason;
 
 /** The pause that an authority demands before the next request. */

@@ -11,7 +11,7 @@ import type { DomainTools } from "./tools.ts";
 
 const DAY_MS = 86_400_000;
 
-/** A leader that orders certificates from an authority that answers with `order`. */
+/** Sets up a leader with a fake certificate authority. `order` handles the certificate orders. */
 function world(order: DomainTools["order"]) {
   const cluster = new TestCluster();
   const clock = new ManualClock(cluster.nowMs);

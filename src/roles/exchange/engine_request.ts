@@ -5,7 +5,10 @@ import { readAnswer, textOf } from "../../base/http/answer.ts";
 import { allowedRequest } from "../../model/exchange.ts";
 import type { ExchangeRequest } from "../../model/exchange.ts";
 
-/** Headers that determine how the body and the answer are read; all others are dropped. */
+/**
+ * The headers that are forwarded, because they determine how the request body and the response are
+ * read. All others are dropped.
+ */
 const HEADERS = ["content-type", "content-length", "transfer-encoding", "upgrade", "accept"];
 const VALUE = /^[ -~]*$/;
 const MAX_INSPECTION_BYTES = 4 * 1024 * 1024;
@@ -14,9 +17,9 @@ const MAX_INSPECTION_BYTES = 4 * 1024 * 1024;
 export type DialEngine = () => Promise<Duplex>;
 
 /**
- * Sends the head of an HTTP request about a container to the engine. Returns the connection, which
- * carries the request body and the response. The head is built here from allowed parts, so that
- * only requests about this container reach the engine.
+ * Sends the engine the head (request line and headers) of an HTTP request for a container. Returns
+ * the connection, which carries the request body and the response. The head is built here from
+ * allowed parts, so that only requests about this container reach the engine.
  * @throws FleetError forbidden, not-found, unavailable
  */
 export async function requestEngine(
@@ -58,12 +61,13 @@ function requestHead(
   }
   const upgrade = headers.some(([name]) => name === "upgrade");
   // With "close", an engine that does not switch protocols ends the connection after its answer.
-  // Without it, the engine would read the next bytes as another request, which is not checked.
+  // Without "close", the engine would read the next bytes as a second request, which would bypass
+  // our checks.
   lines.push(`connection: ${upgrade ? "Upgrade, close" : "close"}`);
   return new TextEncoder().encode(`${lines.join("\r\n")}\r\n\r\n`);
 }
 
-/** @throws FleetError not-found when the command belongs to another container */
+/** @throws FleetError not-found when the exec instance belongs to another container */
 async function assertRunsIn(
   container: string,
   exec: string,

@@ -16,7 +16,7 @@ Deno.test("bytes after a request that switches no protocol are no second request
   );
   const second = "GET /images/json HTTP/1.1\r\nhost: docker\r\nconnection: close\r\n\r\n";
   await writeAll(connection, new TextEncoder().encode(second));
-  // Bytes that the engine has not read can end the connection with an error.
+  // The read may fail if the engine closes the connection while there are still unread bytes.
   while (await connection.read(new Uint8Array(1_024)).catch(() => null) !== null);
   connection.close();
   assert.deepEqual(requests, ["/containers/c1/json"]);

@@ -15,7 +15,7 @@ const MAX_MEMORY_BYTES = 192 * MIB;
 const never = () => new AbortController().signal;
 const encode = (text: string) => new TextEncoder().encode(text);
 
-/** Bytes whose content depends on their position, so that a lost or repeated byte shows. */
+/** Bytes whose content depends on their position, so that a lost or repeated byte is detected. */
 const PATTERN = new Uint8Array(MIB + 251).map((_, at) => at % 251);
 const patternAt = (position: number, length: number) =>
   PATTERN.subarray(position % 251, position % 251 + length);
@@ -25,7 +25,7 @@ function assertPattern(bytes: Uint8Array, position: number): void {
   assert(same, `wrong bytes after ${position}`);
 }
 
-/** Sends `size` bytes of the pattern as an answer; `sent` gets the number of bytes sent so far. */
+/** Sends a response with `size` bytes of the pattern. Calls `sent` with the running byte count. */
 async function sendPattern(to: Duplex, size: number, sent: (count: number) => void) {
   await writeAll(to, encode(`HTTP/1.1 200 OK\r\ncontent-length: ${size}\r\n\r\n`));
   for (let at = 0; at < size;) {
@@ -55,7 +55,7 @@ Deno.test("a request reaches the engine of the task's node from any manager", as
   assert.deepEqual(world.requests, [line, line]);
 });
 
-/** Reads an answer with the pattern; `look` is called after each piece. */
+/** Reads a response whose body is the pattern. Calls `look` after each chunk. */
 async function readPattern(connection: Duplex, look: (read: number) => void): Promise<number> {
   const answer = await readAnswer(connection, never());
   let read = 0;

@@ -9,12 +9,14 @@ import type { BulkStream } from "../bulk_streams.ts";
 
 /** How long a node has to open its stream, including the time to open a session. */
 const OPEN_TIMEOUT_MS = 5_000;
-/** Limit for the exchanges that wait for their node's stream. */
+/** Maximum number of exchanges that can be waiting for a node to open its stream. */
 const MAX_WAITING = 4_096;
 
 interface Waiting {
   readonly nodeId: string;
-  /** Whether the node has been asked to open its stream. False until it has a session. */
+  /**
+   * Whether the node has been asked to open its stream. Stays false while the node has no session.
+   */
   sent: boolean;
   readonly send: () => boolean;
   readonly resolve: (stream: RpcStream) => void;
@@ -96,7 +98,7 @@ export class LeaderExchanges {
     }
   }
 
-  /** Sends the waiting requests for exchanges to a node that has opened a session. */
+  /** Called when a node has opened a session. Sends the node its pending exchange requests. */
   connected(nodeId: string): void {
     for (const waiting of this.#waiting.values()) {
       if (waiting.nodeId === nodeId && !waiting.sent) waiting.sent = waiting.send();
