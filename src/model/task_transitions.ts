@@ -6,12 +6,15 @@ import type { Task } from "./task.ts";
 /**
  * The actors that change the tasks of services, and the observed states that each actor can set:
  *
- * | actor | observed state | |---|---| | orchestrator | creates tasks in `new` or `pending`;
- * changes none | | allocator | `new` → `pending` | | scheduler | `pending` → `assigned` (with a
- * node), or `shutdown` when no longer wanted | | agent | any state from `assigned` on → any later
- * one except `remove` and `orphaned` | | enforcer | `assigned` … `running` → `rejected` | |
- * dispatcher | `assigned` … `running` → `orphaned`, because the node was down too long | | control
- * | any state that is not final → `orphaned`, because the node is removed |
+ * | actor | observed state |
+ * |---|---|
+ * | orchestrator | creates tasks in `new` or `pending`; changes none |
+ * | allocator | `new` → `pending` |
+ * | scheduler | `pending` → `assigned` (with a node), or `shutdown` when no longer wanted |
+ * | agent | any state from `assigned` on → any later one except `remove` and `orphaned` |
+ * | enforcer | `assigned` … `running` → `rejected` |
+ * | dispatcher | `assigned` … `running` → `orphaned`, because the node was down too long |
+ * | control | any state that is not final → `orphaned`, because the node is removed |
  *
  * Only the orchestrator sets desired states: a new task gets `ready`, `running` or `complete`, and
  * from then on the desired state only moves forward. Only the reaper removes tasks. An observed

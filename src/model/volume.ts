@@ -85,8 +85,8 @@ export const CopyPlan = obj({
   Count: int,
   EveryMs: int,
   /**
-   * How long the node with the data must be down before a copy takes over; 0 turns off this
-   * automatic failover. If the node was removed, a copy takes over at once.
+   * How long the node with the data must be down before a copy takes over; 0 means that the copy
+   * takes over only if a user asks for it. If the node was removed, a copy takes over at once.
    */
   TakeOverMs: int,
 });

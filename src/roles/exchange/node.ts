@@ -29,18 +29,18 @@ export interface NodeExchangesOptions {
   readonly logger: Logger;
 }
 
-/** Limit for exchanges at the same time, not counting followed logs. */
+/** Maximum number of concurrent exchanges, not counting followed logs. */
 const MAX_EXCHANGES = 256;
 /**
- * Logs that can be followed at the same time. They have a separate limit, because they last long
- * and must not block other exchanges.
+ * Maximum number of logs that can be followed concurrently. These exchanges have a separate limit
+ * because they are long-lived and must not crowd out other exchanges.
  */
 const MAX_FOLLOWED = 1_024;
 const FOLLOWED_WINDOW_BYTES = 64 * 1024;
 const FOLLOWED_LOG = /^logs\?(.*&)?follow=1/;
 /**
- * How long an exchange waits to be resumed after its stream broke. The other side may only notice a
- * lost connection after 15 s.
+ * How long an exchange waits to be resumed after its stream broke. The other side can take 15 s to
+ * notice a lost connection.
  */
 const HOLD_MS = 30_000;
 const NOTHING = new Uint8Array(0);
@@ -51,7 +51,7 @@ interface Open {
   cancelHold: () => void;
 }
 
-/** The node's side of exchanges: checks requests of managers and passes them to the engine. */
+/** The node's side of exchanges: validates requests from managers and passes them to the engine. */
 export class NodeExchanges {
   readonly #options: NodeExchangesOptions;
   readonly #count = { exchanges: 0, followed: 0 };
@@ -63,8 +63,8 @@ export class NodeExchanges {
   }
 
   /**
-   * Begins an exchange, or resumes one whose stream broke, on a new stream. Never throws: a failure
-   * is reported on this stream.
+   * Opens a new stream and uses it to begin an exchange, or to resume an exchange whose stream
+   * broke. Never throws: a failure is reported on this stream.
    */
   async serve(message: ExchangeMessage, openStream: () => Promise<BulkStream>): Promise<void> {
     const { logger } = this.#options;
@@ -142,7 +142,8 @@ export class NodeExchanges {
   }
 
   /**
-   * Passes on a request about a container or this node, and returns the connection for the answer.
+   * Forwards a request about a container or about this node. Returns the connection from which the
+   * response can be read.
    */
   async #connect(
     { taskId, ...request }: Pick<ExchangeRequest, "taskId" | "method" | "path" | "headers">,

@@ -14,7 +14,7 @@ import type { RpcStream } from "../../model/rpc.ts";
 
 /** Size limit of one message; longer data is split. */
 const PIECE_BYTES = 32 * 1024;
-/** The requests that nodes of 0.1 only understand without a method and headers. */
+/** Requests that must be sent to 0.1 nodes without a method and headers. */
 const WITHOUT_HEAD = /^(logs|json|top|stats)(\?|$)/;
 
 /**
@@ -56,8 +56,8 @@ async function* pieces(messages: AsyncIterator<unknown>): AsyncGenerator<Uint8Ar
 }
 
 /**
- * Answers a request without method and headers, which only managers of 0.1 send: a GET, or a
- * terminal as `exec?command=sh`.
+ * Handles a request from a 0.1 manager, which has no method or headers. The request is either a
+ * GET, or `exec?command=sh` to open a terminal.
  */
 export async function answerOldManager(
   stream: RpcStream,

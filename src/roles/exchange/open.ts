@@ -30,9 +30,9 @@ interface Started extends BulkStream {
 }
 
 /**
- * Starts an exchange and returns its connection. The node sends the request's head to its engine,
- * and the caller sends the body. Then the answer can be read, head included. Aborting the signal
- * closes the connection.
+ * Starts an exchange and returns its connection. The node sends the request line and headers to its
+ * engine. The caller writes the request body to the connection, and then reads the full HTTP
+ * response from it. Aborting the signal closes the connection.
  * @throws FleetError from the leader or the node
  */
 export async function openExchange(

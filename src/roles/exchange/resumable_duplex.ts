@@ -9,7 +9,10 @@ import type { RpcStream } from "../../model/rpc.ts";
 export const WINDOW_BYTES = 512 * 1024;
 /** Size limit of one message; longer data is split. */
 const PIECE_BYTES = 32 * 1024;
-/** Limit for messages that the other side has not read yet: short messages need memory, too. */
+/**
+ * Maximum number of messages that the other side has not read yet. The byte limit alone is not
+ * enough, because every message has a memory overhead.
+ */
 const MAX_PIECES = 512;
 /**
  * Number of bytes that this side reads before it acknowledges them. When it has read everything
@@ -86,7 +89,7 @@ export class ResumableDuplex implements Duplex {
   }
 
   /**
-   * Continues on this stream. Resolves when the stream is not needed any more.
+   * Resumes the connection on `stream`. Resolves when the stream is not needed any more.
    * @param received the position up to which the other side has received data
    * @param messages the stream's messages, if the first one has been read already
    */
@@ -111,7 +114,7 @@ export class ResumableDuplex implements Duplex {
     await Promise.all([this.#transmit(stream, received), this.#receive(stream, messages)]);
   }
 
-  /** Gives up: readers and writers get the error. */
+  /** Fails the connection: reads and writes reject with `error`. */
   fail(error: FleetError): void {
     if (this.#over) return;
     this.#failure = error;
@@ -169,7 +172,10 @@ export class ResumableDuplex implements Duplex {
     return Promise.resolve();
   }
 
-  /** After `closeWrite`, the connection lasts until the other side has read everything. */
+  /**
+   * If `closeWrite` was called first, the connection stays open until the other side has read
+   * everything.
+   */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -225,8 +231,8 @@ export class ResumableDuplex implements Duplex {
   }
 
   /**
-   * Whether an acknowledgement is due: after enough bytes, or when everything has been read, so
-   * that the other side can free its copy.
+   * Whether an acknowledgement is due: either enough bytes have been read, or all received bytes
+   * have. Acknowledging lets the other side free its copy of the bytes.
    */
   #owesAcknowledgement(): boolean {
     const owed = this.#read - this.#told;

@@ -36,7 +36,7 @@ class End {
     return Promise.resolve();
   }
 
-  /** Messages that have not been read yet are lost. */
+  /** Breaks the stream. Unread messages are lost. */
   cancel(): void {
     const failure = new FleetError("unavailable", "the stream broke");
     for (const end of [this, this.other]) {

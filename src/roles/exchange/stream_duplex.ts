@@ -63,7 +63,7 @@ export class StreamDuplex implements Duplex {
     this.#onClose();
   }
 
-  /** Discards further messages until the other side has ended, too. */
+  /** Discards further messages until the other side has also ended the stream. */
   async #drain(): Promise<void> {
     try {
       while (!(await this.#messages.next()).done);

@@ -23,8 +23,8 @@ export const ImageCall = obj({
     "early",
   ]),
   /**
-   * The repository for `find`, `tags` and `early`; for `login` and `share`, the image as the
-   * service names it.
+   * The repository for `find`, `tags` and `early`; for `login` and `share`, the image reference
+   * from the service's spec.
    */
   name: opt(str),
   /** For `find`: a tag or a digest. */
@@ -38,7 +38,8 @@ export const ImageCall = obj({
   /** For `read`: the position of the first byte. */
   offset: opt(int),
   /**
-   * For `share`: the login that came with the service, in the format of the header X-Registry-Auth.
+   * For `share`: the registry credentials supplied with the service, in the format of the
+   * X-Registry-Auth header.
    */
   auth: opt(str),
   /** For `put`. */
@@ -51,21 +52,21 @@ export interface NeededImages {
   /** Disk usage in percent at which nodes remove unneeded images; 0 means never. */
   readonly percent: number;
   /**
-   * The images that services run or can roll back to, as their specs name them. Empty if `percent`
-   * is 0.
+   * References to the images that services run or can roll back to, as written in their specs.
+   * Empty if `percent` is 0.
    */
   readonly images: readonly string[];
 }
 
 /**
- * Access to the files of images on a node's disk. A piece from `read` or `follow` is only valid
- * until the next one is requested.
+ * Access to the image files on a node's disk. A chunk yielded by `read` or `follow` is only valid
+ * until the next chunk is requested.
  */
 export interface StoredFiles {
   size(digest: string): Promise<number | undefined>;
   read(digest: string, offset?: number): AsyncIterable<Uint8Array>;
   put(digest: string, bytes: AsyncIterable<Uint8Array>): Promise<void>;
-  /** An upload's bytes from its beginning. Waits for bytes that have not arrived yet. */
+  /** Streams an upload from its first byte, waiting for bytes that have not arrived yet. */
   follow(upload: string): AsyncIterable<Uint8Array>;
   /** Removes files older than `minAgeMs` that are not in `keep`. Returns the freed bytes. */
   sweep(keep: ReadonlySet<string>, minAgeMs: number): Promise<number>;

@@ -7,7 +7,7 @@ import type { Copy, CopyState } from "../../core/images/catalogue.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 import { nodeName } from "../../model/node.ts";
 
-/** Limit for copies that are made at the same time. */
+/** Maximum number of concurrent copy operations. */
 const MAX_COPYING = 2;
 /** How long the leader waits before it repeats a failed copy of an image to a node. */
 const RETRY_MS = 60_000;
@@ -17,8 +17,8 @@ const RETRY_MS = 60_000;
  */
 const CHECK_MS = 60_000;
 /**
- * How long a push waits for nodes of unknown state, if no other node can store its copy. Nodes need
- * up to 20 seconds to leave a leader whose disk is full.
+ * How long a push waits for nodes whose state is unknown, if no other node can store a copy of the
+ * image. When the leader's disk is full, nodes need up to 20 seconds to switch to a new leader.
  */
 const AWAIT_NODES_MS = 30_000;
 const MAX_FAILURES = 1_000;
@@ -32,7 +32,10 @@ export interface CopiesOptions {
   readonly copy: (copy: Copy, signal: AbortSignal) => Promise<void>;
   /** Removes images that no service needs any more. Never fails. */
   readonly forget: () => Promise<void>;
-  /** Fetches images that services need from other registries. Never fails. */
+  /**
+   * Fetches the images that services need but that are still only in external registries. Never
+   * fails.
+   */
   readonly fetchMissing: (signal: AbortSignal) => Promise<void>;
 }
 
@@ -134,7 +137,8 @@ export class ImageCopies {
     try {
       await this.#options.copy(copy, group.signal);
     } catch (error) {
-      // A node that is not ready gets no copies, and must get this one as soon as it is back.
+      // Do not back off if the node is not ready: no copies are sent to such a node anyway, and it
+      // should get this image as soon as it is back.
       const isReady = store.get("node", copy.node.ID)?.Status.State === "ready";
       if (group.signal.aborted || !isReady) return;
       if (this.#failed.size >= MAX_FAILURES) this.#failed.clear();

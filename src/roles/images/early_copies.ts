@@ -5,7 +5,10 @@ import { resultOf } from "../../base/http/result_lines.ts";
 import type { Logger } from "../../base/log.ts";
 import type { StoredFiles } from "./calls.ts";
 
-/** Limit for uploads that are copied while they arrive. Other uploads are copied after the push. */
+/**
+ * Maximum number of uploads that are copied while they are still arriving. Any others are copied
+ * after the push.
+ */
 const MAX_EARLY = 4;
 /** Stop waiting for an early copy when it has transferred no bytes for this long. */
 const STALL_MS = 5_000;
@@ -16,7 +19,10 @@ export interface EarlyCopiesOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
-  /** Ids of the nodes that should copy the layers pushed to node `pusher` for repository `name`. */
+  /**
+   * Returns the ids of the nodes that should get early copies of the layers that node `pusher` is
+   * receiving for repository `name`.
+   */
   readonly placesFor: (name: string, pusher: string) => readonly string[];
 }
 
@@ -49,9 +55,9 @@ export class EarlyCopies {
   }
 
   /**
-   * Makes other nodes copy an upload while node `from` receives it. Does nothing if this upload or
-   * {@link MAX_EARLY} others are being copied already. Resolves when each copy has succeeded or
-   * failed.
+   * Makes other nodes copy an upload while node `from` receives it. Does nothing if the upload is
+   * already being copied, or if {@link MAX_EARLY} uploads are. Resolves when each copy has
+   * succeeded or failed.
    */
   async begin(from: string, name: string, upload: string, signal: AbortSignal): Promise<void> {
     const { ask, placesFor, logger } = this.#options;

@@ -47,7 +47,7 @@ type ImageMethod = "image.put" | "image.place" | "image.remove";
 export interface LeaderImagesOptions
   extends Omit<CopiesOptions, "copy" | "forget" | "fetchMissing" | "leaderId"> {
   readonly nodeId: string;
-  /** Opens the registry of an image outside the cluster. @throws FleetError */
+  /** Connects to an image's external registry. @throws FleetError */
   readonly openPublic: (
     image: string,
     login: PullLogin | undefined,
@@ -56,7 +56,8 @@ export interface LeaderImagesOptions
   /** The files on the leader's own node. */
   readonly files: StoredFiles;
   /**
-   * What a credential helper on this manager prints for a registry; undefined if the helper fails.
+   * Runs a credential helper on this manager and returns its output for `registry`; undefined if
+   * the helper fails.
    */
   readonly credentialsOf: (helper: string, registry: string) => Promise<string | undefined>;
   /** Sends a request to a node: to read its image files, or to make it store some. */
@@ -224,9 +225,9 @@ export class LeaderImages {
   }
 
   /**
-   * The login for an image's registry. Undefined if the cluster has none, or for a worker without a
-   * task from this registry. Each pull looks up the login again, so that short-lived logins are
-   * fresh.
+   * The login for an image's registry. Undefined if the cluster has no such login, or if the
+   * requesting node is a worker that has no task with an image from this registry. The login is
+   * looked up for every pull, so that short-lived credentials are always fresh.
    */
   async #login(
     nodeId: string,
@@ -257,7 +258,8 @@ export class LeaderImages {
     const name = helperProgram(login.Helper);
     const found = helpersLogin(await this.#options.credentialsOf(name, loginKey(registry)));
     if (found) return found;
-    // Name this manager, because the message is shown with the tasks of other nodes.
+    // Include this manager's name: the error is displayed on tasks that run on other nodes, but the
+    // helper failed here.
     const own = this.#options.store.get("node", this.#options.nodeId);
     const place = own ? nodeName(own) : "the leader";
     throw new FleetError("unavailable", `${name} on ${place} has no login for ${registry}`);
@@ -287,9 +289,9 @@ export class LeaderImages {
   }
 
   /**
-   * Returns the size of a file to a node that lacks the file. Returns undefined if the node may not
-   * read the file, or if the file is unavailable (no other running node has it and this leader is
-   * not fetching it). An engine then uploads the file again in its next push.
+   * Answers a size query from a node that does not have the file itself. Returns undefined if the
+   * node may not read the file, or if the file is unavailable (no other running node has it and
+   * this leader is not fetching it). An engine then uploads the file again in its next push.
    */
   #size(nodeId: string, digest: string): number | undefined {
     if (!this.#allows(nodeId, digest)) return undefined;
@@ -329,8 +331,8 @@ export class LeaderImages {
   }
 
   /**
-   * Records that a node has lost these files: removes the node from the list of nodes of each
-   * affected image.
+   * Records that a node has lost these files: removes the node from each affected image's `Nodes`
+   * list.
    */
   async #lost(nodeId: string, digests: ReadonlySet<string>): Promise<void> {
     const { store, perform } = this.#options;
@@ -355,8 +357,8 @@ export class LeaderImages {
   }
 
   /**
-   * Managers may read every file, workers only the files of their tasks' images and of images that
-   * they must store.
+   * Whether a node may read a file. Managers may read every file. A worker may only read images
+   * that its tasks use or that it must store.
    */
   #allows(nodeId: string, digest: string): boolean {
     const { store } = this.#options;

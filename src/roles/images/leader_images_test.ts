@@ -36,7 +36,7 @@ function world(Nodes: string[], refusal?: FleetError) {
   const opened: string[] = [];
   const images = new LeaderImages({
     ...{ nodeId: "m1", store, clock, logger: silentLogger },
-    // A registry that sends the manifest of an image with the layer b, but never a layer.
+    // A fake registry that serves a manifest listing layer b, but never delivers any layer.
     openPublic: (image) => {
       opened.push(image);
       if (image.startsWith("gone")) return Promise.reject(new FleetError("not-found", "404"));

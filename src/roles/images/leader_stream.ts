@@ -6,8 +6,8 @@ import type { Running } from "../node/running.ts";
 import type { ImageCall } from "./calls.ts";
 
 /**
- * How far the leader can send ahead of this node's reader. The leader reads files in pieces of 1 MiB,
- * and can send a whole piece without waiting for this node.
+ * How far the leader can send ahead of this node's reader. The leader reads files in pieces of 1
+ * MiB, and can send a whole piece without waiting for this node.
  */
 const WINDOW_BYTES = 1536 * 1024;
 

@@ -3,8 +3,8 @@ import { missingImages } from "../../core/images/missing.ts";
 import type { View } from "../../model/view.ts";
 
 /**
- * How long the leader waits before it asks for an image again. Docker Hub counts each request, also
- * if the layers then do not fit on the disk, and its limit covers this time.
+ * How long the leader waits before it tries again to fetch an image. This covers the window of
+ * Docker Hub's rate limit, which counts every pull, even if the layers then do not fit on the disk.
  */
 const RETRY_MS = 6 * 3_600_000;
 
@@ -16,8 +16,9 @@ export interface MissingImagesOptions {
 }
 
 /**
- * Fetches images of other registries that services need but that no node has asked for: the engines
- * of their tasks had them already, or the cluster had only one node.
+ * Fetches external images that services need but that no node has requested from the cluster. This
+ * happens if the nodes' engines already had the image, or if the cluster had only one node at the
+ * time.
  */
 export class MissingImages {
   readonly #options: MissingImagesOptions;
@@ -29,7 +30,10 @@ export class MissingImages {
     this.#options = options;
   }
 
-  /** Fetches one image at a time, which leaves room for images that tasks wait for. */
+  /**
+   * Fetches the missing images one at a time, to leave capacity for images that tasks are waiting
+   * for.
+   */
   async fetch(signal: AbortSignal): Promise<void> {
     if (this.#isRunning) return;
     this.#isRunning = true;

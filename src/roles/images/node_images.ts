@@ -6,7 +6,7 @@ import type { BulkStream } from "../bulk_streams.ts";
 import type { ImageCall, NeededImages } from "./calls.ts";
 import type { LeaderImages } from "./leader_images.ts";
 
-/** How long an interrupted transfer is tried again without progress before it fails. */
+/** An interrupted transfer is retried until it has made no progress for this long. */
 const RETRY_FOR_MS = 15_000;
 const RETRY_MS = 500;
 const PASSING: ReadonlySet<string> = new Set(["unavailable", "timeout", "canceled"]);
@@ -63,8 +63,8 @@ export class NodeImages {
   }
 
   /**
-   * Makes the leader fetch an image from its registry, unless the cluster has it already. Returns
-   * whether this node can get the image from the cluster.
+   * Makes the leader fetch an image from the image's registry, unless the cluster has it already.
+   * Returns whether this node can get the image from the cluster.
    */
   async share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean> {
     const call: ImageCall = { ask: "share", name: image, ...(auth === undefined ? {} : { auth }) };
@@ -156,8 +156,7 @@ export class NodeImages {
   }
 
   /**
-   * The bytes of an upload to another node, as they arrive there. An interrupted transfer is not
-   * continued.
+   * Streams an upload that another node is still receiving. An interrupted transfer is not resumed.
    */
   async *follow(upload: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const leader = this.#options.leader();

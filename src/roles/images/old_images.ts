@@ -6,7 +6,7 @@ import type { ListedImage } from "../../model/image.ts";
 import type { View } from "../../model/view.ts";
 
 const KEEP_MS = 24 * 3_600_000;
-/** Limit for the old images that one call removes for a node whose disk is full. */
+/** Maximum number of old images that one call removes to free space on a node's full disk. */
 const MAX_GIVEN_UP = 20;
 
 export interface OldImagesOptions {

@@ -10,7 +10,7 @@ import type { PushedImage } from "../../model/image.ts";
 import type { View } from "../../model/view.ts";
 import type { StoredFiles } from "./calls.ts";
 
-/** Limit for layers of one image that are fetched at the same time, as in Docker's engine. */
+/** Maximum number of concurrent layer downloads per image, as in Docker's engine. */
 const MAX_PARALLEL = 3;
 /**
  * Maximum number of images that are fetched at the same time. Each image uses up to three of the 64
@@ -18,7 +18,10 @@ const MAX_PARALLEL = 3;
  */
 const MAX_FETCHING = 12;
 const REFUSALS: ReadonlySet<string> = new Set(["unauthorized", "not-found"]);
-/** How long nodes pull directly from a registry that the leader could not reach. */
+/**
+ * After the leader has failed to reach a registry, nodes pull from that registry directly for this
+ * long.
+ */
 const REST_MS = 60_000;
 
 /** An image in a registry outside the cluster. */
@@ -33,7 +36,9 @@ export interface PublicImagesOptions {
   readonly files: StoredFiles;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Opens the registry of an image. @throws FleetError when nodes have to pull from it directly */
+  /**
+   * Connects to an image's registry. @throws FleetError when nodes have to pull from it directly
+   */
   readonly open: (
     image: string,
     auth: string | undefined,
@@ -51,8 +56,8 @@ interface Coming {
 }
 
 /**
- * Fetches each image from a registry outside the cluster once, on the leader, so that all nodes get
- * it from the cluster. Nodes can begin to pull as soon as the leader has the manifest.
+ * A pull-through cache for external registries: the leader downloads each image once, and all nodes
+ * pull it from the cluster. Nodes can begin to pull as soon as the leader has the manifest.
  */
 export class PublicImages {
   readonly #options: PublicImagesOptions;
@@ -90,7 +95,7 @@ export class PublicImages {
     this.#fetching++;
     const opening = this.#open(image, stored, auth).catch((error: unknown) => {
       if (auth === undefined || kindOf(error) !== "unauthorized") throw error;
-      // The login that came with the service has expired, so try the cluster's login.
+      // The credentials supplied with the service have expired, so try the cluster's login.
       return this.#open(image, stored, undefined);
     }).then(() => true, (error: unknown) => {
       this.#fetching--;
@@ -112,18 +117,18 @@ export class PublicImages {
     await Promise.allSettled(coming?.files.values() ?? []);
   }
 
-  /** The image with this name and digest, if it is arriving. */
+  /** The image with this name and digest, if it is currently being fetched. */
   find(name: string, digest: string): PushedImage | undefined {
     return this.#coming.get(`${name}@${digest}`)?.image;
   }
 
-  /** Whether a file belongs to an image that is arriving. */
+  /** Whether a file belongs to an image that is being fetched. */
   has({ name, reference }: { name: string; reference: string }, digest: string): boolean {
     const coming = this.#coming.get(`${name}@${reference}`);
     return coming !== undefined && (coming.digests.has(digest) || coming.files.has(digest));
   }
 
-  /** Size of a file that is arriving. */
+  /** Size of a file that is being fetched. */
   size(digest: string): number | undefined {
     for (const { image } of this.#coming.values()) {
       if (image.Digest === digest) return image.Size;
@@ -179,7 +184,7 @@ export class PublicImages {
 
   /**
    * Reads and stores the manifest with this digest. For an index, also reads the manifests for the
-   * cluster's platforms, and returns them first.
+   * cluster's platforms, and puts them before the index in the result.
    */
   async #read(opened: OpenedImage, name: string, digest: string): Promise<PushedImage[]> {
     const { bytes, mediaType } = await opened.manifest(digest);

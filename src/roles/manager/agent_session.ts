@@ -121,8 +121,8 @@ export class AgentSession {
   }
 
   /**
-   * Whether the node's assignments include one of these networks. If `any` is true, any network is
-   * enough.
+   * Whether the node's assignments include one of these networks. If `any` is true, tests instead
+   * whether they include any network at all.
    */
   isOn(networks: ReadonlySet<string>, any: boolean): boolean {
     if (any) return this.#networks.size > 0;

@@ -13,7 +13,7 @@ let notes = 0;
 
 /**
  * Performs a control method in one transaction. If a user asked for it, the same transaction adds
- * an entry to the audit log, except for `volume.report`. A refusal is recorded in a separate
+ * an entry to the audit log (`volume.report` is never logged). A refusal is recorded in a separate
  * transaction.
  */
 export async function performAsUser<M extends ControlMethod>(

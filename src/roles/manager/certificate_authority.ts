@@ -58,7 +58,7 @@ export function decodeIssueRequest(body: unknown): IssueRequest {
   };
 }
 
-/** The parts of the leader that issuing certificates needs. */
+/** The subset of the leader's interface that is needed to issue certificates. */
 export interface Issuer {
   readonly store: View;
   readonly external: ExternalCa;
@@ -82,8 +82,8 @@ interface Signed {
 /**
  * Issues a certificate for the key in a request. Without `nodeId`, the request is from a new node
  * and needs a join token. The certificate is returned only after the cluster has recorded it.
- * @throws FleetError unauthorized (token), forbidden (no member), conflict (key of another node),
- * invalid (request), unavailable
+ * @throws FleetError unauthorized (token), forbidden (not a member), conflict (the key belongs to
+ * another node), invalid (request), unavailable
  */
 export async function issueCertificate(
   leader: Issuer,
@@ -102,8 +102,8 @@ export async function issueCertificate(
         : renew(context, nodeId, localSigner(trust, request.csr))
     );
   }
-  // An external CA takes time, so it cannot be asked inside a transaction. The request is checked
-  // before the CA signs, and again after.
+  // An external CA is slow to respond, so it cannot be called inside a transaction. The request is
+  // checked before the CA signs, and again after.
   const subject = await leader.write((context) =>
     nodeId === undefined
       ? { nodeId: context.newId(), role: wouldJoinAs(context, trust, request) }

@@ -20,7 +20,7 @@ import { LoadScaler } from "./load_scaler.ts";
 
 export interface ClusterWorkOptions extends ControlLoopsOptions, DispatcherOptions {
   readonly clock: Clock;
-  /** Performs control methods for volumes. Without it, the leader does no work with volumes. */
+  /** Performs control methods for volumes. If absent, the leader does not manage volumes. */
   readonly performVolume?: LeaderVolumesOptions["perform"];
   /** Without these, nothing is deployed from Git. */
   readonly repos?: Pick<LeaderReposOptions, "tools" | "perform">;
@@ -35,8 +35,7 @@ export interface ClusterWorkOptions extends ControlLoopsOptions, DispatcherOptio
 
 /**
  * Starts the work that the leader does for the cluster: control loops, the agents' sessions,
- * scaling by load, copies of images and volumes, deployments from Git, and the domains'
- * certificates.
+ * autoscaling, copies of images and volumes, deployments from Git, and the domains' certificates.
  */
 export function startClusterWork(
   group: Group,

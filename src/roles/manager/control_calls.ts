@@ -13,7 +13,7 @@ import type { ExternalCa } from "./external_ca.ts";
 import { performAsUser } from "./audited_calls.ts";
 import type { RaftRunner } from "./raft_runner.ts";
 
-/** Who asked for a control method, and in which trace. */
+/** Identifies the caller of a control method, and the trace that the call belongs to. */
 export interface Caller {
   /** The user's name in the audit log. */
   readonly actor?: string | undefined;
@@ -23,7 +23,10 @@ export interface Caller {
   readonly trace?: string | undefined;
 }
 
-/** Errors that do not depend on the cluster's state, so no majority has to confirm them. */
+/**
+ * Errors that do not depend on the cluster's state. They can be returned without first confirming
+ * that this manager still leads.
+ */
 const NOTHING_DECIDED: ReadonlySet<ErrorKind> = new Set<ErrorKind>([
   ...["unavailable", "timeout", "canceled", "internal", "corrupt", "unimplemented"] as const,
 ]);
@@ -99,7 +102,7 @@ export class ControlCalls {
       : undefined;
     const more = { ...(prepared && { prepared }), ...(trace !== undefined && { trace }) };
     // Copy the context only when there is something to add. Spreading it runs the slow `managers`
-    // getter, which most changes do not need.
+    // getter, which most control methods do not need.
     const isPlain = prepared === undefined && trace === undefined;
     const extended = (context: ControlContext): ControlContext =>
       isPlain ? context : { ...context, ...more };
@@ -121,7 +124,7 @@ export class ControlCalls {
   }
 
   /**
-   * Asks a majority to confirm that this manager still leads, before a refusal is returned.
+   * Asks a majority to confirm that this manager still leads. Called before refusing a request.
    * Refusals are not written to raft's log. Without this check, a deposed leader could refuse a
    * request based on stale state.
    * @throws FleetError unavailable

@@ -47,11 +47,11 @@ export interface ControlLoopOptions {
   readonly tracer?: Tracer | undefined;
 }
 
-/** Limit for the changes in one transaction; the same as in SwarmKit. */
+/** Maximum number of changes in one transaction; the same as in SwarmKit. */
 const MAX_CHANGES = 200;
 /**
- * After this time without work, the loop checks all keys again. So a missed change only causes a
- * delay.
+ * The loop rechecks all keys after it has been idle for this long, so a missed change is only
+ * delayed, not lost.
  */
 const FULL_PASS_MS = 60_000;
 /**
@@ -138,7 +138,7 @@ class ControlLoop {
     if (this.#dirty.size > before) this.#wake();
   }
 
-  /** Sleeps until a change, the next deadline or the next full check. */
+  /** Sleeps until the store changes, or until the next deadline or the next full check. */
   async #rest(): Promise<void> {
     const { clock, reconciler, store } = this.#options;
     const fullPassAt = clock.now() + FULL_PASS_MS;
@@ -171,7 +171,10 @@ class ControlLoop {
     return new Promise((resolve) => clock.after(this.#pace.pauseMs(clock.monotonic()), resolve));
   }
 
-  /** The keys that have changed or are due. A key still in its cooldown is scheduled for later. */
+  /**
+   * Returns the keys that have changed or are due. Keys that are still in their cooldown are
+   * deferred.
+   */
   #takeKeys(): string[] {
     const { clock } = this.#options;
     const [now, monotonic] = [clock.now(), clock.monotonic()];

@@ -32,7 +32,7 @@ export interface ControlLoopsOptions {
   readonly logger: Logger;
   readonly meter?: Meter | undefined;
   readonly tracer?: Tracer | undefined;
-  /** Digest of a root certificate, in the form that join tokens contain. */
+  /** Digest of a root certificate, in the format used in join tokens. */
   readonly caDigest: (caPem: string) => string;
   /** The issuer that appears in certificates signed by this root. */
   readonly caIssuer: (caPem: string) => Issuer;

@@ -33,7 +33,7 @@ import { isLostRace } from "./control_loop.ts";
 import { inParts } from "./in_parts.ts";
 import type { Writer } from "./writer.ts";
 
-/** Limit for the changes in one transaction; the same as in SwarmKit. */
+/** Maximum number of changes in one transaction; the same as in SwarmKit. */
 const MAX_CHANGES = 200;
 /**
  * After a check of all deadlines, the loop sleeps four times as long as the check took. Otherwise
@@ -52,8 +52,8 @@ export interface DispatcherOptions extends SessionOptions {
   readonly random: Random;
   readonly meter?: Meter | undefined;
   /**
-   * Whether the machine at an address responds, even if its agent does not run. Without this
-   * function, a lost agent counts as a lost machine.
+   * Whether the machine at an address responds, even if its agent does not run. If this function is
+   * absent, a machine is assumed to be down whenever its agent is lost.
    */
   readonly machineAnswers?: MachineAnswers;
 }
@@ -228,16 +228,16 @@ export class DispatcherServer implements LeaderWork {
     try {
       await writer.write((tx) => ensureIngress(tx, () => newId(random)), this.#group?.signal);
     } catch (error) {
-      // Not fatal: publishing the first port tries to create the network again, and reports the
-      // error to the user.
+      // Not fatal. When a service first publishes a port, creating the network is retried, and any
+      // error is then reported to the user.
       logger.log("warn", "no network for published ports yet", { error: messageOf(error) });
     }
   }
 
   /**
    * Commits the changes that `decide` returns. `decide` sees the newest state, including pending
-   * writes that are not committed yet. On committed state alone, it could wrongly find nothing to
-   * do just before a pending write takes effect.
+   * writes that are not committed yet. If it saw only committed state, it could conclude that there
+   * is nothing to do, although a pending write is about to change that.
    */
   async #commit(decide: (view: View) => readonly Change[]): Promise<void> {
     await this.#options.writer.write((tx) => {
@@ -273,7 +273,7 @@ export class DispatcherServer implements LeaderWork {
   }
 
   /**
-   * Commits the first `MAX_CHANGES` of the changes and returns true; the caller then decides again.
+   * Commits at most `MAX_CHANGES` changes and returns true; the caller then recomputes the rest.
    * Returns false when there are no changes.
    */
   async #commitSome(changes: readonly Change[], signal: AbortSignal): Promise<boolean> {
@@ -361,7 +361,7 @@ export class DispatcherServer implements LeaderWork {
         if (previous && previous.Status.State !== object.Status.State) this.#lookAtDeadlines();
         if (op === "remove" || object.Status.State === "down") this.#drains.gone(object.ID);
         // Other nodes need this node's address for network traffic. They also need its state,
-        // because the tasks of a node that is down do not serve.
+        // because the tasks of a node that is down must not get traffic.
         everyNetwork ||= previous?.Status.State !== object.Status.State ||
           previous.Status.Addr !== object.Status.Addr ||
           previous.Description?.Overlay?.Addr !== object.Description?.Overlay?.Addr;
@@ -392,8 +392,8 @@ export class DispatcherServer implements LeaderWork {
 }
 
 /**
- * Whether a task of a service still runs, but has to stop. This includes tasks that the constraint
- * enforcer rejected, which run until their node has stopped them.
+ * Whether a service's task is still running but has to stop. This includes tasks that the
+ * constraint enforcer rejected, which run until their node has stopped them.
  */
 function isDraining({ ServiceID, Status, DesiredState }: Task): boolean {
   const runs = Status.State === "running" ||

@@ -55,7 +55,10 @@ export class Drains {
     this.#waiting.delete(taskId);
   }
 
-  /** Notes that the node has been sent the current assignments; the last message was `sequence`. */
+  /**
+   * Records that the node has been sent the current assignments, in messages numbered up to
+   * `sequence`.
+   */
   told(nodeId: string, sequence: number): void {
     for (const { nodes } of this.#awaitingNode(nodeId)) {
       if (nodes.get(nodeId) === undefined) nodes.set(nodeId, sequence);
@@ -63,7 +66,7 @@ export class Drains {
     this.#advance(nodeId);
   }
 
-  /** Notes that the node's kernel has applied the messages up to `sequence`. */
+  /** Records that the node's kernel has applied the messages up to `sequence`. */
   applied(nodeId: string, sequence: number): void {
     this.#applied.set(nodeId, sequence);
     this.#advance(nodeId);

@@ -10,7 +10,10 @@ const NOW = Date.UTC(2026, 5, 1);
 const trust: Trust = { ...crypto, verify: crypto.verifyCertificate, equal: crypto.equalTexts };
 const root = trust.createRootCa(NOW - 300 * DAY);
 
-/** A node's request `daysAgo` days after its certificate expired, and the id of its key. */
+/**
+ * Builds a renewal request for a certificate that expired `daysAgo` days ago. Also returns the id
+ * of the node's key.
+ */
 function expired(daysAgo: number, options: { rootOf?: typeof root; clusterId?: string } = {}) {
   const { keyPem, csrPem } = trust.createKeyAndCsr();
   const { certPem, keyId } = trust.issue({

@@ -23,7 +23,7 @@ export interface ExternalSignRequest {
   readonly profile?: string;
 }
 
-/** CAs outside the cluster. Requests to them present this manager's certificate. */
+/** CAs outside the cluster. This manager authenticates to them with its own certificate. */
 export interface ExternalCa {
   /**
    * Asks the CAs one after the other and resolves to the first certificate, as PEM. The CAs'
@@ -50,9 +50,9 @@ export function trustFor({ RootCA }: Cluster, cas: readonly ExternalCaSpec[]): s
 }
 
 /**
- * Does the part of a root change that needs external CAs. Checks that a new external CA answers. If
- * only an external CA has the old root's key, asks this CA to sign the new root, and returns the
- * result.
+ * Performs the steps of a root CA rotation that involve external CAs. Checks that a new external CA
+ * answers. If only an external CA has the old root's key, asks this CA to sign the new root, and
+ * returns the result.
  * @throws FleetError invalid, out-of-sequence, unavailable
  */
 export async function prepareRootChange(

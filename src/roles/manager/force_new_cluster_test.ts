@@ -47,7 +47,8 @@ Deno.test("a forced new cluster has one member and keeps every entry, committed 
   const { snapshot, hardState, entries } = written[0]!;
   const index = captured.index + 4;
   deepStrictEqual(entries, []);
-  // A new term separates this history from what the other managers do in the old term.
+  // The new term keeps this log distinct from anything that the other managers write in the old
+  // term.
   deepStrictEqual(hardState, { term: 6, vote: "", commit: index });
   deepStrictEqual(snapshot!.meta, { index, term: 6, conf: { voters: ["m1"], learners: [] } });
   const store = new MemoryStore();

@@ -7,12 +7,12 @@ import type { Member, Membership } from "./membership.ts";
 export interface GroupView {
   /** Index of the last entry that this view includes. */
   readonly index: number;
-  /** Whether the manager leads, and so hears from all the others. */
+  /** Whether the manager is the leader. Only the leader gets messages from all other members. */
   readonly leading: boolean;
   readonly members: readonly Member[];
   /**
-   * Ids of nodes whose agent has no session, but which are not down yet. Only the leader knows
-   * them.
+   * Ids of nodes whose agent has no session, but which are not down yet. Only the leader has this
+   * information.
    */
   readonly silentNodes: readonly string[];
 }

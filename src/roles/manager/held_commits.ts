@@ -27,7 +27,7 @@ export class HeldCommits {
   #cancel: (() => void) | undefined;
   #heldSinceMs = 0;
 
-  /** `expectsEntry` tells whether another entry will follow at once. */
+  /** `expectsEntry` returns whether another entry is about to be proposed. */
   constructor(
     clock: Clock,
     send: (messages: readonly Message[]) => void,
@@ -39,8 +39,8 @@ export class HeldCommits {
   }
 
   /**
-   * Sends `messages`. Appends without entries wait, and are dropped when a newer append to the same
-   * member follows.
+   * Sends `messages`, but holds back appends that have no entries. A held append is dropped if a
+   * newer append is sent to the same member.
    */
   send(messages: readonly Message[]): void {
     const now: Message[] = [];

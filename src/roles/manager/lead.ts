@@ -12,9 +12,9 @@ export interface LeadOptions {
   readonly logger: Logger;
   /** Whether this manager still leads. */
   readonly leading: () => boolean;
-  /** Starts the leader's work. If one loop of the group fails, all of the work ends. */
+  /** Starts the leader's work. If any loop in the group fails, all loops are stopped. */
   readonly start: (group: Group) => LeaderWork;
-  /** Passes the lead to another manager, if one is reachable. */
+  /** Transfers leadership to another manager, if one is reachable. */
   readonly handOver: () => void;
 }
 
@@ -33,7 +33,9 @@ export class Lead {
     return this.#work;
   }
 
-  /** Starts the leader's work, unless it runs already or another manager leads by now. */
+  /**
+   * Starts the leader's work, unless it is already running or this manager is no longer the leader.
+   */
   begin(): void {
     if (this.#group || !this.#options.leading()) return;
     const group = new Group();

@@ -15,7 +15,7 @@ export interface LeaderCallsOptions {
   readonly clock: Clock;
   /** Returns `here` while this manager leads. */
   readonly leader: () => { readonly nodeId: string; readonly addr: string } | "here" | undefined;
-  /** The message for "no leader", which names the managers that cannot be reached. */
+  /** Builds the "no leader" error message, which lists the unreachable managers. */
   readonly noLeader: () => string;
 }
 
@@ -57,7 +57,8 @@ export class LeaderCalls {
       if (connection.lost || error === connection.caller.closed.reason) {
         throw unknownOutcome(LEADER_GONE, error);
       }
-      // If `signal` is aborted, the time limit was the caller's, and the leader is not at fault.
+      // Blame the leader only if `signal` is not aborted. Otherwise it was the caller's own
+      // timeout.
       if (kindOf(error) === "timeout" && !signal?.aborted) {
         throw unknownOutcome(LEADER_SILENT, error);
       }
@@ -66,9 +67,10 @@ export class LeaderCalls {
   }
 
   /**
-   * Called when the leader changes or becomes unknown. Fails the calls that still wait for the old
-   * leader, because a hung leader keeps its connections open. The calls fail at once if there is a
-   * new leader, otherwise after the time that an election may take.
+   * Called when the leader changes or becomes unknown. Fails the calls that are still waiting for
+   * the old leader. They would not fail by themselves, because a hung leader keeps its connections
+   * open. The calls fail at once if there is a new leader, otherwise after the time that an
+   * election may take.
    */
   leaderChanged(): void {
     this.#cancelWait();
@@ -96,7 +98,7 @@ export class LeaderCalls {
 
   /**
    * Returns the connection to the leader, opening it if needed. Concurrent callers share one
-   * connection, because a node accepts only a few.
+   * connection, because a node accepts only a few connections.
    */
   async #connect(
     leader: { nodeId: string; addr: string },

@@ -13,7 +13,10 @@ export interface LeaderWork {
   readonly images?: LeaderImages | undefined;
   /** Serves one agent's session until it ends. */
   serveSession(stream: RpcStream, context: RpcContext): Promise<void>;
-  /** Opens a stream for a request (an exchange) to a node, or to the node of a task. */
+  /**
+   * Opens a stream for an exchange (a request to a node). `message` names either the node or one of
+   * its tasks.
+   */
   openExchange(message: ExchangeMessage, signal: AbortSignal): Promise<BulkStream>;
   /** Serves the stream that a node opens for an exchange. */
   serveExchange(stream: RpcStream, context: RpcContext): Promise<void>;

@@ -25,7 +25,7 @@ const MAX_MEASURED = 32;
 /** Number of services that are measured at the same time. */
 const MAX_AT_ONCE = 4;
 const TIMEOUT_MS = 5_000;
-/** The limit for one container's statistics; they usually have a few thousand bytes. */
+/** Maximum size of one container's statistics, which are usually a few kilobytes. */
 const MAX_STATS_BYTES = 256 * 1024;
 
 export interface LoadScalerOptions {
@@ -57,7 +57,7 @@ export class LoadScaler {
   #counters = new Map<string, Counters>();
   /** Requests per second of each service. */
   #rates: ReadonlyMap<string, number> = new Map();
-  /** Numbers of replicas that earlier measurements called for, by service. */
+  /** The replica counts that earlier measurements recommended, by service. */
   readonly #wishes = new Map<string, Wish[]>();
 
   constructor(options: LoadScalerOptions) {
@@ -103,7 +103,7 @@ export class LoadScaler {
       task.Status.State === "running" && task.DesiredState === "running"
     ).sort((a, b) => a.ID < b.ID ? -1 : 1);
     const { uses: measured, problem } = await this.#measure(running, before, signal);
-    // Wait for the next measurement: it takes two to know the CPU use of a task.
+    // Wait for the next measurement: a task's CPU usage is computed from two samples.
     if (measured.length === 0 && problem === undefined && running.length > 0) return;
     const { uses, unrequested } = this.#withRequests(id, scaling, asMany(measured, running.length));
     const nowMs = clock.now();
@@ -219,7 +219,10 @@ function asMany(uses: readonly TaskUse[], running: number): readonly TaskUse[] {
   return Array.from({ length: count }, (_, i) => uses[i % uses.length]!);
 }
 
-/** The fields that are used here. They come from another node, so their types are not certain. */
+/**
+ * The fields of the engine's statistics that are used here. They come from another node, so their
+ * types must be checked.
+ */
 interface Stats {
   readonly read?: unknown;
   readonly cpu_stats?: { readonly cpu_usage?: { readonly total_usage?: unknown } };
@@ -232,7 +235,8 @@ interface Stats {
 const numberOf = (value: unknown) => Number.isFinite(value) ? value as number : 0;
 
 /**
- * Reads the engine's statistics. Memory is counted as `docker stats` does, without cached files.
+ * Reads the engine's statistics. As in `docker stats`, memory usage excludes the inactive file
+ * cache.
  */
 function countersOf(given: unknown): Counters {
   const { read, cpu_stats: cpu, memory_stats: memory } = (given ?? {}) as Stats;

@@ -57,7 +57,7 @@ async function scaledService(
     TaskTemplate: { ContainerSpec: { Image: "web:1" }, Resources },
   });
   await cluster.settleWithAgents();
-  /** Advances the clock with a measurement every ten seconds, and returns the service. */
+  /** Advances the clock by `seconds`, measuring every ten seconds. Returns the service. */
   const pass = async (seconds: number): Promise<Service> => {
     for (let left = seconds; left > 0; left -= 10) {
       await cluster.advance(10_000);
@@ -104,7 +104,7 @@ Deno.test("replicas follow a load that rises and falls, with one change per cool
 });
 
 Deno.test("a service gets no more replicas than the nodes have room for, and shows this reason", async () => {
-  // Each node has four CPUs, so it has room for only one replica that reserves three.
+  // Each node has four CPUs, so it has room for only one replica that reserves three CPUs.
   const { load, pass } = await scaledService({ Reservations: { NanoCPUs: 3e9 } });
   load.share = 3;
   const full = await pass(120);

@@ -1,13 +1,13 @@
-/** Shortest wait for more changes, because related changes arrive together. */
+/** Minimum time to wait for further changes to batch. Related changes tend to arrive together. */
 const MIN_GATHER_MS = 2;
 /**
- * Longest wait for more changes. Below this limit, the loop waits as long as its last pass took, so
- * that other loops get time to run.
+ * Maximum time to wait for further changes to batch. Up to this limit, the loop waits as long as
+ * its last pass took, so that other loops get time to run.
  */
 const MAX_GATHER_MS = 50;
 /**
- * When decisions take longer than `SHORT_MS`, the loop pauses for four times the excess. Small
- * clusters stay below `SHORT_MS`, even before the JIT has warmed up.
+ * If the decisions of a pass take longer than `SHORT_MS`, the loop pauses for four times the
+ * excess. Small clusters stay below `SHORT_MS`, even before the JIT has warmed up.
  */
 const REST_PER_DECISION = 4;
 const SHORT_MS = 20;

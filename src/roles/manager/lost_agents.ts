@@ -12,7 +12,7 @@ const ASK_EVERY_MS = 500;
 
 export interface LostAgentsOptions {
   readonly sessions: Sessions;
-  /** Without it no machine is probed. */
+  /** If undefined, no machine is probed. */
   readonly machineAnswers: MachineAnswers | undefined;
   readonly clock: Clock;
   readonly now: () => Now;
@@ -20,7 +20,7 @@ export interface LostAgentsOptions {
   readonly onAnswer: () => void;
 }
 
-/** Finds out whether a node without a session has lost only its agent or the whole machine. */
+/** When a node has no session, finds out whether only its agent is down or the whole machine is. */
 export class LostAgents {
   readonly #options: LostAgentsOptions;
 

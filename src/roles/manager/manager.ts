@@ -39,7 +39,7 @@ import { runRoleManager } from "./role_manager.ts";
 import { StoreMachine } from "./store_machine.ts";
 import { Writer } from "./writer.ts";
 
-/** How the transport passes events to raft. */
+/** The callbacks through which the transport delivers events to raft. */
 export interface RaftInbox {
   /** @throws FleetError forbidden when the sender is not a member */
   receive(message: Message): void;
@@ -86,8 +86,8 @@ export interface ManagerOptions {
   readonly joinedIndex: number;
   readonly tickMs: number;
   /**
-   * Starts all of the leader's work except the role manager. If one loop fails, all of the work
-   * ends.
+   * Starts all of the leader's work except the role manager. If any loop fails, all loops are
+   * stopped.
    */
   readonly startLeaderWork: (manager: Manager, group: Group) => LeaderWork;
   /**
@@ -104,10 +104,7 @@ export interface ManagerOptions {
 const READ_TIMEOUT_MS = 2_000;
 /** Pause before a new leader repeats its first read after a failure. */
 const FIRST_READ_RETRY_MS = 100;
-/**
- * Pause between two parts of a snapshot. Snapshots are not urgent, so they leave most of the time
- * to writes.
- */
+/** Pause between two parts of a snapshot. Snapshots are not urgent, so writes get priority. */
 const SNAPSHOT_PAUSE_MS = 10;
 /** How often raft's knowledge of the other members is saved. */
 const MEMORY_PERIOD_MS = 5_000;
@@ -271,8 +268,8 @@ export class Manager {
   }
 
   /**
-   * Runs one transaction as soon as this manager leads. Used right after a cluster was restored, or
-   * forced to continue with one manager.
+   * Waits until this manager is the leader, then runs one transaction. Used right after a cluster
+   * has been restored, or has been forced to continue with a single manager.
    */
   async reorganise(run: (tx: Transaction) => void): Promise<void> {
     await this.#untilLeading();
@@ -311,8 +308,8 @@ export class Manager {
   }
 
   /**
-   * Runs `keep`, which saves the record about the members' logs. Errors such as a full disk are
-   * only logged, because this manager also works without the record.
+   * Runs `keep`, which saves what is known of the other members' logs. Errors such as a full disk
+   * are only logged, because this manager also works without that information.
    */
   #keepQuietly(keep: () => void): void {
     try {
@@ -340,7 +337,7 @@ export class Manager {
   }
 
   /**
-   * The members as seen by this node. {@link groupView} tells more exactly which ones are
+   * The members as seen by this node. {@link groupView} is more accurate about which of them are
    * reachable.
    */
   members(): Member[] {
@@ -436,8 +433,8 @@ export class Manager {
       newId: () => newId(random),
       randomBytes: (n) => random.bytes(n),
       roots: trust,
-      // A getter, so that the list is only built on demand: few changes need it, and building it
-      // takes longer than a small change does.
+      // This is a getter so that the list is only built on demand. Few transactions need it, and
+      // building it takes longer than a whole small transaction.
       get managers() {
         return members();
       },
@@ -516,7 +513,7 @@ export class Manager {
 
   /**
    * Sets raft's election and heartbeat periods, in ticks, from the cluster's settings, so that all
-   * managers use the same periods. The length of a tick is an option of this node.
+   * managers use the same periods. The duration of a tick is configured per node.
    */
   #takeTiming(): void {
     const raft = clusterOf(this.store)?.Spec.Raft;

@@ -17,9 +17,9 @@ class Managers {
   readonly clock = new ManualClock();
   readonly all = new Map<string, Manager>();
   readonly away = new Set<string>();
-  /** Members that hang: although they are in `away`, their connections stay open. */
+  /** Members that hang: they are also in `away`, but their connections stay open. */
   readonly hung = new Set<string>();
-  /** Types of messages that are lost between all managers. */
+  /** Message types that are dropped, whichever managers they travel between. */
   readonly lost = new Set<Message["type"]>();
   readonly #inboxes = new Map<string, RaftInbox>();
 

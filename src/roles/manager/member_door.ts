@@ -8,13 +8,13 @@ import type { Address, Membership } from "./membership.ts";
 /** Timeout for connecting to a member. The same timeout then applies to the member's response. */
 const ASK_TIMEOUT_MS = 2_000;
 /**
- * Limit for unknown peers that are checked at the same time. Few managers are unknown to a member
- * at any time.
+ * Maximum number of concurrent membership checks of unknown peers. A small limit is enough, because
+ * a member normally knows almost all other managers.
  */
 const MAX_ASKING = 8;
 /**
- * Limit for unknown peers that another member has confirmed. Beyond the limit, the oldest
- * confirmation is forgotten, and that peer must be checked again.
+ * Maximum number of unknown peers that are remembered as confirmed by another member. Beyond the
+ * limit, the oldest confirmation is forgotten, and that peer must be checked again.
  */
 export const MAX_VOUCHED = 64;
 
@@ -28,12 +28,12 @@ export interface MemberDoorOptions {
 }
 
 /**
- * Accepts raft connections from members only. A manager's certificate is not enough, because a
- * demoted manager keeps it for a while, and a caller's own claims prove nothing.
+ * Accepts raft connections from members only. Having a manager certificate is not enough, because a
+ * demoted manager keeps its certificate for a while, and a caller's own claims prove nothing.
  *
  * If the local log is behind, an unknown peer may be a new member, or even the leader. A known
  * member with a longer log must then confirm the peer. The confirmation is valid until the local
- * log is as long as the confirming member's log was.
+ * log reaches the index at which it was given.
  */
 export class MemberDoor {
   readonly #options: MemberDoorOptions;
@@ -77,7 +77,9 @@ export class MemberDoor {
     this.assertMember(id);
   }
 
-  /** Notes that an unknown peer is confirmed. Beyond the limit, forgets the oldest confirmation. */
+  /**
+   * Records that an unknown peer is confirmed. Beyond the limit, forgets the oldest confirmation.
+   */
   #vouch(id: RaftId, index: number): void {
     this.#vouched.delete(id);
     this.#vouched.set(id, index);

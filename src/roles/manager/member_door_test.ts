@@ -12,11 +12,14 @@ import { RealManagers } from "../../../tests/support/real_managers.ts";
 import type { RealManager } from "../../../tests/support/real_managers.ts";
 
 const FORGED_TERM = 99;
-/** An index at which a peer claims to have joined. No log here reaches it. */
+/**
+ * The log index at which a peer claims to have joined. It is far beyond the end of any log in these
+ * tests.
+ */
 const CLAIM = 1e12;
 
 /**
- * The message with which `from` would try to take over `victim`: it claims the lead and makes
+ * The message with which `from` would try to take over `victim`: it claims leadership and makes
  * `from` a voter.
  */
 function forged(from: string, victim: RealManager): Append {
@@ -46,8 +49,8 @@ async function ending(stream: RpcStream): Promise<string> {
 }
 
 /**
- * Sends `victim` forged messages with the certificate of `as`. `victim` must refuse them, and keep
- * its term, leader, members and data.
+ * Connects to `victim` with the certificate of node `as`, and sends forged messages. `victim` must
+ * refuse them, and keep its term, leader, members and data.
  */
 async function attack(managers: RealManagers, victim: RealManager, as: string): Promise<void> {
   const caller = await managers.dial(victim.id, as);
@@ -131,7 +134,8 @@ Deno.test("a member that was away accepts a leader that was added in the meantim
   await eventually("it follows", () => away.manager.runner.leader === "m4", 60_000);
   await eventually("it knows", () => away.manager.confState().voters.includes("m4"), 60_000);
 
-  // The new member gets a list of managers without m4, which leads while the new member catches up.
+  // The new member's list of known managers omits m4, although m4 is the leader while the new
+  // member catches up.
   const joined = await add("m5");
   const knownManagers = joined.knownManagers.filter(({ nodeId }) => nodeId !== "m4");
   const fifth = await managers.start("m5", { ...joined, knownManagers });

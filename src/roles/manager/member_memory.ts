@@ -10,11 +10,11 @@ export interface Run {
   readonly joinedIndex: number;
   /** How many times a manager was started on this log. */
   readonly starts: number;
-  /** Random name of this start. */
+  /** A random id for this start of the process. */
   readonly name: string;
 }
 
-/** What a member saves about the others, in addition to raft's own state. */
+/** The data that a member saves about the other members, in addition to raft's own state. */
 export interface MemoryRecord {
   /** How many times a manager was started on this log. */
   readonly starts: number;
@@ -27,7 +27,7 @@ export interface MemoryRecord {
     readonly id: RaftId;
     /** The highest committed index that this peer is known to have on its disk. */
     readonly confirmed: number;
-    /** The peer's newest start seen so far. */
+    /** The latest incarnation of the peer that has been seen. */
     readonly run?: Run;
   }[];
 }
@@ -98,9 +98,9 @@ export class MemberMemory {
   }
 
   /**
-   * Checks the start that a connected member reports, and remembers it.
-   * @throws FleetError corrupt when a newer start of the member was seen, or another process with
-   * the same start count: the member runs on a copy of its data
+   * Validates and records the incarnation that a connected member reports.
+   * @throws FleetError corrupt if the member runs on a copy of its data: a newer incarnation has
+   * already been seen, or a different process with the same start count
    */
   admit(id: RaftId, run: Run): void {
     const known = this.#runs.get(id);
@@ -125,9 +125,9 @@ export class MemberMemory {
   }
 
   /**
-   * Copies the indexes that raft knows the other members have confirmed, and forgets the starts of
-   * removed members. A changed record is saved with the log's next write. As a fallback, the next
-   * call that finds no change saves it immediately.
+   * Records the index that each other member has confirmed, according to raft, and forgets the
+   * incarnations of removed members. If this changes the record, it is saved with the next log
+   * write. As a fallback, the next call that changes nothing saves it immediately.
    */
   note(remembered: readonly (readonly [RaftId, number])[], conf: ConfState): void {
     let changed = remembered.length !== this.#confirmed.size;
@@ -137,7 +137,7 @@ export class MemberMemory {
     const members = new Set([...conf.voters, ...conf.learners]);
     for (const id of [...this.#runs.keys()]) {
       // An empty member list only means that the membership is not known here yet, so keep all
-      // starts.
+      // recorded incarnations.
       if (members.size > 0 && !members.has(id)) changed = this.#runs.delete(id);
     }
     if (changed) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { MemberMemory } from "./member_memory.ts";
 import type { MemoryRecord } from "./member_memory.ts";
 
-/** A file; `written` is the content that a restart would find. */
+/** A fake disk. `written` is the record that would survive a restart. */
 class Disk {
   written: MemoryRecord | undefined;
   kept: MemoryRecord | undefined;

@@ -21,7 +21,7 @@ export interface Address {
 export interface Member extends Address {
   readonly reachable: boolean;
   readonly leader: boolean;
-  /** False while the member still catches up. */
+  /** False while the member is still catching up. */
   readonly voter: boolean;
 }
 
@@ -44,9 +44,9 @@ export interface MembershipOptions {
 export class Membership {
   conf: ConfState = { voters: [], learners: [] };
   readonly #options: MembershipOptions;
-  /** When the last message of each member arrived, in monotonic milliseconds. */
+  /** When the last message from each member arrived, in monotonic milliseconds. */
   readonly #heard = new Map<RaftId, number>();
-  /** Since when no leader is known, in monotonic milliseconds. */
+  /** The start of the current period without a known leader, in monotonic milliseconds. */
   #leaderlessSince: number | undefined;
 
   constructor(options: MembershipOptions) {
@@ -54,7 +54,7 @@ export class Membership {
     this.#leaderlessSince = options.clock.monotonic();
   }
 
-  /** Notes that a message of this member arrived. */
+  /** Records that a message from this member arrived. */
   noteHeard(id: RaftId): void {
     this.#heard.set(id, this.#options.clock.monotonic());
   }
@@ -93,7 +93,10 @@ export class Membership {
     }));
   }
 
-  /** Whether a voter has sent a message recently, as all voters do while there is no leader. */
+  /**
+   * Whether a voter has sent a message recently. While there is no leader, every running voter
+   * sends messages regularly.
+   */
   #hears(nodeId: string): boolean {
     const { clock, connected } = this.#options;
     const silentMs = clock.monotonic() - (this.#heard.get(nodeId) ?? -Infinity);
@@ -135,9 +138,8 @@ export class Membership {
   }
 
   /**
-   * Whether this member has not yet applied the entry that added it. Until then, its log may list
-   * members that have been removed since, so the managers that were known at the join are used
-   * instead.
+   * True until this member has applied the entry that added it. Until then, its log may list
+   * members that have since been removed, so `knownManagers` is used instead.
    */
   get #catchesUp(): boolean {
     return this.conf.voters.length === 0 ||

@@ -47,7 +47,7 @@ export interface RaftTransport {
   setPeers(peers: readonly { readonly nodeId: RaftId; readonly addr: string }[]): void;
 }
 
-/** The state that the log's entries change. */
+/** The state machine to which the log's entries are applied. */
 export interface StateMachine {
   /** Applies one committed entry's data; empty data only advances the index. */
   apply(index: number, data: Uint8Array): void;
@@ -58,14 +58,14 @@ export interface StateMachine {
 
 export interface RaftEvents {
   /**
-   * Called when another node leads, or when this node starts or stops leading. `leader` is "" when
-   * none is known.
+   * Called when another node becomes the leader, or when this node starts or stops leading.
+   * `leader` is "" when none is known.
    */
   onLeadership(leader: RaftId | "", leading: boolean): void;
   onMembers(conf: ConfState): void;
   /**
-   * Called when this member's log ends before `index`, although the member has confirmed it: the
-   * data is an outdated copy.
+   * Called when this member's log ends before `index`, although the member once confirmed that
+   * index. This means that its data is an outdated copy.
    */
   onRegression(index: number): void;
   /** The log can no longer be written or trusted. The owner must stop this manager. */
@@ -89,7 +89,7 @@ export interface RaftRunnerOptions {
   readonly meter?: Meter | undefined;
   /** Runs a function after the current burst of input, so that many steps share one fsync. */
   readonly defer: (fn: () => void) => void;
-  /** Whether another entry will be proposed at once. */
+  /** Whether another entry is about to be proposed. */
   readonly expectsEntry?: () => boolean;
   readonly tickMs: number;
   readonly snapshotInterval: () => number;
@@ -109,15 +109,16 @@ interface AppliedWaiter {
   readonly reject: (error: unknown) => void;
 }
 
-/** Limit for proposals in flight. */
+/** Maximum number of proposals in flight. */
 const MAX_PENDING = 4_096;
-/** How often a write is repeated while the disk is full. */
+/** Interval between retries of a write while the disk is full. */
 const DISK_RETRY_MS = 1_000;
-/** Limit for read requests in flight. */
+/** Maximum number of read requests in flight. */
 const MAX_READS = 4_096;
 /**
- * How long a read waits for missing entries after the leader's answer. It is longer than the wait
- * for the answer, because a manager that has just joined needs seconds for its first snapshot.
+ * How long a read waits for missing entries once the leader has responded. This is longer than the
+ * timeout for the response itself, because a manager that has just joined needs seconds to get its
+ * first snapshot.
  */
 const ENTRIES_TIMEOUT_MS = 10_000;
 
@@ -208,7 +209,10 @@ export class RaftRunner implements Proposer {
     this.#schedule();
   }
 
-  /** Notes that the connection to `id` ended. If `id` leads, an election may start early. */
+  /**
+   * Reports that the connection to `id` has closed. If `id` is the leader, an election may start
+   * early.
+   */
   peerClosed(id: RaftId): void {
     if (this.#stopped) return;
     this.#ticker.catchUp();
@@ -405,7 +409,7 @@ export class RaftRunner implements Proposer {
   /**
    * Writes a Ready to the disk. A full disk is not fatal: the transaction was rolled back as a
    * whole, so the same Ready is written again once there is room. Until then this member sends
-   * nothing. If it was leading other members, they elect a new leader.
+   * nothing. If it was the leader, the other members elect a new one.
    */
   #persist(ready: Ready): boolean {
     const { entries, hardState, snapshot, mustSync } = ready;
