@@ -180,8 +180,8 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
 }
 
 /**
- * Handles SIGHUP: reads the log level from the settings file, and all certificates from their
- * files.
+ * Handles SIGHUP: reloads the log level from the settings file, and reloads all certificates from
+ * disk.
  */
 async function reload(
   { settingsFile, logLevel }: AgentOptions,

@@ -1,6 +1,6 @@
 import type { BuildInfo } from "../../cli/environment.ts";
 
-/** Version of this source. Release tags have the same version. */
+/** The version of this source tree. The release tag must match it. */
 const VERSION = "0.1.0";
 /** A build can replace this placeholder with another version, to test upgrades. */
 const OTHER_VERSION = "__FLEET_VERSION__";

@@ -135,7 +135,7 @@ async function* chunks(): AsyncGenerator<Uint8Array> {
 
 /** Size limit of one read from standard input. */
 const CHUNK_BYTES = 64 * 1024;
-/** Longest line that is read for a prompt, in bytes. */
+/** Maximum length of the user's reply to a prompt, in bytes. */
 const MAX_LINE = 64 * 1024;
 
 function readLine({ prompt, hidden }: { prompt?: string; hidden?: boolean }): string | undefined {
@@ -216,7 +216,10 @@ async function runProgram(
   }
 }
 
-/** Lets the user edit `text` as file `name`, in a new folder that nobody else can read. */
+/**
+ * Opens `text` in the user's editor, as a file called `name` in a new folder that other users
+ * cannot read.
+ */
 async function edit(name: string, text: string): Promise<string> {
   const editor = Deno.env.get("VISUAL") || Deno.env.get("EDITOR") || "vi";
   const folder = await Deno.makeTempDir({ prefix: "fleet-edit-" });
@@ -240,8 +243,8 @@ async function edit(name: string, text: string): Promise<string> {
 }
 
 /**
- * Reads `install.sh`. A build has this file next to the program; otherwise, it is at the root of
- * the source.
+ * Reads `install.sh`. In a build, the file is next to the program. When fleet runs from source, it
+ * is in the repository root.
  */
 async function installScript(): Promise<Uint8Array> {
   const built = await Deno.readFile(new URL("./install.sh", import.meta.url)).catch(() =>

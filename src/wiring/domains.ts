@@ -21,14 +21,14 @@ export const domainTools: DomainTools = {
 };
 
 /**
- * Folder for a proxy task's files. The name is short, because the path of a Unix socket has at most
- * 107 bytes.
+ * Folder for a proxy task's files. The name is short, because the path of a Unix socket is limited
+ * to 107 bytes.
  */
 const FOLDER = "w";
 
 /**
- * Creates the adapter that configures the proxy's containers. `taskFolder` has a folder for each
- * task, named by the task's ID.
+ * Creates the adapter that configures the proxy's containers. `taskFolder` contains one subfolder
+ * per task, named after the task's ID.
  */
 export function proxyHost(engine: Engine, taskFolder: string): Haproxy {
   return new Haproxy({

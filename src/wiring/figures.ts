@@ -8,7 +8,7 @@ import type { Manager } from "../roles/manager/manager.ts";
 import type { FleetNode } from "../roles/node/fleet_node.ts";
 import type { Metrics } from "./metrics.ts";
 
-/** The metrics, if they are enabled; their code is loaded only then. */
+/** Creates the metrics if they are enabled. The metrics module is imported lazily. */
 export async function metricsOf(
   { metricsAddr }: AgentOptions,
   databases: Readonly<Record<string, string>>,

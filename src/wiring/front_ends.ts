@@ -15,7 +15,7 @@ import type { RunningUi } from "./ui.ts";
 
 export type Api = (user: string, person?: Person) => (request: Request) => Promise<Response>;
 
-/** Limit for users whose API handlers are cached. */
+/** Maximum number of users whose API handlers are cached. */
 const MAX_USERS = 64;
 
 /**
@@ -66,7 +66,7 @@ function measured(app: Handler, meter: Meter): Handler {
   };
 }
 
-/** Starts the dashboard if it is enabled; its code is loaded only then. */
+/** Starts the dashboard if it is enabled. The dashboard module is imported lazily. */
 export async function startUi(
   { uiAddr, uiCert, uiKey }: AgentOptions,
   backend: Backend,

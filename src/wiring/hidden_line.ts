@@ -5,8 +5,8 @@ const KILL = 0x15;
 const BACKSPACE = new Set([0x08, 0x7f]);
 
 /**
- * Adds a key to a line that is typed without echo. The terminal is in raw mode, so it leaves the
- * editing keys to the program.
+ * Applies a keystroke to a line that is being typed without echo. The terminal is in raw mode, so
+ * the program must handle editing keys such as backspace itself.
  */
 export function typeKey(line: number[], key: number): void {
   if (key === KILL) line.length = 0;

@@ -12,16 +12,18 @@ import type { NodeImages } from "../roles/images/node_images.ts";
 
 /** How often the node looks for unneeded images. */
 const CLEAN_EVERY_MS = 5 * 60_000;
-/** Delay of the cleanup after a disk was found full. */
+/** Delay between detecting a full disk and starting a cleanup. */
 const CLEAN_SOON_MS = 2_000;
 /** How often the node checks whether its data directory has less than {@link LAST_BYTES} free. */
 const WATCH_DISK_MS = 5_000;
 const LAST_BYTES = 16 * 1024 * 1024;
-/** Minimum age of files that are deleted: younger files may belong to a push that has not ended. */
+/**
+ * Files younger than this are not deleted, because they may belong to a push that is still running.
+ */
 const MIN_AGE_MS = 2 * 60 * 60_000;
 /**
- * The minimum age on a full disk, and for a cleanup that a user requests. A push that relies on a
- * file resets the file's age.
+ * Replaces `MIN_AGE_MS` when the disk is full or a user requests the cleanup. A push that relies on
+ * a file resets the file's age.
  */
 const PRUNE_AGE_MS = 10 * 60_000;
 const SWEEP_TIMEOUT_MS = 60_000;
@@ -85,8 +87,8 @@ export class ImageCleanup {
   }
 
   /**
-   * Deletes files that this node does not have to keep. Tells the leader which files are missing
-   * although the node should have them. Returns the freed bytes.
+   * Deletes files that this node does not have to keep. Also reports to the leader any files that
+   * the node should have but does not. Returns the freed bytes.
    */
   async #sweep(minAgeMs: number): Promise<number> {
     const signal = AbortSignal.timeout(SWEEP_TIMEOUT_MS);
@@ -98,8 +100,8 @@ export class ImageCleanup {
   }
 
   /**
-   * Starts cleanups while the agent's own disk is full. No pull fails then, because the agent
-   * rejects tasks that it cannot record.
+   * Triggers cleanups while the agent's own disk is full. A failed pull cannot trigger them in this
+   * case: the agent rejects tasks that it cannot write to disk, so it never gets as far as pulling.
    */
   async #watchDisk(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {

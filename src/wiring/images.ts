@@ -18,8 +18,8 @@ import { ImageCleanup } from "./image_cleanup.ts";
 import { ownCommand } from "./own_command.ts";
 
 /**
- * This node's part in storing the cluster's images: the files, the registry for the node's engine,
- * and the answers to the leader's requests.
+ * This node's side of the cluster's image store. Holds the image files, serves a registry to the
+ * node's engine, and answers the leader's requests.
  */
 export class OwnImages {
   readonly files: BlobStore;
@@ -58,7 +58,10 @@ export class OwnImages {
     await this.#local.close();
   }
 
-  /** The cluster's login for an image's registry. The cluster's own registry needs no login. */
+  /**
+   * Returns the login that the cluster has stored for an image's registry. The cluster's own
+   * registry needs no login.
+   */
   async login(image: string, signal: AbortSignal): ReturnType<NodeImages["login"]> {
     return clusterImage(image) ? undefined : await this.#cluster?.login(image, signal);
   }
@@ -72,21 +75,25 @@ export class OwnImages {
   }
 
   /**
-   * Makes the leader fetch an image from another registry, unless the cluster has the image.
+   * Makes the leader fetch an image from another registry, unless the cluster already has it.
    * Returns whether this node can get the image from the cluster.
    */
   async share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean> {
     return await this.#cluster?.share(image, auth, signal) ?? false;
   }
 
-  /** Why this node's registry does not run, for the node's description. */
+  /**
+   * If this node's registry is not running, returns the reason for inclusion in the node's
+   * description.
+   */
   support(): { readonly Problem?: string } {
     const problem = this.#registry?.problem;
     return problem === undefined ? {} : { Problem: problem };
   }
 
   /**
-   * Returns the answer to a request of the leader, or undefined if the request is not about images.
+   * Returns the answer to a request from the leader, or undefined if the request is not about
+   * images.
    */
   answer(path: string, query: URLSearchParams, signal: AbortSignal): HttpAnswer | undefined {
     switch (path) {

@@ -25,7 +25,7 @@ export async function wordsOf(lab: Lab, host: string, args: readonly string[]): 
  */
 const nothingYet = () => "";
 
-/** Makes one cluster of all hosts; the first `managers` of them become managers. */
+/** Joins all hosts into one cluster; the first `managers` of them become managers. */
 export async function formCluster(lab: Lab, managers: number): Promise<void> {
   const [first, ...others] = lab.hosts;
   await wordsOf(lab, first!.name, ["init", "--advertise-addr", first!.address]);
@@ -45,7 +45,8 @@ export async function formCluster(lab: Lab, managers: number): Promise<void> {
 }
 
 /**
- * Creates a service, kills a host and shows the result, with the commands that a user would type.
+ * Runs a demo that creates a service, kills a host and shows the result. Prints each command as a
+ * user would type it.
  */
 export async function showDemo(lab: Lab, say: (text: string) => void): Promise<void> {
   const show = async (...args: string[]) => {

@@ -66,7 +66,7 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
       local.memory.releaseSoon();
     },
     // Use `setImmediate`, because even a 0 ms timer takes 1 ms. Each write to the store is deferred
-    // three times, so timers would account for most of its latency.
+    // three times, so timers would dominate write latency.
     defer: (fn) => void setImmediate(fn),
     tickMs: options.raftTickMs,
     listenAddr: options.listenAddr,

@@ -21,7 +21,7 @@ import type { NodeParts } from "./node_parts.ts";
 /** Timeout for asking the engine which containers would lose their network if this node left. */
 const ENGINE_TIMEOUT_MS = 5_000;
 
-/** Starts the part of a cluster's node that runs tasks. */
+/** Starts the part of this node that runs tasks. */
 export async function startAgent(
   host: AgentHost,
   { options, engine, upgrader, answers, images, volumes, logger, local }: NodeParts,

@@ -49,7 +49,7 @@ interface Parts {
   readonly day: DayRecorder;
   readonly images: OwnImages;
   readonly volumes: OwnVolumes;
-  /** Links to this node's dashboard; undefined if the node serves none. */
+  /** Creates login links to this node's dashboard; undefined if the node serves no dashboard. */
   readonly uiLinks: () => UiLinks | undefined;
 }
 
@@ -162,8 +162,8 @@ async function answerOf(
 }
 
 /**
- * Creates a link to this node's dashboard for a user of another manager's dashboard. The link logs
- * the user in with the role that the request contains.
+ * Creates a login link to this node's dashboard, for a user who is logged in on another manager's
+ * dashboard. The link grants the role given in the request.
  * @throws FleetError unavailable
  */
 function dashboardLink(links: UiLinks | undefined, query: URLSearchParams): string {

@@ -41,7 +41,7 @@ export interface NodeParts {
   readonly local: Local;
 }
 
-/** How long the announcement of a restart or an absence may take. */
+/** Timeout for telling the managers that this node is restarting or going offline. */
 export const ANNOUNCE_TIMEOUT_MS = 1_000;
 
 export const raftPath = (dataDir: string) => `${dataDir}/raft.db`;

@@ -1,6 +1,6 @@
 /**
- * The command that starts this program again: the path of a built executable, or Deno with the npm
- * package or the source.
+ * Returns the command that launches another instance of this program. It is either the compiled
+ * executable, or Deno running the npm package or the source.
  */
 export function ownCommand(): { command: string; args: string[] } {
   const launcher = Deno.env.get("FLEET_EXECUTABLE");

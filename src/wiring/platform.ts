@@ -4,7 +4,7 @@ const NAMES: Readonly<Record<string, string>> = { darwin: "macOS", windows: "Win
 
 /**
  * Throws on any system except Linux, because agents and labs need features that only Linux has.
- * `what` names the refused part.
+ * `what` names the unsupported feature in the error message.
  * @throws FleetError unimplemented
  */
 export function requireLinux(what: string, os: string = Deno.build.os): void {

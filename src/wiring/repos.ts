@@ -13,7 +13,7 @@ import type { RepoJob, RepoTools } from "../roles/repos/tools.ts";
 
 type Api = (user: string) => (request: Request) => Promise<Response>;
 
-/** With more parallel deployments than this, each polls its tasks less often. */
+/** When more deployments than this run in parallel, each deployment polls its tasks less often. */
 const USUAL_DEPLOYMENTS = 4;
 const NO_CHANGE = /: no change$|: is not in the file and stays; /;
 const FAILURE = /: (failed|rolled back): |^ {4}task \S+: /;
@@ -207,8 +207,8 @@ export class OwnRepos implements RepoTools {
 }
 
 /**
- * Refuses services that mount files of the repository: only this manager has these files, and only
- * until the next commit. @throws FleetError invalid
+ * Refuses services that mount files from the repository. Those files exist only on this manager,
+ * and only until the next commit. @throws FleetError invalid
  */
 function refuseOwnFiles({ services }: StackPlan, root: string): void {
   for (const { name, spec } of services) {

@@ -38,7 +38,7 @@ export async function sshTunnel(
     try {
       Deno.removeSync(folder, { recursive: true });
     } catch {
-      // An earlier call has removed the folder.
+      // An earlier call has already removed the folder.
     }
   };
   // Also close on exit: `Deno.exit`, for example after a broken pipe, skips the caller's `close`.
@@ -108,7 +108,7 @@ export async function logIn(login: SshLogin): Promise<number> {
   }
 }
 
-/** Converts `user@machine:port` to arguments of ssh. */
+/** Converts `user@machine:port` to ssh arguments. */
 function target(destination: string): string[] {
   const [, host = destination, port] = /^(.*?)(?::(\d+))?$/.exec(destination) ?? [];
   return [...(port ? ["-p", port] : []), "--", host];

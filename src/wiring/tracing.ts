@@ -5,12 +5,12 @@ import type { Tracer } from "../base/tracer.ts";
 import type { Executor } from "../core/task/controller.ts";
 
 /**
- * Global property with the providers of the OpenTelemetry API package. Deno sets it when the
- * environment enables traces (`OTEL_DENO=true`).
+ * The global property in which the OpenTelemetry API package looks for its providers. Deno sets it
+ * when the environment enables traces (`OTEL_DENO=true`).
  */
 const REGISTERED = Symbol.for("opentelemetry.js.api.1");
 
-/** Returns a tracer if traces are enabled; its code is loaded only then. */
+/** Returns a tracer if tracing is enabled. The tracer module is imported lazily. */
 export async function tracerOf({ version }: BuildInfo): Promise<Tracer | undefined> {
   const { [REGISTERED]: found } = globalThis as { [REGISTERED]?: { trace?: unknown } };
   if (!found?.trace) return undefined;

@@ -10,8 +10,8 @@ const TYPES: Readonly<Record<string, string>> = {
 };
 
 /**
- * The dashboard's files by path. A build has them in the folder `ui` next to the program;
- * otherwise, they are in `dist/ui`.
+ * The dashboard's files by path. In a build, they are in the folder `ui` next to the program. When
+ * fleet runs from source, they are in `dist/ui`.
  * @throws FleetError unimplemented when there are none
  */
 export async function loadUiAssets(): Promise<ReadonlyMap<string, UiAsset>> {

@@ -14,7 +14,7 @@ import type { BackupRequest } from "../roles/volumes/backups.ts";
 
 const PROGRESS_MS = 1_000;
 
-/** The reason if this node cannot back up volumes. */
+/** Returns the reason why this node cannot back up volumes, if there is one. */
 export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
   const missing = missingOf(programsOf("agent")).filter(({ name }) => name === "restic");
   return missing.length === 0 ? {} : {
@@ -63,8 +63,8 @@ export class OwnBackups {
         return resultLines(() => backups.open(access, create, signal));
       case "backup-read":
         return resultLines(async () => {
-          // Refuse now if a container that the cluster cannot stop uses the data: otherwise tasks
-          // would be stopped for a backup that fails.
+          // Fail early if the data is in use by a container that the cluster cannot stop. Otherwise
+          // tasks would be stopped for a backup that is bound to fail.
           if (quiet === "unused") await this.#volumes.refuseStrangers(name, signal);
           return await backups.readAhead(backup, signal);
         });

@@ -40,7 +40,10 @@ export class OwnVolumes {
     await this.#volumes.close();
   }
 
-  /** Why this node cannot move, copy or back up volumes, for the node's description. */
+  /**
+   * Returns any reasons why this node cannot move, copy or back up volumes. They are included in
+   * the node's description.
+   */
   support(): VolumeSupport {
     const missing = missingOf(programsOf("agent")).filter(({ name }) => name === "rsync");
     const Problem = `rsync is not installed: ${installCommand(missing, machineFamily())}`;
@@ -48,7 +51,7 @@ export class OwnVolumes {
   }
 
   /**
-   * Returns the answer to a request of the leader, or undefined if the request is not about
+   * Returns the answer to a request from the leader, or undefined if the request is not about
    * volumes.
    */
   answer(path: string, query: URLSearchParams, signal: AbortSignal): HttpAnswer | undefined {

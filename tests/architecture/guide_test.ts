@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { fromRoot } from "../../scripts/run.ts";
 import { type Block, blocksOf, guidePages, hasLine, linesOf } from "../support/guide_blocks.ts";
 
-/** Limit for blocks that no test runs. The limit makes each new one a deliberate decision. */
+/** Maximum number of untested blocks. The cap makes adding another a deliberate decision. */
 const MAX_BY_HAND = 3;
 
 async function allBlocks(): Promise<Block[]> {

@@ -27,14 +27,16 @@ const OF_ITS_KIND = new Set(
 /** Programs that may be missing: their callers check this themselves. */
 const LOOKED_FOR = new Set(["wget", "node", "npm", "npx", "pristine.sh"]);
 /**
- * Looks like a program, but is a shell function shared by install.sh and the executable's header.
+ * This name looks like a program, but is a shell function that install.sh and the executable's
+ * header share.
  */
 const SHARED = "machine_trouble";
 
 /**
  * Programs whose names are only known at run time, as pairs of a file and the expression that
- * yields the name. Unless a comment says otherwise, each is either fleet or Deno itself, or a
- * parameter of a helper function whose callers are checked instead.
+ * yields the name. Unless a comment says otherwise, the expression either refers to fleet or Deno,
+ * or is a parameter of a helper function. In the latter case, the test checks the helper's callers
+ * instead.
  */
 const BY_NAME = new Map([
   ["scripts/compile.ts", "Deno.execPath()"],

@@ -23,7 +23,7 @@ const SYNCHRONOUS = [
  * not stop the heartbeats.
  */
 const MAY_BE_ASYNC = new Set(["src/core/store/codec.ts"]);
-/** Limit for the lines of a file: a longer one should be split by subject. */
+/** Maximum number of lines per file. A longer file should be split by subject. */
 const MAX_LINES = 600;
 
 async function matching(

@@ -1,17 +1,17 @@
-/** Builtins and words of the shell's grammar. */
+/** Shell builtins and reserved words. */
 const OWN = new Set(
   (": . [ [[ break cd compgen complete continue declare echo eval exit export false hash kill local printf pwd " +
     "read return set shift test times trap true type ulimit umask unset wait esac fi done in")
     .split(" "),
 );
-/** Words that can stand before a command on the same line. */
+/** Words that can precede a command on the same line. */
 const BEFORE = new Set(
   "! { } if then else elif while until do time exec command run run_quietly".split(" "),
 );
 
 /**
- * The programs that a shell script starts: the first word of each command, without builtins, the
- * script's own functions, and names that contain a variable.
+ * Returns the programs that a shell script starts, taken from the first word of each command.
+ * Excludes builtins, the script's own functions, and names that contain a variable.
  */
 export function shellCommands(script: string): Set<string> {
   const functions = new Set([...script.matchAll(/^\s*(\w+)\s*\(\)/gm)].map(([, name]) => name!));

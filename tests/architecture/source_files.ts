@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
-/** `path` inside the checkout as an absolute path. */
+/** Converts a path relative to the checkout into an absolute path. */
 export function fromRoot(path: string): string {
   return ROOT + path;
 }
@@ -29,7 +29,7 @@ export function codeOnly(text: string): string {
     .replace(/"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'/g, '""');
 }
 
-/** The files of the checkout that a file imports, each once. */
+/** Returns the project files that `file` imports, without duplicates. */
 export async function importedFiles(file: string): Promise<string[]> {
   const local = (await moduleImports(file)).filter((specifier) => specifier.startsWith("."));
   return [

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { fromRoot } from "./source_files.ts";
 
-/** Specifiers of a file's static imports and re-exports, without those of types. */
+/** Specifiers of a file's static imports and re-exports, excluding type-only ones. */
 async function loadedWith(file: string): Promise<string[]> {
   const code = await Deno.readTextFile(fromRoot(file));
   const imports = /^(?:import|export) (?!type )(?:[^"';]*? from )?"([^"]+)";$/gm;

@@ -7,7 +7,7 @@ const SERVICES = 1_000;
 const REPLICAS = 10;
 const REQUESTS = 100;
 const WARM_UP = 3;
-/** Services that are created at the same time. */
+/** Number of services that are created concurrently. */
 const IN_FLIGHT = 8;
 const ROUTES = ["/v1.41/services", "/v1.41/tasks", "/v1.41/nodes"];
 /** No node meets this constraint, so nothing runs, and both clusters hold 10,000 waiting tasks. */
@@ -115,8 +115,8 @@ async function fill(socket: string): Promise<void> {
   try {
     await Promise.all(Array.from({ length: IN_FLIGHT }, async () => {
       while (next < SERVICES) {
-        // No registry is needed: since API 1.30, the client looks up an image's digest in the
-        // registry, and the manager does not.
+        // No registry is needed: from API 1.30 on, image digests are resolved by the client, not by
+        // the manager.
         await call("/v1.41/services/create", service(next++));
       }
     }));
@@ -147,7 +147,7 @@ function service(n: number): unknown {
   };
 }
 
-/** Gets a list, and returns the size of the answer in bytes. */
+/** Requests a list route and returns the size of the response in bytes. */
 async function list(client: Deno.HttpClient, route: string): Promise<number> {
   const response = await fetch(`http://docker${route}`, { client } as RequestInit);
   if (!response.ok) throw new Error(`${route}: ${response.status}`);

@@ -3,10 +3,10 @@ import { BINARY, FleetLab } from "../support/fleet_lab.ts";
 import { median, printTable } from "./figures.ts";
 
 const ROUNDS = 30;
-/** Limit for all rounds together. */
+/** Timeout for all rounds together. */
 const TIMEOUT_MS = 280_000;
 
-/** The measured commands. Docker's client and fleet take turns, and ask the same agent. */
+/** The measured commands. Docker's client and fleet run alternately against the same agent. */
 const COMMANDS: readonly (readonly string[])[] = [
   [BINARY, "--version"],
   [BINARY, "--help"],

@@ -16,14 +16,14 @@ const NODES_PER_LOST_NODE = 20;
 /** A quarter of the services are updated; each updates a tenth of its tasks at a time. */
 const UPDATED_SERVICES = SERVICES / 4;
 const UPDATE_STEPS = 10;
-/** Limit for the nodes that are created in one log entry; more would not fit. */
+/** Maximum number of nodes created per log entry; more would not fit. */
 const NODES_PER_ENTRY = 1_000;
 const LIMIT_MS = 250_000;
 const LOOK_MS = 20;
 /** How long the idle cluster is measured: enough for two heartbeats of each agent. */
 const IDLE_MS = 10_000;
 
-/** The cost of one part of the measurement, for all managers, agents and stub engines together. */
+/** The cost of one benchmark phase, for all managers, agents and stub engines together. */
 export interface Cost {
   readonly name: string;
   readonly wallSeconds: number;
@@ -37,7 +37,7 @@ export interface Cost {
   readonly entries: number;
   /** Objects that these entries created, updated or removed. */
   readonly changes: number;
-  /** Heap in use after this part, without garbage. */
+  /** Heap in use after this phase, measured after garbage collection. */
   readonly heapMiB: number;
 }
 
@@ -95,7 +95,7 @@ async function measure(nodeCount: number, copies: number): Promise<ClusterCost> 
  */
 class Cluster {
   readonly managers: Managers;
-  /** The nodes that are lost. */
+  /** The nodes that fail when the loss of a rack is simulated. */
   readonly rack: readonly SimNode[];
   changes = 0;
   readonly #nodes: readonly SimNode[];
@@ -169,7 +169,7 @@ class Cluster {
     await this.managers.stop();
   }
 
-  /** Waits until `tally` counts all tasks of this many services. */
+  /** Waits until `tally` equals the total number of replicas in `services` services. */
   async #reaches(what: string, tally: Tally, services: number): Promise<void> {
     await until(what, () => tally.count === services * this.#replicas, LIMIT_MS, LOOK_MS);
   }
@@ -188,7 +188,7 @@ function runs({ Status, DesiredState }: Task): boolean {
   return Status.State === "running" && DesiredState === "running";
 }
 
-/** Keeps count of the tasks with a property, because counting all tasks again takes long. */
+/** Keeps a running count of the tasks that meet a condition, because recounting them is slow. */
 class Tally {
   count = 0;
   readonly #managers: Managers;

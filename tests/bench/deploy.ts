@@ -7,15 +7,15 @@ import { formSwarm, leaveSwarm } from "./swarm_peer.ts";
 const ROUNDS = 3;
 const SIZES = [30, 100];
 /**
- * Limit for parallel `docker run` commands on each host. It equals fleet's limit for starting
- * containers.
+ * Maximum number of concurrent `docker run` commands per host. It matches fleet's own limit on
+ * concurrent container starts.
  */
 const IN_FLIGHT = 4;
 const IMAGE = ["busybox:latest", "sleep", "100000"];
 
 /**
- * Measures the time until 30 or 100 containers run on three hosts: started with `docker run`, by
- * fleet and by Docker Swarm.
+ * Measures how long it takes to start 30 or 100 containers on three hosts. Compares plain
+ * `docker run`, fleet and Docker Swarm.
  */
 export async function run(): Promise<void> {
   const lab = await FleetLab.up("bench", 3);

@@ -76,7 +76,7 @@ async function questionsPerSecond(server: string, file: string): Promise<number>
   return rate;
 }
 
-/** Returns the time until each answer in milliseconds. */
+/** Returns the latency of each query, in milliseconds. */
 async function latencies(server: string): Promise<number[]> {
   const found: number[] = [];
   let next = 0;

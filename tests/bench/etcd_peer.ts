@@ -2,7 +2,7 @@ import { until } from "../../src/adapters/lab_hosts/process.ts";
 
 const PORTS = [23790, 23791, 23792];
 
-/** Three members of Debian's etcd on loopback, for comparison. */
+/** A three-member etcd cluster (Debian's build) on loopback, to compare fleet against. */
 export class EtcdPeer {
   /** The leader's URL, so that no member has to forward a write. */
   url = `http://127.0.0.1:${PORTS[0]}`;
@@ -15,8 +15,8 @@ export class EtcdPeer {
   }
 
   /**
-   * `tls` applies to the traffic between members, which is always encrypted in fleet; clients use
-   * HTTP.
+   * `tls` encrypts the traffic between members, as fleet always does. Clients use plain HTTP either
+   * way.
    */
   static async start({ tls }: { readonly tls: boolean }): Promise<EtcdPeer> {
     const folder = await Deno.makeTempDir();

@@ -5,7 +5,7 @@ export function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? sorted[half]! : (sorted[half - 1]! + sorted[half]!) / 2;
 }
 
-/** The smallest value that at least `share` (0 to 1) of the values do not exceed. */
+/** The nearest-rank percentile of `values`. `share` is a fraction from 0 to 1. */
 export function percentile(values: readonly number[], share: number): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.min(sorted.length - 1, Math.ceil(sorted.length * share) - 1)] ?? 0;
@@ -27,7 +27,7 @@ export async function timed(act: () => Promise<unknown>): Promise<number> {
 
 const TICKS_PER_SECOND = 100;
 
-/** User and system time of a process so far. */
+/** CPU time (user plus system) that a process has used so far, in seconds. */
 export function cpuSeconds(pid: number = Deno.pid): number {
   const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /, "").split(" ");
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;

@@ -2,13 +2,16 @@ import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../support/fleet_lab.ts";
 import { cpuSeconds, printTable } from "./figures.ts";
 
-/** How long to wait after a start or a join, so that the agent has released the memory it used. */
+/**
+ * How long to wait after a start or a join, so that the agent can release the memory that it needed
+ * for that step.
+ */
 const CALM_SECONDS = 60;
 const SECONDS = 60;
 
 /**
- * Measures memory and processor time of idle agents: the only manager, a worker, and an agent
- * outside any cluster; then the leader and a follower of three managers.
+ * Measures the memory and CPU time of idle agents. First measures a sole manager, a worker and an
+ * agent outside any cluster, then the leader and a follower in a three-manager cluster.
  */
 export async function run(): Promise<void> {
   const lab = await FleetLab.up("bench", 3);

@@ -10,13 +10,14 @@ export interface RaftTickerOptions {
   readonly clock: Clock;
   readonly node: Ticking;
   readonly tickMs: number;
-  /** Called after a timer has given the core its ticks. */
+  /** Called after the timer has fired and the due ticks have been delivered to the core. */
   readonly onTick: () => void;
 }
 
 /**
- * Delivers ticks to the raft core. A timer runs only for the next tick that has an effect. The
- * ticks before it are delivered together, when the timer fires or before the core's next input.
+ * Delivers ticks to the raft core. To avoid idle wake-ups, a timer is set only for the next tick
+ * that has an effect. Earlier ticks are delivered together, when the timer fires or before the
+ * core's next input.
  */
 export class RaftTicker {
   /** While false, ticks that fall due are dropped. */
@@ -48,7 +49,9 @@ export class RaftTicker {
     for (let left = Math.min(passed, idle); left > 0; left--) node.tick();
   }
 
-  /** Sets the timer for the next tick that has an effect. Call after the core's inputs. */
+  /**
+   * Sets the timer for the next tick that has an effect. Call this after passing input to the core.
+   */
   plan(): void {
     const { clock, node, tickMs } = this.#options;
     const at = this.#tickedAt + node.idleTicks() * tickMs;

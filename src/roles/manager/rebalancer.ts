@@ -23,7 +23,10 @@ const REQUEST_LIFE_MS = 60 * 60_000;
  * without an event.
  */
 const LOOK_AGAIN_MS = 5_000;
-/** Once this many requests are open, joining nodes add no more. A node has at most one request. */
+/**
+ * Once this many rebalance requests are open, no new request is created when a node joins. Each
+ * node has at most one open request.
+ */
 const MAX_REQUESTS = 1_000;
 
 const REQUESTS = "requests";

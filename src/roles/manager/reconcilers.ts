@@ -116,8 +116,8 @@ export function schedulerReconciler(): Reconciler {
 }
 
 /**
- * The warning that a network is nearly full is logged once, and is re-armed when the network's
- * usage drops below this fraction.
+ * A nearly full network causes only one warning. The warning can be logged again after the
+ * network's usage has dropped below this fraction.
  */
 const CALM_AT = 0.75;
 
@@ -172,7 +172,7 @@ const KEEP_UNUSED_MS = 20_000;
 
 /**
  * Removes old versions of secrets and configs that are no longer used. While there are no old
- * versions, changes of the store cause no checks.
+ * versions, store changes do not trigger this reconciler.
  */
 export function supersededReconciler(): Reconciler {
   const waiting = new Map<string, { kind: FileKind; id: string }>();
@@ -244,8 +244,8 @@ export function attachmentReconciler(): Reconciler {
 }
 
 /**
- * Completes a change of the root CA. After a cancelled change, replaces the certificates that the
- * new root has signed.
+ * Completes a rotation of the root CA. If the rotation was cancelled, replaces the certificates
+ * that the new root had already signed.
  */
 export function rootRotationReconciler(tools: RotationTools, logger: Logger): Reconciler {
   return {

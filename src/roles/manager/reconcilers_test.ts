@@ -41,7 +41,7 @@ Deno.test("one warning is logged when four fifths of a network's addresses are i
       })
     );
   [...reconciler.allKeys(store)];
-  // Five addresses besides the gateway's.
+  // The subnet has five usable addresses, not counting the gateway.
   write((tx) =>
     tx.create("network", {
       ID: "net",

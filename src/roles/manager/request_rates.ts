@@ -8,7 +8,8 @@ import { clusterOf } from "../../model/view.ts";
 const TIMEOUT_MS = 5_000;
 const MAX_ANSWER_BYTES = 1024 * 1024;
 /**
- * Limit for the proxies that are asked for their counters. The rates leave out any further proxies.
+ * Maximum number of proxies whose counters are fetched. Any further proxies are left out of the
+ * rates.
  */
 const MAX_ASKED = 100;
 
@@ -24,7 +25,7 @@ interface Counted {
   readonly totals: ReadonlyMap<string, number>;
 }
 
-/** Measures the requests to the services' domains, from the counters of all proxies. */
+/** Uses the counters of all proxies to measure the rate of HTTP requests to each service. */
 export class RequestRates {
   readonly #options: RequestRatesOptions;
   #before = new Map<string, Counted>();
@@ -62,7 +63,7 @@ export class RequestRates {
       const seconds = (counted.atMs - last.atMs) / 1_000;
       for (const [service, total] of counted.totals) {
         const earlier = last.totals.get(service) ?? 0;
-        // The counters start again with each reload of the proxy.
+        // The counters reset to zero whenever the proxy is reloaded.
         const more = total < earlier ? total : total - earlier;
         rates.set(service, (rates.get(service) ?? 0) + more / seconds);
       }

@@ -64,7 +64,8 @@ Deno.test("request rates are unknown while the proxy of a running node gives no 
   await clock.advance(10_000);
   Object.assign(totals, { n1: { web: 250 }, n2: { web: 1_600 } });
   assert.deepEqual(await look(), { web: 40 }, "each proxy's mean since its last answer");
-  // A node that is down gets no requests, so the rates do not need an answer of its proxy.
+  // A node that is down gets no requests, so the rates can be computed without a response from its
+  // proxy.
   cluster.setNodeState("n2", "down");
   totals["n2"] = undefined;
   await clock.advance(10_000);

@@ -91,7 +91,7 @@ function isBusy({ view, runner }: RoleManagerOptions): boolean {
   return false;
 }
 
-/** @throws the first problem, after the other nodes' roles have been settled */
+/** @throws the first error, but only after all remaining nodes have been processed */
 async function settleOnce(options: RoleManagerOptions): Promise<void> {
   const { view, runner } = options;
   const conf = runner.node.status().conf;

@@ -7,7 +7,10 @@ import { runRoleManager } from "./role_manager.ts";
 import type { RaftRunner } from "./raft_runner.ts";
 import type { Writer } from "./writer.ts";
 
-/** A leader `m1` of the managers in `voters`. Changes of membership take effect at once. */
+/**
+ * Sets up a cluster of the managers in `voters`, led by `m1`. Membership changes take effect at
+ * once.
+ */
 function setUp(voters: string[], options: { learners?: string[]; unreachable?: string[] } = {}) {
   const cluster = new TestCluster();
   const clock = new ManualClock();

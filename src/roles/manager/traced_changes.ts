@@ -7,8 +7,9 @@ import type { Change } from "../../model/view.ts";
 const MAX_TRACES = 16;
 
 /**
- * Calls `commit`, which stores the changes. If the changes start tasks of traced requests, each
- * request's trace gets a span named after the loop, from `beganMs` until the changes are stored.
+ * Calls `commit`, which stores the changes. If the changes start tasks for traced requests, adds a
+ * span to each request's trace. The span is named after `loop` and lasts from `beganMs` until the
+ * changes are stored.
  */
 export async function commitTraced(
   tracer: Tracer,
@@ -69,8 +70,8 @@ function startingTask(change: Change): Task[] {
 }
 
 /**
- * Whether the task belongs to a traced request, is wanted, and has not got beyond `assigned`. Later
- * changes of the task are not part of the request's trace.
+ * Whether the task belongs to a traced request, is meant to run, and has not progressed past
+ * `assigned`. Later changes of the task are not part of the request's trace.
  */
 function isStarting(task: Task): boolean {
   return task.Trace !== undefined && compareStates(task.Status.State, "assigned") <= 0 &&

@@ -8,8 +8,8 @@ import type { Change } from "../../model/view.ts";
 
 /**
  * Replicates `data` as one log entry. Resolves with the entry's index once the entry is committed
- * *and applied* here. Rejects with `unavailable`, for example when this node does not lead, or
- * loses the lead before the commit is known.
+ * *and applied* here. Rejects with `unavailable`, for example when this node is not the leader, or
+ * loses leadership before it learns of the commit.
  */
 export interface Proposer {
   propose(data: Uint8Array, signal?: AbortSignal): Promise<number>;
@@ -17,7 +17,8 @@ export interface Proposer {
 
 /**
  * Once a log entry has this many changes, no further writes are batched into it. This is twice
- * SwarmKit's limit of 200, because most changes come with a second one for the audit log.
+ * SwarmKit's limit of 200, because most changes also add a record to the audit log, which is a
+ * second change.
  */
 const MAX_CHANGES_PER_ENTRY = 400;
 /**
@@ -175,8 +176,8 @@ export class Writer {
   }
 
   /**
-   * Encodes the log entry. Writers that together are too large for one entry go back to the queue
-   * and get an entry each.
+   * Encodes the log entry. If the batch is too large for one entry, its writers are queued again,
+   * and each gets its own entry.
    */
   #encode(
     changes: readonly Change[],

@@ -32,7 +32,7 @@ const MAX_KEPT = 1_000;
 /** A manager's answer to a worker. */
 interface Answer {
   readonly found: FoundPerson | null;
-  /** Whether anybody has an account. */
+  /** Whether the cluster has any accounts. */
   readonly some: boolean;
 }
 
@@ -54,7 +54,7 @@ export class Accounts {
 
   /**
    * The account of a client; undefined if it has none.
-   * @throws FleetError unavailable when no manager can tell
+   * @throws FleetError unavailable when no manager can answer the lookup
    */
   async find(proof: Proof): Promise<FoundPerson | undefined> {
     const running = this.#running();
@@ -84,7 +84,9 @@ export class Accounts {
     }
   }
 
-  /** Call this after a change of accounts. `find` then no longer assumes that there are none. */
+  /**
+   * Call this after accounts have changed, so that `find` stops assuming that the cluster has none.
+   */
   begin(): void {
     if (this.#files.read(NO_ACCOUNTS) !== undefined) this.#files.remove(NO_ACCOUNTS);
   }
@@ -146,7 +148,9 @@ const answerTo = (view: View, proof: Proof, nowMs: number): Answer => ({
   some: view.count("user") > 0,
 });
 
-/** Registers the route on which workers ask the leader about clients of their API on TCP. */
+/**
+ * Registers the route that workers call on the leader to look up the account of a TCP API client.
+ */
 export function registerAccountRoute(
   table: RouteTable,
   manager: () => Manager,

@@ -7,7 +7,8 @@ import type { Interfaces } from "./ports.ts";
 export const DEFAULT_PORT = 2377;
 const DEFAULT_LISTEN = `0.0.0.0:${DEFAULT_PORT}`;
 /**
- * Interfaces of containers and virtual machines. A node does not choose its own address from them.
+ * Matches the network interfaces of containers and virtual machines. They are skipped when a node
+ * picks its own address.
  */
 const CONTAINER_INTERFACE = /^(docker\d+|docker_gwbridge|br-[0-9a-f]{12}|veth|fl-|cni|virbr)/;
 
@@ -163,8 +164,8 @@ export function foundersAddresses(
 
 /**
  * The addresses of a manager after `--force-new-cluster`: its previous addresses, unless the
- * request overrides them. A data path address that was equal to the advertised address follows it
- * when it changes.
+ * request overrides them. If the data path address was the same as the advertised address, the two
+ * change together.
  * @throws FleetError invalid
  */
 export function recoveredAddresses(
@@ -176,7 +177,7 @@ export function recoveredAddresses(
   },
   interfaces: Interfaces,
 ) {
-  // Docker's client always sends its default, so the default means that the user gave no address.
+  // Docker's client sends the default address if the user gave none, so treat the default as unset.
   const listenAddr = request.ListenAddr && request.ListenAddr !== DEFAULT_LISTEN
     ? resolveListenAddress(request.ListenAddr, interfaces)
     : before.listenAddr;

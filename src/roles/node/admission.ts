@@ -22,7 +22,7 @@ export function refusal(
 export function assertManager(manager: Manager, peer: Peer): void {
   if (peer.role !== "manager") throw new FleetError("forbidden", "only managers may do this");
   const node = manager.store.get("node", peer.nodeId);
-  // Check the wanted role, too: a newly promoted node may have its certificate before this
+  // Also check the desired role: a newly promoted node may have its certificate before this
   // manager's store shows the new role.
   if (node?.Role === "worker" && node.Spec.Role === "worker") {
     throw new FleetError("forbidden", `node ${peer.nodeId} is no longer a manager`);

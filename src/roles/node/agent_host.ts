@@ -10,8 +10,8 @@ import type { Running } from "./running.ts";
 import { tlsInfo } from "./trust_root.ts";
 
 /**
- * Connects the agent with its node: tells the agent about the node, and applies what the managers
- * report in a session.
+ * Connects the agent to its node. Gives the agent information about the node, and updates the node
+ * with the information that the managers send during a session.
  */
 export function agentHost(options: FleetNodeOptions, running: Running): AgentHost {
   const { trust, clock, files, logger } = options;

@@ -12,7 +12,9 @@ import type { Manager } from "../manager/manager.ts";
 import { callLeader } from "./leader_dial.ts";
 import type { Running } from "./running.ts";
 
-/** How long an attachment may wait for an address and for the network on its node. */
+/**
+ * How long an attachment may wait to get an address and for the network to be set up on its node.
+ */
 const READY_TIMEOUT_MS = 30_000;
 /** How long a container that is already attached may wait for an address when it starts. */
 const START_TIMEOUT_MS = 5_000;
@@ -22,12 +24,12 @@ const START_TIMEOUT_MS = 5_000;
  */
 const FULL_TIMEOUT_MS = 2_000;
 /**
- * How much longer than the leader a worker waits, so that it gets the leader's error instead of a
- * timeout.
+ * Extra time that a worker adds to the leader's timeout, so that the worker receives the leader's
+ * error instead of timing out first.
  */
 const ANSWER_MARGIN_MS = 5_000;
 
-/** The request to attach a container outside any service to a network of the cluster. */
+/** A request to attach a standalone container (not part of a service) to a cluster network. */
 const AttachRequest = obj({
   networkId: str,
   aliases: list(str),
@@ -49,7 +51,7 @@ const ReleaseRequest = obj({
 });
 type ReleaseRequest = Infer<typeof ReleaseRequest>;
 
-/** A container that is about to start or has started, named by its id or its attachments' ids. */
+/** Identifies a starting or started container, by container id or by its attachments' ids. */
 const StartedRequest = obj({ containerId: opt(str), taskIds: list(str) });
 type StartedRequest = Infer<typeof StartedRequest>;
 
@@ -58,8 +60,8 @@ const StoppedRequest = obj({ taskId: str, keepAddress: bool });
 type StoppedRequest = Infer<typeof StoppedRequest>;
 
 /**
- * A container's attachment to a network. `gateway` is the node's address on the network, where the
- * name server answers.
+ * A container's attachment to a network. `gateway` is the node's address on the network, which is
+ * also the address of the name server.
  */
 export interface Place {
   readonly taskId: string;
@@ -94,7 +96,7 @@ export class Attachments {
     this.#running = running;
   }
 
-  /** Finds a network by name or id. A worker gets only attachable networks. */
+  /** Finds a network by name or id. On a worker, only attachable networks are found. */
   async find(reference: string): Promise<FoundNetwork | undefined> {
     const { manager } = this.#running();
     if (!manager) {
@@ -125,8 +127,8 @@ export class Attachments {
   }
 
   /**
-   * Reports that a container starts or has started. Other containers can find it by name again, and
-   * it gets an address on each of its networks.
+   * Reports that a container is starting or has started. Other containers can find it by name
+   * again, and it gets an address on each of its networks.
    * @throws FleetError unavailable: no manager can be reached; conflict: a network has no free
    * address
    */
@@ -164,8 +166,8 @@ function foundNetwork({ ID, Spec }: Network): FoundNetwork {
 }
 
 /**
- * Registers the routes through which {@link Attachments} works on nodes without a manager. The
- * caller's certificate determines the node.
+ * Registers the routes that {@link Attachments} calls from worker nodes. The calling node is
+ * identified by its certificate.
  */
 export function registerAttachmentRoutes(table: RouteTable, manager: () => Manager): void {
   const callerOf = ({ peer }: RpcContext) => {

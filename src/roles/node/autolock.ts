@@ -7,14 +7,14 @@ import type { Manager } from "../manager/manager.ts";
 import type { KeyLock } from "./ports.ts";
 import { NOT_A_MANAGER } from "./sentences.ts";
 
-/** How often to try again to encrypt the keys, for example while the disk is full. */
+/** Delay before retrying after the keys could not be encrypted, for example on a full disk. */
 const RETRY_MS = 30_000;
 
 /**
  * Keeps this manager's key files encrypted (sealed) with the cluster's unlock key, or unencrypted
- * if there is none. After each new unlock key, `onSealed` must also replace the keys themselves: an
- * old copy of the data directory may contain them unencrypted, or encrypted with the old unlock
- * key.
+ * if the cluster has no unlock key. Whenever the unlock key changes, `onSealed` must also replace
+ * the manager's own keys: an old copy of the data directory may contain them unencrypted, or
+ * encrypted with the old unlock key.
  */
 export function followUnlockKey(
   manager: Manager,

@@ -89,7 +89,7 @@ export function readBackup(content: Uint8Array): Backup {
   return { head, snapshot, index, tables };
 }
 
-/** The facts that help a user to judge a backup before restoring it. */
+/** Summarises a backup, so that a user can check it before restoring it. */
 export function backupFacts({ head, index, tables }: Backup): BackupFacts {
   const names = (table: "service" | "secret" | "config" | "network") => tables[table].length;
   return {
@@ -132,8 +132,8 @@ export function restoredCredentials(
 }
 
 /**
- * The identity of the backup's manager on this machine. If this machine has the manager's old
- * address, the workers reconnect by themselves.
+ * Builds the identity with which the backed-up manager runs on this machine. If this machine has
+ * the manager's old address, the workers reconnect by themselves.
  * @throws FleetError invalid
  */
 export function restoredIdentity(
@@ -151,7 +151,7 @@ export function restoredIdentity(
   };
 }
 
-/** Starts a log with the backup's state and one member. */
+/** Initialises a raft log with the backup's snapshot and this manager as the only member. */
 export function fillRestoredLog(log: RaftLog, { head, index, snapshot }: Backup): void {
   const term = head.term + 1;
   const conf = { voters: [head.identity.nodeId], learners: [] };
@@ -163,7 +163,8 @@ export function fillRestoredLog(log: RaftLog, { head, index, snapshot }: Backup)
 }
 
 /**
- * The first change in a cluster that continues with one manager: all other managers become workers.
+ * The first write to the store when a cluster continues with a single manager. Demotes all other
+ * managers to workers.
  */
 export function beginAgain(tx: Transaction, { nodeId, advertiseAddr }: Identity): void {
   dropOtherManagers(tx, nodeId);
@@ -174,8 +175,9 @@ export function beginAgain(tx: Transaction, { nodeId, advertiseAddr }: Identity)
 }
 
 /**
- * The first change in a restored cluster. Makes all other managers workers, and adapts the
- * certificates, volumes and scheduled runs that may have changed since the backup.
+ * The first write to the store of a restored cluster. Demotes all other managers to workers, and
+ * updates the records of certificates, volumes and scheduled runs that may have changed since the
+ * backup.
  */
 export function beginRestored(
   tx: Transaction,

@@ -4,7 +4,7 @@ import type { RaftLog } from "../manager/raft_runner.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
 import type { Running } from "./running.ts";
 
-/** Creates a node's manager on an open log. The manager is not started yet. */
+/** Creates a node's manager from an already opened raft log, but does not start it. */
 export function createManager(
   options: FleetNodeOptions,
   running: Running,

@@ -173,8 +173,8 @@ export class FleetNode implements Backend {
   }
 
   /**
-   * Waits until the node is ready, because scripts for Docker label the node or replace the
-   * `ingress` network as soon as `init` or `join` has returned. Stops waiting after
+   * Waits until the node is ready, because scripts written for Docker often label the node or
+   * replace the `ingress` network as soon as `init` or `join` has returned. Stops waiting after
    * {@link REGISTER_MS}: the node is a member even if it is not ready yet.
    */
   async #registered(): Promise<void> {
@@ -185,8 +185,8 @@ export class FleetNode implements Backend {
   }
 
   /**
-   * Makes this node the only manager of a cluster. `fill` writes the start of the log, and `write`
-   * the first change of the store.
+   * Makes this node the only manager of a cluster. `fill` initialises the raft log, and `write`
+   * makes the first change to the store.
    */
   async #found(
     identity: Identity,
@@ -239,9 +239,9 @@ export class FleetNode implements Backend {
   }
 
   /**
-   * Makes a cluster with one manager from this manager's data, even if the manager could not start.
-   * Services, tokens and CA are kept. If the log cannot be rewritten, the manager continues as
-   * before, or starts as soon as it can.
+   * Uses this manager's data to create a single-manager cluster, even if the manager failed to
+   * start. Services, tokens and CA are kept. If the log cannot be rewritten, the manager continues
+   * as before, or starts as soon as it can.
    */
   async #forceNewCluster(request: InitRequest): Promise<string> {
     return await this.#life.exclusively(async () => {
@@ -260,7 +260,7 @@ export class FleetNode implements Backend {
         failures.push(error)
       );
       if (failures.length > 0) throw failures[0];
-      // Change nothing, only wait until this manager leads and accepts requests.
+      // An empty write, used to wait until this manager is the leader and accepts requests.
       await this.#life.running!.manager!.reorganise(() => {});
       return nodeId;
     });
@@ -409,8 +409,8 @@ export class FleetNode implements Backend {
   exchange(...[request, signal]: Parameters<Backend["exchange"]>): ReturnType<Backend["exchange"]> {
     const { clock, random } = this.#options;
     return openExchange(request, {
-      // Look up the manager and the connections each time: they can have changed when an exchange
-      // is resumed.
+      // Look up the manager and the connections each time: they may have changed by the time an
+      // exchange is resumed.
       open: async (message, opening) =>
         await openThroughLeader(this.#manager(), this.#member().bulk, message, opening),
       clock,
@@ -423,8 +423,8 @@ export class FleetNode implements Backend {
   }
 
   async findPerson(proof: Proof): Promise<FoundPerson | undefined> {
-    // "inactive" is not enough: a member that has not started yet is also inactive. Only a node
-    // outside any cluster has no identity file.
+    // The state "inactive" does not prove that the node is outside a cluster: a member that has not
+    // started yet is inactive too. So also check that there is no identity file.
     const isOutside = this.localState().state === "inactive" &&
       this.#options.files.read(IDENTITY) === undefined;
     return isOutside ? undefined : await this.#accounts.find(proof);

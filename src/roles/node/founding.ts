@@ -15,12 +15,15 @@ import type { Identity } from "./identity.ts";
 import type { Trust } from "./ports.ts";
 
 const DATA_PATH_PORTS = { from: 1024, to: 49_151 } as const;
-/** Longest prefix of a subnet: a network with fewer than 8 addresses is too small for a service. */
+/**
+ * Maximum prefix length of a subnet: a network with fewer than 8 addresses is too small for a
+ * service.
+ */
 const LONGEST_SUBNET = 29;
 
 /**
- * Checks a new cluster's network settings with Docker's rules and messages. Also refuses addresses
- * that containers cannot have.
+ * Validates a new cluster's network settings, using Docker's rules and error messages. Also rejects
+ * addresses that cannot be assigned to containers.
  * @throws FleetError invalid
  */
 export function checkNetworking(
@@ -59,8 +62,8 @@ export function checkNetworking(
 }
 
 /**
- * Creates everything that a new cluster starts with: root, first certificate, ids and join tokens.
- * Stores nothing.
+ * Creates everything that a new cluster starts with: root CA, first certificate, ids and join
+ * tokens. Stores nothing.
  */
 export function foundCluster(options: {
   readonly request: InitRequest;

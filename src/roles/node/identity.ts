@@ -16,7 +16,7 @@ export interface Identity {
    * votes nor leads until its log has reached this index.
    */
   readonly joinedIndex?: number;
-  /** The managers that this node last heard of. */
+  /** The most recent list of managers that this node has received. */
   readonly managers: readonly { readonly nodeId: string; readonly addr: string }[];
 }
 
@@ -35,7 +35,7 @@ const WAY_OUT = "restore it, or run fleet leave --force and join again";
 
 /**
  * Loads the stored identity, and completes an interrupted change of the certificate. Returns
- * undefined if none of the files exist, because the node is then in no cluster.
+ * undefined if none of the files exist, which means that the node is not in a cluster.
  * @throws FleetError corrupt (a file is missing or damaged), forbidden (the key file is readable by
  * others)
  */
@@ -105,8 +105,8 @@ export function saveIdentity(files: StateFiles, identity: Identity): void {
 }
 
 /**
- * Writes the files that changed. The order ensures that the key has a matching certificate after a
- * crash at any point.
+ * Writes the files that changed. They are written in an order that leaves the key with a matching
+ * certificate, even if the process crashes midway.
  */
 export function saveCredentials(files: StateFiles, credentials: TlsCredentials): void {
   if (files.read(FILES.caPem) !== credentials.caPem) files.write(FILES.caPem, credentials.caPem);

@@ -3,7 +3,7 @@ import { forgetIdentity, loadIdentity, saveCredentials, saveIdentity } from "./i
 import type { Identity } from "./identity.ts";
 import type { StateFiles } from "./ports.ts";
 
-/** Files in memory, on a machine that loses power after `writes` changes. */
+/** An in-memory disk that simulates a power failure after `writes` writes or removals. */
 function disk() {
   const texts = new Map<string, string>();
   const state = { writes: Infinity };

@@ -6,7 +6,7 @@ import type { IssueReply } from "../manager/certificate_authority.ts";
 
 /**
  * Errors caused by the requesting node. Other errors, such as a missing leader, do not count
- * against its address.
+ * towards the rate limit of the node's address.
  */
 const REFUSALS = new Set(["unauthorized", "invalid", "forbidden", "conflict"]);
 
@@ -26,7 +26,7 @@ export class JoinDoor {
 
   /**
    * Runs `ask` unless the address has to wait.
-   * @throws FleetError unavailable, with the time to wait, or an error of `ask`
+   * @throws FleetError unavailable, with the time to wait; also rethrows errors from `ask`
    */
   async pass(
     remoteAddress: string,

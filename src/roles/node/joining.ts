@@ -14,8 +14,8 @@ export interface Joined {
 }
 
 /**
- * Largest accepted clock difference. New certificates are back-dated by the same time, so that they
- * are valid on a node whose clock is behind.
+ * Largest accepted clock difference. New certificates are back-dated by the same amount, so that
+ * they are valid on a node whose clock is behind.
  */
 const MAX_CLOCK_SKEW_MS = 60 * 60 * 1000;
 

@@ -21,7 +21,7 @@ import type { Running } from "./running.ts";
  * the managers block them.
  */
 const OPEN = "node.retired";
-/** Limit for the certificates in the file. Only a change of the unlock key adds one. */
+/** Maximum number of certificates in the file. One is added only when the unlock key changes. */
 const MAX_OPEN = 8;
 const RETRY_MS = 30_000;
 
@@ -51,7 +51,7 @@ export class KeyRetirement {
   }
 
   /**
-   * Takes the next step of a replacement, if one is under way. Call it at the start, and after each
+   * Takes the next step of a replacement, if one is under way. Call it at startup and after each
    * change of the certificate.
    */
   goOn(): void {
@@ -75,7 +75,7 @@ export class KeyRetirement {
       }
       logger.log("info", "keys that were stored unsealed are refused from now on");
     } catch (error) {
-      // Log each reason only once, because with a leader of an older version every retry fails.
+      // Log each reason only once: if the leader runs an older version, every retry fails.
       const said = messageOf(error);
       if (said !== this.#said) {
         logger.log("warn", "a key that was stored unsealed is not refused yet; trying again", {
@@ -104,7 +104,7 @@ function readOpen(files: StateFiles): readonly string[] {
     const open = JSON.parse(files.read(OPEN) ?? "[]") as unknown;
     return Array.isArray(open) ? open.filter((item) => typeof item === "string") : [];
   } catch {
-    // The file only lists remaining work, so a damaged one counts as empty.
+    // The file is only a to-do list, so treat a damaged file as empty.
     return [];
   }
 }
@@ -167,16 +167,16 @@ export function retiredKey(
   if (!blocked || Object.keys(blocked).length === 0) return undefined;
   const { nodeId, keyId, notBeforeMs } = trust.inspect(certPem);
   const { CertificatesFrom: from, CertificateKeys: known } = view.get("node", nodeId) ?? {};
-  // Skip the date check for the node's newest keys, because their certificates may have been issued
-  // by leaders whose clocks differ.
+  // Skip the date check for the node's newest keys. Their certificates may have been issued by
+  // different leaders with skewed clocks, so the dates are not comparable.
   const isOld = from !== undefined && notBeforeMs < wholeSeconds(from) && !known?.includes(keyId);
   if (blocked[keyId] === undefined && !isOld) return undefined;
   return `the key of this certificate of node ${nodeId} was replaced when its manager was locked`;
 }
 
 /**
- * Returns the check for both incoming and outgoing connections. The check returns a reason to
- * refuse a node that was removed or whose key was retired.
+ * Returns a function that checks the peer of an incoming or outgoing connection. If the peer was
+ * removed or its key was retired, the function returns a reason to refuse it.
  */
 export function refuseOf(running: Running, trust: Pick<Trust, "inspect">) {
   return (peer: Peer, certPem?: string): string | undefined =>

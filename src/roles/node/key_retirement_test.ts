@@ -116,7 +116,7 @@ async function leader() {
   const JoinTokens = { Worker: "w", Manager: "m" };
   tx.create("cluster", { ID: CLUSTER, Spec: {}, RootCA: { CACert: ca.pem, JoinTokens } });
   tx.create("node", { ID: "mgr2", Spec: {}, Role: "manager", Status: { State: "ready" } });
-  /** Issues a certificate `daysAgo` days ago, valid for 30 days. */
+  /** Issues a certificate that is back-dated by `daysAgo` days and valid for 30 days. */
   const renew = (daysAgo: number) => {
     const { keyPem, csrPem } = crypto.createKeyAndCsr();
     const issued = crypto.issue({
@@ -309,7 +309,7 @@ const filesOf = (files: Map<string, string>) => ({
   remove: (name: string) => void files.delete(name),
 });
 
-/** A manager whose calls of the leader fail while `reachable` is false. */
+/** A manager whose calls to the leader fail while `reachable` is false. */
 function manager() {
   const clock = new ManualClock();
   const files = new Map<string, string>();

@@ -3,9 +3,9 @@ import type { RpcCaller, RpcDialer } from "../../model/rpc.ts";
 
 /**
  * Connects to the leader, after asking the manager at `address` for the leader's address.
- * `timeoutMs` limits each step. If another manager leads, `onLeader` is called with its address
- * before the connection is opened.
- * @throws FleetError when one of the two managers does not answer or cannot be trusted
+ * `timeoutMs` limits each step. If the leader is a different manager, `onLeader` is called with the
+ * leader's address before the connection is opened.
+ * @throws FleetError when the first manager or the leader does not answer or cannot be trusted
  */
 export async function dialLeader(
   dialer: RpcDialer,

@@ -3,7 +3,10 @@ import { FleetError } from "../../base/errors.ts";
 import type { RpcCaller, RpcDialer } from "../../model/rpc.ts";
 import { callLeader } from "./leader_dial.ts";
 
-/** Managers by address: the leader `m1`, and others that refuse connections with an error. */
+/**
+ * A fake dialer. It reaches the leader `m1`; dialling an address in `refusals` fails with the error
+ * given there.
+ */
 function dialer(refusals: Record<string, FleetError>, answer: () => Promise<unknown>): RpcDialer {
   const caller = {
     call: (route: string) =>

@@ -12,8 +12,9 @@ import type { Running } from "./running.ts";
 import { heardManagersState } from "./local_state.ts";
 
 /**
- * Refuses `leave` on a node that does not run as a member. A node that is locked or failed to start
- * is still a member, and can leave only with `--force`. The message for a locked node is Docker's.
+ * Refuses `leave` on a node that is not running as a cluster member. A node that is locked or
+ * failed to start is still a member, and can leave only with `--force`. The message for a locked
+ * node is Docker's.
  */
 export function refuseLeaveOutside(
   why: { readonly locked: boolean; readonly error: string },
@@ -58,7 +59,7 @@ export async function refuseLeave(manager: Manager, lost = ""): Promise<never> {
   );
 }
 
-/** Limit for the containers that the message names. */
+/** Maximum number of containers listed in the message. */
 const MAX_NAMED = 5;
 
 /**
@@ -89,7 +90,7 @@ export async function checkLeave(manager: Manager | undefined, lost: string): Pr
   );
 }
 
-/** Time limit for telling the managers that this node leaves. */
+/** Timeout for notifying the managers that this node is leaving. */
 const LEAVE_TIMEOUT_MS = 3_000;
 
 /** Removes this manager from the consensus group, if other managers can be reached. */

@@ -29,8 +29,8 @@ export function managersState(manager: Manager): ManagerState {
 }
 
 /**
- * The managers as the leader sees them, because only the leader hears from all of them. Without a
- * leader, the managers as this manager sees them.
+ * Returns the leader's view of the managers, because only the leader is in contact with all of
+ * them. Falls back to this manager's own view if there is no leader.
  * @throws the signal's reason
  */
 export async function heardManagersState(

@@ -72,8 +72,8 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
     return await door.pass(context.remoteAddress, renew, "an expired certificate was renewed");
   });
 
-  // Followers pass on certificate requests with this route. `nodeId` comes from the node's
-  // certificate, which the follower has checked.
+  // Followers use this route to forward certificate requests to the leader. `nodeId` comes from the
+  // node's certificate, which the follower has checked.
   table.route("ca.issueFor", rolesOf("ca.issueFor"), (body, context) => {
     assertManager(manager(), context.peer);
     const { request, nodeId } = (body ?? {}) as { request: IssueRequest; nodeId?: string };
@@ -141,8 +141,8 @@ function registerLeaveRoute(table: RouteTable, manager: () => Manager): void {
 }
 
 /**
- * Adds a node with a manager certificate as a learner. The role manager makes it a voter once it
- * has caught up.
+ * Adds the calling node, which holds a manager certificate, to raft as a learner. The role manager
+ * makes it a voter once it has caught up.
  */
 async function joinRaft(manager: Manager, body: unknown, context: RpcContext): Promise<unknown> {
   const { addr } = (body ?? {}) as { addr?: unknown };
@@ -180,8 +180,8 @@ async function joinRaft(manager: Manager, body: unknown, context: RpcContext): P
 }
 
 /**
- * Marks a node as left. Its host name becomes free for the next machine that uses it, usually the
- * node's own machine.
+ * Records that a node has left. This frees its host name for reuse, usually by the same machine
+ * when it rejoins.
  */
 async function releaseName(manager: Manager, nodeId: string): Promise<void> {
   if (!manager.runner.leading) throw new FleetError("unavailable", "this manager does not lead");

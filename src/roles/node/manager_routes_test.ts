@@ -79,6 +79,6 @@ Deno.test("a node that leaves stays listed as down, unless it leaves because its
     assert.equal(await leave(`${role}1`, { Description: { Hostname: "h1" } }), "down");
     assert.equal(await leave(`${role}2`, {}), undefined);
   }
-  // The certificates of the removed nodes open no connection any more.
+  // The certificates of the removed nodes can no longer be used to connect.
   assert.deepEqual(Object.keys(clusterOf(tx)?.BlockedNodes ?? {}), ["worker2", "manager2"]);
 });

@@ -37,7 +37,7 @@ export class MemberLife {
   readonly #watchers = new Set<(changes: readonly Applied[]) => void>();
   #running: Running | undefined;
   #changing = false;
-  /** Why this node does not run although it is a member. */
+  /** The reason why this node is not running, even though it is a cluster member. */
   #error = "";
   #cancelStart: () => void = () => {};
 
@@ -65,8 +65,8 @@ export class MemberLife {
 
   /**
    * Resumes the stored membership, if any. A failure is logged and shown in the node's state. The
-   * start is then repeated, unless the data cannot be trusted. The API stays up, so that an
-   * administrator can investigate and leave the cluster.
+   * start is then retried, unless the stored data cannot be trusted. The API stays up, so that an
+   * administrator can investigate and make the node leave the cluster.
    */
   async start(): Promise<void> {
     if (this.#running || this.#changing) return;
@@ -240,9 +240,10 @@ export class MemberLife {
   };
 
   /**
-   * Handles a manager that cannot continue. A restart does not help if the data cannot be trusted:
-   * the node goes out of service and reports the reason, so that an administrator can investigate
-   * and leave the cluster. For other errors a restart may help, so the process ends.
+   * Handles a fatal error of the manager. If the stored data is corrupt, a restart would not help,
+   * so the node goes out of service and reports the reason. An administrator can then investigate
+   * and make the node leave the cluster. For any other error a restart may help, so the process
+   * exits.
    */
   #onFailure(running: Running, error: unknown): void {
     if (kindOf(error) !== "corrupt") return this.#options.onFatal(error);

@@ -26,7 +26,7 @@ export interface AgentHost {
   readonly apiPort: number;
   readonly dialer: RpcDialer;
   readonly bulk: BulkStreams;
-  /** Addresses to try for a session, in this order. */
+  /** Manager addresses to try when opening a session, in order of preference. */
   managers(): readonly string[];
   /** Called when a session reports the managers and this node's role. */
   onSession(session: {
@@ -53,7 +53,7 @@ export interface FleetNodeOptions {
    */
   readonly rotateDataKey: () => Promise<void>;
   readonly trust: Trust;
-  /** CAs outside the cluster. Requests to them present the given certificate. */
+  /** Creates a client for external CAs, which authenticates with the given credentials. */
   readonly externalCa: (credentials: () => TlsCredentials) => ExternalCa;
   readonly archive: Archive;
   /** Answers requests about this node itself. */
@@ -65,7 +65,7 @@ export interface FleetNodeOptions {
   readonly logger: Logger;
   readonly meter?: Meter | undefined;
   readonly tracer?: Tracer | undefined;
-  /** Called with each new manager, for example when this node is promoted. */
+  /** Called whenever this node creates a `Manager`, for example after a promotion. */
   readonly onManager?: (manager: Manager) => void;
   readonly defer: (fn: () => void) => void;
   readonly tickMs: number;
@@ -81,7 +81,10 @@ export interface FleetNodeOptions {
   readonly registerTransport: (table: RouteTable) => void;
   readonly startLeaderWork: (manager: Manager, group: Group) => LeaderWork;
   readonly startAgent: (host: AgentHost) => Promise<RunningAgent>;
-  /** @throws FleetError unavailable when the engine does not answer or has its own swarm mode on */
+  /**
+   * @throws FleetError unavailable when the engine does not respond, or when Docker's own swarm
+   * mode is active
+   */
   readonly checkEngine: () => Promise<void>;
   /**
    * Called when the node cannot continue, for example because of a failing disk. The process should

@@ -11,8 +11,8 @@ import type {
 /** Interfaces to the node's environment; `src/wiring/node.ts` passes in the adapters. */
 
 /**
- * Encrypts this node's keys with the cluster's unlock key. After a restart, they are locked until
- * `unlock` is called.
+ * Encrypts this node's keys with the cluster's unlock key. After a restart, the keys stay locked
+ * until `unlock` is called.
  */
 export interface KeyLock {
   readonly locked: boolean;
@@ -32,7 +32,7 @@ export interface StateFiles {
   remove(name: string): void;
 }
 
-/** Certificates: structures, keys and signatures. Input and output are PEM texts. */
+/** Operations on certificates, keys and signatures. Inputs and outputs are PEM strings. */
 export interface Trust {
   createRootCa(nowMs: number): { certPem: string; keyPem: string };
   /** @throws FleetError invalid, with the violated rule */
@@ -52,7 +52,7 @@ export interface Trust {
   /** Creates a CSR for an existing CA, so that another CA can sign it too. */
   createCaCsr(caPem: string, caKeyPem: string): string;
   /**
-   * Returns the id of a request's key, after checking that the sender holds the key.
+   * Returns the id of the key in a CSR, after checking that the sender holds the key.
    * @throws FleetError invalid
    */
   requestKeyId(csrPem: string): string;
@@ -77,7 +77,7 @@ export interface Trust {
   };
   /**
    * @throws FleetError unauthorized unless `rootPem` signed the certificate and it is valid now, or
-   * expired no longer than `graceMs` ago
+   * expired at most `graceMs` ago
    */
   verify(certPem: string, rootPem: string, nowMs: number, graceMs?: number): CertificateFacts;
   inspect(certPem: string): CertificateFacts;
@@ -124,8 +124,8 @@ export interface NodeNetwork {
     clusterId: string;
     register: (table: RouteTable) => void;
     /**
-     * Returns a reason to refuse the peer, or undefined. Called with the certificate at the
-     * handshake, and without it for every stream.
+     * Returns a reason to refuse the peer, or undefined. Called once at the handshake, with
+     * `certPem`, and again for every stream, without `certPem`.
      */
     refuse: (peer: Peer, certPem?: string) => string | undefined;
   }): Promise<RpcListener>;
@@ -135,7 +135,9 @@ export interface NodeNetwork {
     /** Returns a reason not to trust the manager that answers, or undefined. */
     refuse: (peer: Peer, certPem?: string) => string | undefined,
   ): RpcDialer;
-  /** Connects without a certificate. `unverified` is only for fetching the root. */
+  /**
+   * Connects without a certificate. `unverified` may only be used to fetch the root certificate.
+   */
   dialAnonymously(address: string, caPem: string | "unverified"): Promise<RpcCaller>;
 }
 

@@ -10,7 +10,7 @@ import { Renewal } from "./renewal.ts";
 import type { Running } from "./running.ts";
 import { followTrustRoot } from "./trust_root.ts";
 
-/** Prepares a member of a cluster without starting anything. */
+/** Builds the `Running` state of a cluster member, without starting anything. */
 export function prepareRunning(
   options: FleetNodeOptions,
   identity: Identity,
@@ -66,7 +66,7 @@ export function prepareRunning(
   return running;
 }
 
-/** Trusts the roots that the last session reported. */
+/** Updates the trusted root certificates to those reported in the latest session. */
 export function followToldRoot(options: FleetNodeOptions, running: Running): void {
   const { trust, clock, logger, files } = options;
   followTrustRoot(running.toldTrustRoot, running.credentials, {

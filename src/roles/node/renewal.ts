@@ -22,8 +22,8 @@ import type { NodeNetwork, Trust } from "./ports.ts";
 const LOOK_EVERY_MS = 3_600_000;
 
 /**
- * When all nodes must renew, their requests are spread over this time, so that the leader can sign
- * one after the other.
+ * When all nodes must renew, their requests are spread over this interval, so that the leader does
+ * not have to sign them all at once.
  */
 const SOON_MS = 1_000;
 
@@ -43,7 +43,7 @@ export interface RenewalOptions {
   readonly onRenewed: (credentials: TlsCredentials, role: Role) => Promise<void>;
 }
 
-/** Renews this node's certificate in time. Open connections are not affected. */
+/** Renews this node's certificate before it expires. Open connections are not affected. */
 export class Renewal {
   readonly #options: RenewalOptions;
   #cancel: () => void = () => {};

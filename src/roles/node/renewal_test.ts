@@ -20,7 +20,10 @@ interface Call {
   readonly anonymous: boolean;
 }
 
-/** A clock whose date can change while timers run on, as after a correction by NTP or a sleep. */
+/**
+ * A clock whose wall time can jump without affecting timers, as it does after an NTP correction or
+ * a suspend.
+ */
 class JumpingClock extends ManualClock {
   aheadMs = 0;
 

@@ -13,7 +13,7 @@ import type { Running } from "./running.ts";
 
 export type StartManager = (running: Running, log: RaftLog & MemoryRecordStorage) => void;
 
-/** Asks the leader to take this node into the consensus group, then starts the manager. */
+/** Asks the leader to add this node to the consensus group, then starts the manager. */
 export async function becomeManager(
   options: FleetNodeOptions,
   running: Running,

@@ -12,8 +12,8 @@ import type { Renewal } from "./renewal.ts";
 /** The parts of the running agent that its node uses. */
 export interface RunningAgent {
   /**
-   * Resolves with the first session: from then on the managers know the node's name and consider it
-   * ready.
+   * Resolves once the first session is established. From then on the managers know the node's name
+   * and consider it ready.
    */
   readonly registered?: Promise<void>;
   /**
@@ -50,7 +50,10 @@ export interface Running {
   toldTrustRoot: string | undefined;
 }
 
-/** Addresses to try for a session: the leader's, the other managers', then the stored ones. */
+/**
+ * Manager addresses to try when opening a session: first the leader, then the other managers, then
+ * the addresses stored on disk.
+ */
 export function managerAddresses(running: Running): string[] {
   const own = running.manager?.members().toSorted((a, b) => Number(b.leader) - Number(a.leader)) ??
     [];

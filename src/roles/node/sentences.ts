@@ -1,4 +1,4 @@
-/** Why a node refuses requests about the cluster, in the words that Docker's clients recognise. */
+/** Error messages for refused cluster requests, worded so that Docker's clients recognise them. */
 export const NOT_A_MANAGER =
   'This node is not a swarm manager. Use "docker swarm init" or "docker swarm join" to connect this node to swarm and try again.';
 export const WORKER =

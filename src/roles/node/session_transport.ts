@@ -9,7 +9,7 @@ export interface OpenSession {
   send(message: FromAgent): Promise<void>;
   readonly messages: AsyncIterable<FromDispatcher>;
   /**
-   * Opens the stream on which this node answers a request of the leader, for example for a task's
+   * Opens the stream on which this node answers a request from the leader, for example for a task's
    * logs.
    * @throws FleetError when the leader cannot be reached
    */
@@ -17,7 +17,7 @@ export interface OpenSession {
   close(): void;
 }
 
-/** Time limit for each step on the way to the leader, before the next manager is tried. */
+/** Timeout for each step of connecting to the leader. On a timeout, the next manager is tried. */
 const DIAL_TIMEOUT_MS = 3_000;
 
 /** Opens sessions with the leader, after asking any manager for the leader's address. */

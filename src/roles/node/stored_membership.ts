@@ -13,7 +13,7 @@ export function notStarted(error: string): FleetError {
   );
 }
 
-/** @throws FleetError unavailable, with the problem and the way out */
+/** @throws FleetError unavailable, with a message that explains the problem and how to fix it */
 export function storedMembership(
   { files, trust }: { readonly files: StateFiles; readonly trust: Trust },
 ): Stored {

@@ -7,9 +7,9 @@ import type { HeldCredentials } from "./identity.ts";
 import type { Trust } from "./ports.ts";
 
 /**
- * Trusts the roots that the cluster reported, from the next handshake on; open connections are not
- * affected. If the node's own certificate is not valid under the new roots, the change waits for a
- * renewal: otherwise the node would lock itself out.
+ * Switches to the root certificates that the cluster reported. They apply from the next handshake;
+ * open connections are not affected. If the node's own certificate is not valid under the new
+ * roots, the change waits for a renewal: otherwise the node would lock itself out.
  */
 export function followTrustRoot(
   told: string | undefined,

@@ -15,7 +15,7 @@ export function startRepos(group: Group, options: LeaderReposOptions): void {
   const followers = new Map<string, Follower>();
   const tidy = () => {
     tools.keepOnly([...store.all("repo")].map(({ ID }) => ID)).catch(() => {
-      // Remaining files only take space, and the next leader tries again.
+      // Ignore the error: leftover files only waste disk space, and the next leader tries again.
     });
   };
   const follow = () => {
@@ -45,7 +45,9 @@ export function startRepos(group: Group, options: LeaderReposOptions): void {
   follow();
 }
 
-/** Checks one repository regularly, and at once when the store contains a new request for it. */
+/**
+ * Polls one repository. Also checks it immediately when a new request for it appears in the store.
+ */
 class Follower {
   /** Whether the cluster changed since the stacks were compared with their files. */
   isTouched = true;
@@ -53,7 +55,7 @@ class Follower {
   readonly #options: LeaderReposOptions;
   readonly #stopped = new AbortController();
   readonly #ended = Promise.withResolvers<void>();
-  /** The request that was stored when the last check began. */
+  /** The id of the request that was pending in the store when the last check began. */
   #heard: string | undefined;
   #wake = () => {};
   #round: RepoRound | undefined;
@@ -68,7 +70,7 @@ class Follower {
     await this.#ended.promise;
   }
 
-  /** Checks the repository at once if `wish`, the id of a request in the store, is new. */
+  /** Checks the repository immediately if `wish` is a request id that has not been seen yet. */
   hear(wish: string | undefined): void {
     if (wish !== undefined && wish !== this.#heard) this.#wake();
   }
@@ -169,7 +171,7 @@ class Follower {
     return true;
   }
 
-  /** Records which stacks users have changed or removed in the cluster. */
+  /** Records which stacks were changed or removed directly in the cluster by a user. */
   async #compare(
     repo: Repo,
     { commit, found, problem }: RepoRound,

@@ -48,8 +48,8 @@ async function world(spec: Partial<RepoSpec> = {}) {
     down: false,
     slow: Promise.resolve(),
     /**
-     * By stack, a function that runs before the changes are listed. It can delay the list or make
-     * it fail.
+     * Hooks by stack name. A hook runs before the stack's changes are listed, and can delay the
+     * listing or make it fail.
      */
     plans: new Map<string, () => Promise<void>>(),
   };
@@ -57,8 +57,8 @@ async function world(spec: Partial<RepoSpec> = {}) {
   /** Commit statuses that the leader has reported to the Git server. */
   const reports: string[] = [];
   /**
-   * By stack, how its deployment ends: with a problem, or with undefined for success. A stack
-   * without an entry succeeds at once.
+   * Deployment results by stack name: an error message, or undefined for success. A stack without
+   * an entry succeeds at once.
    */
   const results = new Map<string, () => Promise<string | undefined>>();
   const tools: RepoTools = {

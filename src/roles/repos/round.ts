@@ -7,8 +7,8 @@ import { foreignService, isRunning, passes } from "./tools.ts";
 import type { CommitResult, LeaderReposOptions, RepoJob } from "./tools.ts";
 
 /**
- * Limit for stacks that are changed at the same time. Stacks that only wait for their tasks do not
- * count.
+ * Maximum number of stacks that are updated concurrently. The limit excludes stacks that are only
+ * waiting for their tasks.
  */
 const MAX_AT_ONCE = 4;
 
@@ -25,7 +25,7 @@ export class RepoRound {
   readonly commit: string;
   /** ID of the newest request, from a user or a webhook, that this round handles. */
   wish: string | undefined;
-  /** The stacks whose changes in this commit a person has approved. */
+  /** The stacks for which a user has approved this commit's changes. */
   readonly approved: ReadonlySet<string>;
   found: readonly FoundStack[] = [];
   isOver = false;

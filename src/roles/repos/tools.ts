@@ -15,8 +15,8 @@ export interface RepoJob {
   readonly stack: FoundStack;
   readonly prune: boolean;
   /**
-   * Whether to look up the digests of all images in their registries, and not only of images that
-   * the file changes.
+   * If true, the digests of all images are looked up in their registries. Otherwise, only images
+   * that have changed in the compose file are looked up.
    */
   readonly all: boolean;
   /**
@@ -41,7 +41,7 @@ export interface RepoTools {
     access: RepoAccess,
     signal: AbortSignal,
   ): Promise<{ readonly commit: string; readonly hostKeys?: string }>;
-  /** Gets the files of a commit, and finds its stacks. @throws FleetError */
+  /** Checks out a commit and finds the stacks in it. @throws FleetError */
   checkout(
     access: RepoAccess,
     repo: string,
@@ -62,7 +62,7 @@ export interface RepoTools {
   deploy(job: RepoJob, enough: AbortSignal, changed: () => void): Promise<string | undefined>;
   /** Removes a stack that was deleted from the repository. @throws FleetError */
   removeStack(job: Pick<RepoJob, "repo" | "commit" | "leading">, stack: string): Promise<void>;
-  /** Reports the result of a commit to the repository's server. @throws FleetError */
+  /** Reports the deployment result to the Git server as a commit status. @throws FleetError */
   report(repo: Repo, access: RepoAccess, commit: string, result: CommitResult): Promise<void>;
   /** Removes the local files of all repositories that are not in `ids`. */
   keepOnly(ids: readonly string[]): Promise<void>;
@@ -89,7 +89,7 @@ export const passes = (error: unknown): boolean =>
 const servicesOf = (store: MemoryStore, stack: string): Service[] =>
   [...store.all("service")].filter(({ Spec }) => Spec.Labels?.[STACK_LABEL] === stack);
 
-/** Whether the cluster has a service of the stack. */
+/** Whether any service of the stack exists in the cluster. */
 export const isRunning = (store: MemoryStore, stack: string): boolean =>
   servicesOf(store, stack).length > 0;
 

@@ -30,8 +30,8 @@ import type { VolumeWork } from "./work.ts";
 
 const LOOK_EVERY_MS = 10_000;
 /**
- * Limits for parallel jobs of each kind. Only one backup runs at a time, because each backup ends
- * with the removal of old snapshots, which needs exclusive use of the repository.
+ * Maximum number of concurrent jobs of each kind. Only one backup runs at a time, because each
+ * backup ends with the removal of old snapshots, which needs exclusive use of the repository.
  */
 const MAX_AT_ONCE: Readonly<Record<JobKind, number>> = { backup: 1, restore: 4, check: 1 };
 const MAX_ATTEMPTS = 5;
@@ -43,10 +43,10 @@ const STOP_MS = 3 * 60_000;
 const MAX_STOPPED_MS = 10 * 60_000;
 const START_MS = 2 * 60_000;
 const STOP_LOOK_MS = 200;
-/** How often data that no snapshot needs is removed from the repository. */
+/** How often unreferenced data is pruned from the repository. */
 const PRUNE_EVERY_MS = 7 * 24 * 60 * 60_000;
 
-/** The parameters of a request to a node about backups. */
+/** The parameters of a backup-related request to a node. */
 export interface BackupRequest {
   readonly access: RepositoryAccess;
   readonly name?: string;
@@ -54,7 +54,10 @@ export interface BackupRequest {
   /** An earlier snapshot that has most of the data, so that unchanged files are not read again. */
   readonly parent?: string;
   readonly quiet?: "freeze" | "unused";
-  /** By service name, the labels that matter to a backup, such as commands for the containers. */
+  /**
+   * The backup-related labels of each service, keyed by service name. For example, they specify
+   * commands to run in the containers.
+   */
   readonly services?: Readonly<Record<string, Readonly<Record<string, string>>>>;
   readonly execLabel?: string | undefined;
   readonly isSaved?: boolean;
@@ -69,9 +72,7 @@ export interface BackupRequest {
   readonly hosts?: readonly string[];
 }
 
-/**
- * A node's answer to `backup-save`. The leader checks the answer, because it stores these values.
- */
+/** A node's answer to `backup-save`. The leader validates these values before storing them. */
 const Saved = obj({ snapshot: str, bytes: uint, added: uint, pauseMs: uint });
 type Saved = Infer<typeof Saved>;
 
@@ -101,8 +102,8 @@ export class VolumeBackups {
   readonly #running = new Map<string, Running>();
   #leading: AbortSignal = AbortSignal.abort();
   /**
-   * Set while old snapshots are removed. A restore or a check needs the repository, so its start
-   * aborts this removal.
+   * Set while old snapshots are being removed. Starting a restore or a check aborts the removal,
+   * because those jobs need the repository.
    */
   #tidying: AbortController | undefined;
 
@@ -142,7 +143,7 @@ export class VolumeBackups {
     }
   }
 
-  /** Aborts cancelled jobs, and begins the jobs that do not run yet, oldest first. */
+  /** Aborts cancelled jobs, and starts waiting jobs, oldest first. */
   #next(signal: AbortSignal): void {
     if (signal.aborted) return;
     const volumes = [...this.#work.options.store.all("volume")].filter(({ Job }) => Job);
@@ -257,8 +258,8 @@ export class VolumeBackups {
   }
 
   /**
-   * Backs up the data of a stopped service. There is only one attempt, with a time limit, so that
-   * the service soon starts again.
+   * Backs up the data of a stopped service. Makes a single attempt with a timeout, to keep the
+   * service's downtime short.
    */
   async #saveStopped(request: BackupRequest, nodeId: string, signal: AbortSignal): Promise<Saved> {
     const limit = AbortSignal.timeout(MAX_STOPPED_MS);
@@ -344,7 +345,7 @@ export class VolumeBackups {
 
   /**
    * Sends a request to a node. After a temporary failure of the connection or the storage, removes
-   * the lock of a killed run, if there is one, and repeats the request.
+   * any stale lock left by a killed restic process and retries the request.
    */
   async #ask(
     nodeId: string,
@@ -365,8 +366,8 @@ export class VolumeBackups {
   }
 
   /**
-   * Runs `act`, and repeats it after a temporary failure of the connection or the storage. Calls
-   * `onFailure` before each repetition.
+   * Runs `act`, and retries it after a temporary connection or storage failure. Calls `onFailure`
+   * before each retry.
    */
   async #patiently<T>(
     signal: AbortSignal,

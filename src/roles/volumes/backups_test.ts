@@ -19,7 +19,7 @@ import type { LeaderVolumesOptions } from "./work.ts";
 
 const SAVED = { snapshot: "1234567890", bytes: 100, added: 10, pauseMs: 5 };
 
-/** A leader with a store, and a node whose answers the test gives. */
+/** Sets up a leader with a store, and a fake node whose responses the test supplies. */
 function world() {
   const clock = new ManualClock();
   const store = new MemoryStore();
@@ -32,7 +32,7 @@ function world() {
     if (changes.length > 0) store.apply(store.index + 1, decodeChanges(encodeChanges(changes)));
     return result;
   };
-  /** The managers refuse this many of the next changes. */
+  /** The number of upcoming writes that the managers will reject. */
   const refusals = { left: 0 };
   const call = ((method, args) =>
     Promise.resolve().then(() => {

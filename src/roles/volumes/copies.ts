@@ -71,8 +71,8 @@ export class VolumeCopies {
   }
 
   /**
-   * Copies the data while tasks use it, and then the remaining changes while the containers are
-   * frozen. The copy is therefore crash-consistent, like a disk after a power cut.
+   * First copies the data while the tasks are running, then freezes the containers and copies the
+   * remaining changes. The copy is therefore crash-consistent, like a disk after a power cut.
    */
   async #copy({ volume: name, from, to }: DueCopy, key: string, signal: AbortSignal) {
     const { clock, perform, store } = this.#work.options;

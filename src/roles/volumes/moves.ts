@@ -13,7 +13,7 @@ import type { Transferred, VolumeWork } from "./work.ts";
  */
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 3_000;
-/** Limit for the attempts at one step of a move. An interrupted pass continues where it stopped. */
+/** Maximum attempts per step of a move. An interrupted copy pass resumes where it stopped. */
 const MAX_ATTEMPTS = 10;
 const RETRY_MS = 2_000;
 const PROGRESS_MS = 2_000;
@@ -21,7 +21,8 @@ const PROGRESS_MS = 2_000;
 const STOP_MS = 60_000;
 const STOP_LOOK_MS = 100;
 /**
- * Before the tasks stop, the target pulls their images: at most this many, within this total time.
+ * Limits on the number of images that the target node pulls before the tasks stop, and on the total
+ * time for these pulls.
  */
 const MAX_IMAGES = 10;
 const IMAGE_TIMEOUT_MS = 10 * 60_000;
@@ -35,16 +36,16 @@ interface Running {
   /** Aborted only when this manager no longer leads. */
   readonly group: AbortSignal;
   /**
-   * Call this before storing that the move has ended. Otherwise that write to the store would look
+   * Call this before recording the end of the move in the store. Otherwise that write would look
    * like a cancellation and abort `signal`.
    */
   readonly over: () => void;
 }
 
-/** Carries out the volume moves in the store. A new leader resumes unfinished moves. */
+/** Carries out the volume moves that the store lists. A new leader resumes unfinished moves. */
 export class VolumeMoves {
   readonly #work: VolumeWork;
-  /** Aborts a running move, by the move's id. */
+  /** The abort controller of each running move, keyed by move id. */
   readonly #running = new Map<string, AbortController>();
 
   constructor(work: VolumeWork) {
@@ -160,8 +161,8 @@ export class VolumeMoves {
   }
 
   /**
-   * Copies a volume in several passes while tasks use it. Ends after a short pass, after
-   * `MAX_PASSES`, or when no task uses the volume.
+   * Copies a volume in several passes while tasks use it. Stops as soon as a pass finishes quickly,
+   * after `MAX_PASSES` passes, or when no task uses the volume.
    */
   async #copy(
     name: string,
@@ -201,7 +202,8 @@ export class VolumeMoves {
   }
 
   /**
-   * Removes the old data from the source, after making sure that the target's disk has the data.
+   * Removes the old data from the source, after making sure that the target has flushed the data to
+   * disk.
    */
   async #removeOld(name: string, move: VolumeMove, signal: AbortSignal): Promise<void> {
     await this.#work.ask(move.To, "volume-flush", { name }, signal);

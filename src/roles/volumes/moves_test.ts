@@ -26,7 +26,7 @@ const OFFER = {
 function world(answer: (nodeId: string, what: string) => Promise<unknown>) {
   const clock = new ManualClock();
   const store = new MemoryStore();
-  /** While it is true, the managers refuse all changes. */
+  /** While it is true, the managers reject all writes. */
   const refusal = { isOn: false };
   let ids = 0;
   const newId = () => `id${++ids}`;

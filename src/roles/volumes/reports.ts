@@ -14,7 +14,7 @@ import type { VolumeWork } from "./work.ts";
  */
 const ASK_EVERY_MS = 60_000;
 const ASK_TIMEOUT_MS = 15_000;
-/** Limit for nodes that are asked at the same time. */
+/** Maximum number of nodes that are polled concurrently. */
 const MAX_ASKED = 16;
 
 /** Keeps the store's list of each node's volumes up to date. */

@@ -39,7 +39,7 @@ export interface LeaderVolumesOptions {
   ) => Promise<ControlResult<M>>;
 }
 
-/** Common parts of the leader's work with volumes. */
+/** Helpers shared by the leader's volume operations. */
 export class VolumeWork {
   readonly options: LeaderVolumesOptions;
 
@@ -63,8 +63,8 @@ export class VolumeWork {
     const silence = new AbortController();
     const limitMs = path === "volume-fetch" ? FETCH_SILENCE_MS : SILENCE_MS;
     const giveUp = () => silence.abort(new FleetError("timeout", "the node does not answer"));
-    // Set no limit for requests about backups: a large volume takes hours, and backups of stopped
-    // services have their own limit.
+    // Backup requests have no timeout here: a large volume takes hours, and backups of stopped
+    // services have their own timeout.
     const watch = () =>
       path.startsWith("backup-") ? () => {} : this.options.clock.after(limitMs, giveUp);
     let cancel = watch();
