@@ -49,7 +49,10 @@ interface Parts {
   readonly day: DayRecorder;
   readonly images: OwnImages;
   readonly volumes: OwnVolumes;
-  /** Creates login links to this node's dashboard; undefined if the node serves no dashboard. */
+  /**
+   * Returns the factory for login links to this node's dashboard; undefined if the node serves no
+   * dashboard.
+   */
   readonly uiLinks: () => UiLinks | undefined;
 }
 

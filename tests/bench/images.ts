@@ -8,11 +8,11 @@ const ROUNDS = 3;
 const MIB = 1024 * 1024;
 const BASE_MIB = 480;
 const LAYER_MIB = 20;
-/** Source of the files for images whose content is "programs". */
+/** The folders that supply the image content when `content` is "programs". */
 const PROGRAMS = "/usr/bin /usr/lib";
 
 interface Setting {
-  /** Speed of the hosts' cables, as `tc` writes it. Without a limit, only the processors matter. */
+  /** Link speed of the hosts, in `tc` notation. With "unlimited", the benchmark is CPU-bound. */
   readonly cable: "unlimited" | "1gbit";
   /** Random bytes cannot be compressed; this machine's programs shrink to about a third. */
   readonly content: "random" | "programs";
@@ -36,7 +36,7 @@ export async function run(): Promise<void> {
   printTable(rows);
 }
 
-/** Limits what each host sends and receives. */
+/** Limits each host's bandwidth in both directions. */
 async function limitCables({ lab }: FleetLab, rate: string): Promise<void> {
   const limit = ["root", "tbf", "rate", rate, "burst", "512k", "latency", "10ms"];
   const atSwitch = ["nsenter", `--net=/run/netns/${lab.layout.switchNamespace}`];
@@ -58,13 +58,14 @@ async function measure({ cable, content }: Setting): Promise<string[][]> {
     const make = async (image: string, base: string) => {
       const bytes = (base === "busybox:latest" ? BASE_MIB : LAYER_MIB) * MIB;
       const source = content === "random" ? "cat /dev/urandom" : `tar -c ${PROGRAMS} 2>/dev/null`;
-      // The date makes each layer new.
+      // The timestamp makes each layer unique.
       await must(["sh", "-c", `(date +%s%N; ${source}) | head -c ${bytes} >${folder}/content`]);
       await Deno.writeTextFile(`${folder}/Dockerfile`, `FROM ${base}\nCOPY content /${bytes}\n`);
       const build = ["build", "-q", "--no-cache", "-t", image, folder];
       const { code, stderr } = await lab.host("h1").docker(build, { timeoutMs: 300_000 });
       if (code !== 0) throw new Error(stderr);
-      // The disk must not still be busy with the build or with the last round.
+      // Flush now, so that pending writes from the build or the previous round do not affect the
+      // timing.
       await must(["sync"]);
     };
     const docker = async (host: string, ...args: string[]) => {
@@ -104,7 +105,7 @@ async function measure({ cable, content }: Setting): Promise<string[][]> {
     };
     const times: Record<string, number[][]> = {};
     for (let round = 0; round < ROUNDS; round++) {
-      // Each way goes first in one round.
+      // Rotate the order, so that each push method goes first in one round.
       const all = Object.entries(ways);
       for (const [way, act] of [...all.slice(round), ...all.slice(0, round)]) {
         const name = `bench/${way.replaceAll(" ", "-")}${round}`;

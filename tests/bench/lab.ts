@@ -7,8 +7,8 @@ const ROUNDS = 5;
 const NAME = "benchlab";
 
 /**
- * Measures the time of `fleet lab up` until every node is ready. It includes the start of hosts,
- * engines and agents.
+ * Measures the time from running `fleet lab up` until every node is ready. This includes starting
+ * the hosts, engines and agents.
  */
 export async function run(): Promise<void> {
   const rows = [["command", "median", "max"]];

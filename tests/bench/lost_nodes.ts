@@ -12,8 +12,8 @@ const SERVICE = ["-d", "-q", "--no-resolve-image", "--stop-grace-period", "0s"];
 
 /**
  * Measures the time until the tasks of a lost machine run elsewhere, and the time until a killed
- * agent has started again. Also counts the tasks that were replaced during this restart. Does this
- * on an idle machine and under load.
+ * agent has started again. Also counts the tasks that were replaced during this restart. Both are
+ * measured on an idle machine and under load.
  */
 export async function run(): Promise<void> {
   const rows = [["load", "lost", "median", "max", "tasks replaced"]];

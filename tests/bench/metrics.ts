@@ -1,4 +1,6 @@
-/** Measures the time and the size of a scrape, with a cluster that consists only of a store. */
+/**
+ * Measures the duration and size of a metrics scrape. The cluster is simulated by a store alone.
+ */
 import { registerClusterFigures } from "../../src/adapters/metrics/cluster_figures.ts";
 import { registerProcessFigures } from "../../src/adapters/metrics/node_figures.ts";
 import { meteredRegistry } from "../../src/adapters/metrics/registry.ts";

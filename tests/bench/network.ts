@@ -146,7 +146,10 @@ function requests(url: string): string {
   return `curl -sS -m 60 -o /dev/null -w '%{time_total}\\n' '${url}?[1-${REQUESTS}]'`;
 }
 
-/** Returns the times in seconds without the first one, which includes opening the connection. */
+/**
+ * Returns the request times in seconds. Drops the first, because it includes opening the
+ * connection.
+ */
 function times(output: string): number[] {
   const found = output.trim().split("\n").map(Number).slice(1);
   if (found.length !== REQUESTS - 1 || found.some(Number.isNaN)) throw new Error(output);

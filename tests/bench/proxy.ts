@@ -20,9 +20,9 @@ const SERVER = (port: number) =>
   `user root; daemon on; worker_processes 1; error_log /dev/null; pid /tmp/n-${port}; events { worker_connections 1024; } http { access_log off; keepalive_requests 1000000; server { listen ${port}; location / { return 200 "ok\\n"; } } }`;
 
 /**
- * Measures HTTPS requests through fleet's proxy, and through HAProxy and Caddy configured by hand,
- * all in front of the same server. Then counts the open WebSockets that each of them cuts when its
- * configuration changes.
+ * Measures HTTPS requests through three proxies in front of the same server: fleet's proxy, and
+ * manually configured HAProxy and Caddy. Then counts how many open WebSockets each proxy drops when
+ * its configuration changes.
  */
 export async function run(): Promise<void> {
   const lab = await FleetLab.up("bench", 2);
@@ -97,8 +97,8 @@ interface Peer {
 }
 
 /**
- * Starts HAProxy and Caddy with a usual configuration: certificates, names, and the addresses of
- * the tasks.
+ * Starts HAProxy and Caddy with a typical configuration: certificates, host names, and the
+ * addresses of the tasks.
  */
 async function startPeers(lab: FleetLab): Promise<Peer[]> {
   const h1 = lab.host("h1");

@@ -9,8 +9,8 @@ const SECONDS = 5;
 const VALUE_BYTES = 255;
 
 /**
- * Measures writes through the HTTP API of three managers on this machine, and of etcd for
- * comparison.
+ * Measures writes through the HTTP API of a three-manager cluster on this machine. Measures etcd
+ * the same way for comparison.
  */
 export async function run(): Promise<void> {
   const rows = [[

@@ -10,8 +10,8 @@ const ROUNDS = 50;
 
 /**
  * Measures the time from the first successful health check of a new task until each of three nodes
- * resolves the task's address and balances requests to it. A container on each node queries the
- * names, and the balancer's rules are listed.
+ * resolves the task's address and balances requests to it. To detect this, the benchmark polls DNS
+ * from a container on each node, and polls the load balancer's rules.
  */
 export async function run(): Promise<void> {
   const lab = await FleetLab.up("bench", HOSTS.length);
@@ -87,7 +87,7 @@ async function lastHealthy(lab: FleetLab): Promise<number> {
       (await lab.host(host).docker(["inspect", id, "--format", "{{.State.StartedAt}}"])).stdout
         .trim();
     // The log keeps only the last five checks, so the first success of an older container may be
-    // missing. This does no harm, because only the newest container counts.
+    // missing. This does no harm, because only the newest container's time is used.
     const first = log.find(({ ExitCode }) => ExitCode === 0);
     if (first) moments.push(Math.max(Date.parse(first.End), Date.parse(started)));
   }

@@ -12,8 +12,8 @@ const ROUNDS = 5;
 const CREATED = "2026-01-01T00:00:00.000000000Z";
 
 /**
- * Measures a manager with 100,000 tasks: the time from the start of the process to the first
- * answer, and memory.
+ * Restarts a manager that stores 100,000 tasks. Measures its memory use and the time from process
+ * start to its first response.
  */
 export async function run(): Promise<void> {
   const lab = await FleetLab.up("bench", 1);
@@ -110,7 +110,7 @@ async function fill(dataDir: string): Promise<void> {
   }
 }
 
-/** The state after all entries of a stopped manager's log. */
+/** Rebuilds the store by replaying a stopped manager's log. */
 function replay(log: RaftLogStore): MemoryStore {
   const store = new MemoryStore();
   const snapshot = log.snapshot();

@@ -8,9 +8,9 @@ import { api } from "../scenario/cluster_api.ts";
 import { storeOf } from "./schedule.ts";
 
 /**
- * The expected time of each path, as a multiple of the time of {@link fixedWork} in the same run.
- * After a change that makes a path slower or faster on purpose, store the new figure. The message
- * of a failure contains it, and a run with `SHOW=1` prints it.
+ * The expected time of each code path, as a multiple of the time of {@link fixedWork} in the same
+ * run. After a change that makes a path slower or faster on purpose, update its figure here. The
+ * failure message contains the new figure, and a run with `SHOW=1` prints it.
  */
 const EXPECTED = {
   "place 2,000 tasks on 1,000 nodes": 1.25,
@@ -21,7 +21,7 @@ const EXPECTED = {
 } as const;
 type Path = keyof typeof EXPECTED;
 
-/** The test fails if a path takes this many times its expected time. */
+/** The test fails if a code path is slower than expected by this factor. */
 const MAX_SLOWDOWN = 1.5;
 const WARM_UP_ROUNDS = 50;
 const LEAST_ROUNDS = 100;

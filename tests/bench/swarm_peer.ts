@@ -1,7 +1,7 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import type { Lab } from "../../src/adapters/lab_hosts/lab.ts";
 
-/** Forms a Docker Swarm of a lab's engines, for comparison. Stop fleet's agents first. */
+/** Joins a lab's engines into a Docker Swarm, for comparison. Stop fleet's agents first. */
 export async function formSwarm(lab: Lab, managers: number): Promise<void> {
   const [first, ...others] = lab.hosts;
   await must(first!.docker(["swarm", "init", "--advertise-addr", first!.address]));

@@ -1,6 +1,6 @@
 /**
- * Measures the dashboard in Debian's Chromium, with a cluster that consists only of a store: bytes,
- * time until the first task is drawn, memory, and the work for each frame while tasks change.
+ * Measures the dashboard in Debian's Chromium: download size, time until the first task is drawn,
+ * memory use, and the work per frame while tasks change. The cluster is simulated by a store alone.
  */
 import type { Page } from "playwright-core";
 import { realClock, realRandom } from "../../src/adapters/host/real_clock.ts";
@@ -17,7 +17,7 @@ import { FakeCluster } from "../support/fake_cluster.ts";
 const TASKS = 5_000;
 const NODES = 100;
 const ROUNDS = 7;
-/** Tasks that change at once, and the time between two changes, while frames are measured. */
+/** The load while frames are measured: `CHANGES` tasks change every `CHANGE_EVERY_MS`. */
 const CHANGES = 50;
 const CHANGE_EVERY_MS = 100;
 const MEASURE_MS = 6_000;
@@ -35,7 +35,7 @@ export interface UiFigures {
   readonly frames: number;
 }
 
-/** Serves a dashboard with `tasks` tasks on 127.0.0.1. `link` returns a link that logs in. */
+/** Serves a dashboard with `tasks` tasks on 127.0.0.1. `link` returns a login link. */
 async function serveFakeUi(tasks: number, port: number) {
   const folder = fromRoot("dist/ui");
   await bundleUi(folder);

@@ -9,8 +9,9 @@ const FILES = 50;
 const PORT = 4022;
 
 /**
- * Moves a volume of 1 GB to another host, compared with `rsync` over SSH between the same hosts.
- * fleet's time includes the last pass, the comparison and the removal of the old data.
+ * Measures moving a 1 GB volume to another host, and compares the time with `rsync` over SSH
+ * between the same hosts. fleet's time includes the final copy pass, the verification of the copy
+ * and the removal of the old data.
  */
 export async function run(): Promise<void> {
   const lab = await FleetLab.up("benchvolumes", 2);

@@ -1,4 +1,6 @@
-/** Name and address of a lab host, which a comparison of two hosts must ignore. */
+/**
+ * The name and address of a lab host. They are masked when the outputs of two hosts are compared.
+ */
 export interface Local {
   readonly name: string;
   readonly address: string;

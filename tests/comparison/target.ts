@@ -57,8 +57,8 @@ export class Target {
     const { code, stdout, stderr } = await capture(["sh", "-c", script], {
       cwd: this.#options.folder,
       env: {
-        // Prefer the client from the engine's own package, because the messages of other versions
-        // differ.
+        // Prefer the docker client that is packaged with the engine, because other client versions
+        // print different messages.
         PATH: `/usr/bin:${Deno.env.get("PATH")}`,
         DOCKER_HOST: `unix://${this.#options.socket}`,
         DOCKER_CONFIG: this.#options.folder,

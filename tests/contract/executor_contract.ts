@@ -41,7 +41,7 @@ export class ExecutorContract {
     this.#engine = engine;
   }
 
-  /** All tests by name. Each test leaves the engine as it was. */
+  /** All tests by name. Each test cleans up after itself on the engine. */
   rules(): Record<string, () => Promise<void>> {
     return {
       "describes the node": () => this.#describes(),

@@ -1,6 +1,6 @@
 /**
- * User accounts over TCP, for Docker's client and fleet's own, and dashboard sessions on several
- * managers.
+ * Tests user accounts over TCP, with both Docker's client and fleet's. Also tests dashboard
+ * sessions across several managers.
  */
 import assert from "node:assert/strict";
 import { capture } from "../../src/adapters/lab_hosts/process.ts";

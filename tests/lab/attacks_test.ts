@@ -24,7 +24,7 @@ const FUZZ_SECONDS = Number(Deno.env.get("FLEET_FUZZ_SECONDS") ?? 5);
 const SEED = Number(Deno.env.get("FLEET_FUZZ_SEED") ?? 4);
 const HALF_OPEN = 10_000;
 
-/** An endless sequence of random frames, generated in small parts to save memory. */
+/** An endless sequence of random frames, generated in small batches to save memory. */
 function* frames() {
   for (let seed = SEED;; seed++) yield* fc.sample(FRAMES, { numRuns: 2_000, seed });
 }
@@ -141,7 +141,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         assert.notEqual(code, 0, flags.join(" "));
         assert.match(stdout, /Cipher is \(NONE\)|no peer certificate available/, flags.join(" "));
       }
-      // A valid TLS connection for another protocol is refused, too.
+      // A valid TLS connection that negotiates another protocol (ALPN) is refused, too.
       for (const alpn of ["h2", "http/1.1", "fleet/0"]) {
         const args = [...client, "-alpn", alpn, "-servername", "swarm-manager", "-quiet"];
         const { stdout } = await capture(args, { stdin: "", timeoutMs: 60_000 });

@@ -1,4 +1,4 @@
-/** The client library: its API in Deno, and its npm package, which Node installs and uses. */
+/** Tests the client library, both directly in Deno and as an npm package installed under Node. */
 import assert from "node:assert/strict";
 import { FleetApiError, FleetClient } from "../../client/mod.ts";
 import { FakeAgent, refusal } from "../../cli/testing/fake_agent.ts";

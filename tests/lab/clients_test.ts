@@ -110,8 +110,8 @@ async function dockerPy(lab: FleetLab, ...args: string[]): Promise<string[]> {
 }
 
 /**
- * Creates a stack's service with all settings that dashboards show. Returns the values for the
- * placeholders in the requests of `KNOWN_CLIENTS`.
+ * Creates a service in a stack, using every setting that dashboards display. Returns the values for
+ * the placeholders in the requests of `KNOWN_CLIENTS`.
  */
 async function shop(lab: FleetLab): Promise<Readonly<Record<string, string>>> {
   const docker = (...args: string[]) => lab.docker("h1", ...args);

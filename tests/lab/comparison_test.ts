@@ -10,11 +10,11 @@ const FOLDER = new URL("../comparison/cases/", import.meta.url);
 const FEWEST = 150;
 /** Maximum number of problems that a failure lists per file; the rest are only counted. */
 const MOST_NAMED = 8;
-/** Prefix of a reason that marks its difference as intermittent. */
+/** If a reason starts with this prefix, the difference that it explains is intermittent. */
 const MAYBE = "maybe: ";
-/** Writes the observed outputs into the case files, for you to review and explain. */
+/** If set, the observed outputs are written into the case files, for you to review and explain. */
 const REWRITE = Deno.env.get("REWRITE_COMPARISON") !== undefined;
-/** Prints steps that take longer than a second. */
+/** If set, steps that take longer than a second are printed. */
 const TIMES = Deno.env.get("COMPARISON_TIMES") !== undefined;
 const ONLY = Deno.env.get("COMPARISON_ONLY");
 
@@ -110,7 +110,7 @@ async function outcome(who: string, target: Target, step: Step): Promise<string[
 }
 
 /**
- * Returns the differences without a reason, and the lines of the case file that no longer occur.
+ * Returns the unexplained differences, and the expected lines that no longer appear in the output.
  */
 function judge(seen: readonly ExpectedLine[], step: Step): string[] {
   const problems = seen.filter(({ reason }) => reason === UNEXPLAINED)

@@ -161,7 +161,7 @@ async function everyAction(browser: Browser, world: PageWorld, width: number) {
   await logIn(phone.page, world, "bob", "four random new words");
   await phone.page.waitForSelector("[data-link=live]");
 
-  // A change of the deployer's role ends the deployer's sessions.
+  // Changing the deployer's role ends the deployer's sessions.
   await openPage(root.page, world, "#/");
   await openPage(root.page, world, "#/people");
   await root.page.click("button:has-text('Change…')");

@@ -1,6 +1,6 @@
 /**
- * Changes in the dashboard, in a real browser. The cluster is simulated, so the test needs no
- * engine.
+ * Tests making changes through the dashboard, in a real browser. The cluster is simulated, so the
+ * test needs no engine.
  */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";

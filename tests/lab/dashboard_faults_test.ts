@@ -12,7 +12,7 @@ import { openPage, pageWorld } from "../browser/support/page_world.ts";
 import type { PageWorld } from "../browser/support/page_world.ts";
 
 const SHOTS = fromRoot("dist/screenshots");
-/** More tabs than the six connections that browsers open to one server. */
+/** Enough tabs to exceed the browser's limit of six connections per server. */
 const TABS = 9;
 
 const service = (Name: string, more: Record<string, unknown> = {}) => ({
@@ -23,8 +23,8 @@ const service = (Name: string, more: Record<string, unknown> = {}) => ({
 });
 
 /**
- * Causes a dead node, a paused update, three services that are unschedulable for the same reason,
- * and a crash loop.
+ * Sets up four problems: a dead node, a paused update, a crash loop, and three services that are
+ * unschedulable for the same reason.
  */
 async function setFire(world: PageWorld): Promise<void> {
   for (const name of ["shop_web", "shop_api-gateway", "shop_database-primary"]) {

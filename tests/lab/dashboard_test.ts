@@ -13,11 +13,11 @@ import { until } from "../support/until.ts";
 
 const METRICS = "127.0.0.1:9323";
 const AGENT_ARGS = [...UI_ARGS, "--metrics-addr", METRICS];
-/** Folder for screenshots, which every run replaces. */
+/** Folder for screenshots. Every run overwrites them. */
 const SHOTS = fromRoot("dist/screenshots");
 const EVIL = '<img src=x onerror="window.hacked=1"><script>window.hacked=1</script>';
 const TIMEOUT_MS = 120_000;
-/** Core Web Vitals call a cumulative layout shift up to this value "good". */
+/** The highest cumulative layout shift that Core Web Vitals rates as "good". */
 const GOOD_SHIFT = 0.1;
 
 declare global {
@@ -375,8 +375,8 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         await Deno.mkdir(SHOTS, { recursive: true });
         const [shown] = await lab.running("web");
         /**
-         * Pages that load data after their heading, with the selector of an element that shows the
-         * data.
+         * Some pages show their heading before their data has loaded. This maps each such page to a
+         * selector that matches once the data is shown.
          */
         const ready: Record<string, string> = {
           logs: ".log-line",
@@ -539,7 +539,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
       await t.step("the page shows a killed agent within 2 s", async () => {
         await open(page, "#/");
         const times: number[] = [];
-        // Try up to three times, because a busy test machine may be late.
+        // Try up to three times, because a busy test machine may miss the limit.
         for (let i = 0; i < 3 && !times.some((ms) => ms < 2_000); i++) {
           await page.waitForSelector("[data-node=h2]:not(.down)", { timeout: TIMEOUT_MS });
           times.push(

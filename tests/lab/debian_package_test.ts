@@ -1,4 +1,4 @@
-/** The Debian package on a machine with Debian's base system and nothing else. */
+/** Tests the Debian package on a machine that has only Debian's base system installed. */
 import assert from "node:assert/strict";
 import { packForDebian } from "../../scripts/debian/build.ts";
 import { fromRoot } from "../../scripts/run.ts";

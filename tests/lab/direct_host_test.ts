@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { inNetworkNamespace } from "./support/in_namespace.ts";
 
 /**
- * A program that runs in its own network namespace, which simulates the host. A second namespace
- * holds the interfaces of both containers, a and b.
+ * The test program. It runs in its own network namespace, and that namespace acts as the host. A
+ * second namespace holds the interfaces of both containers, a and b.
  */
 const PROGRAM = `
 const { DirectHost } = await import(Deno.args[0]);

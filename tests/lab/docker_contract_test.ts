@@ -220,7 +220,7 @@ async function hostPorts(host: LabHost): Promise<void> {
   );
   node.assign([]);
   // A container outside the cluster takes the port as soon as it is free. The next task fails at
-  // once, because tasks only wait for ports that other tasks hold.
+  // once, because a task waits for a busy port only if another task holds it.
   await until("the port is free", async () => {
     return (await host.docker(["run", "-d", "-p", "8081:80", "busybox", "sleep", "60"])).code === 0;
   });

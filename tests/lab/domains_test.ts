@@ -1,6 +1,6 @@
 /**
- * Services that browsers reach by name over HTTPS, with the real proxy and an ACME authority in the
- * lab.
+ * Tests HTTPS access to services by domain name. Uses the real proxy and an ACME server that runs
+ * in the lab.
  */
 import assert from "node:assert/strict";
 import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";

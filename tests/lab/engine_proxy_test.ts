@@ -49,7 +49,7 @@ async function withServer(use: (port: number) => Promise<void>): Promise<void> {
   }
 }
 
-/** Returns the answer at a port over IPv6; undefined if nothing listens there. */
+/** Connects to `port` over IPv6 and returns the response; undefined if nothing listens there. */
 async function ask(port: number): Promise<string | undefined> {
   let connection: Deno.TcpConn;
   try {

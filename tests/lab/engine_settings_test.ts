@@ -27,7 +27,7 @@ async function serveOutside(lab: FleetLab, host: string): Promise<string> {
 }
 
 /**
- * Adds the rules that Docker Engine 29 makes for its bridges with `firewall-backend: nftables`.
+ * Adds the rules that Docker Engine 29 creates for its bridges with `firewall-backend: nftables`.
  * They drop packets from other devices, except replies and packets to networks in the mode
  * `nat-unprotected`.
  */
@@ -54,7 +54,7 @@ async function filterLikeEngine29(host: LabHost): Promise<void> {
 
 Deno.test("services work on engines with unusual settings", async (t) => {
   const major = await engineMajor();
-  // Engines before 27 have no gateway modes, and the oldest refuse the setting.
+  // Engines before 27 have no gateway modes, and the oldest versions reject this setting.
   const engineSettings = major < 27
     ? {}
     : { "default-network-opts": { bridge: { [MODE]: "routed" } } };

@@ -1,7 +1,7 @@
 /**
- * Tests fleet's main capabilities on every host of a cluster with several Docker Engine versions:
- * by default the newest and the oldest. `deno task engines` tests every version and writes the
- * results into docs/engines.md.
+ * Tests fleet's main capabilities on every host of a cluster whose hosts run different Docker
+ * Engine versions. By default, these are the newest and the oldest version. `deno task engines`
+ * tests every version and writes the results into docs/engines.md.
  */
 import assert from "node:assert/strict";
 import { engineFolder, fetchEngine } from "../../scripts/fetch_engine.ts";
@@ -23,7 +23,7 @@ const SLEEP = ["sleep", "100000"];
 
 type Capability = (lab: FleetLab, host: LabHost) => Promise<void>;
 
-/** The tests, by their names in the table of docs/engines.md. */
+/** The tests, each paired with its name in the table in docs/engines.md. */
 const CAPABILITIES: readonly (readonly [string, Capability])[] = [
   ["Services find one another by name", findByName],
   ["Tasks on several networks are reached from every node", severalNetworks],
@@ -39,7 +39,8 @@ const CAPABILITIES: readonly (readonly [string, Capability])[] = [
 const RESTART = "Restart of engine and agent";
 
 /**
- * Path of the JSON file for `deno task engines`: the results by capability, then by engine version.
+ * Path of the JSON results file that `deno task engines` reads. Results are keyed by capability,
+ * then by engine version.
  */
 const RESULTS = Deno.env.get("FLEET_ENGINE_RESULTS");
 

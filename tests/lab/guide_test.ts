@@ -22,7 +22,7 @@ const KEPT = ["token", "manager"];
 /** Variables that select an agent. They are passed on only by blocks that run locally (`here`). */
 const KEPT_HERE = ["DOCKER_HOST", "FLEET_HOST"];
 
-/** Replaces the guide's example values by values of this lab. */
+/** Replaces the guide's example values with this lab's actual values. */
 function asHere(script: string, lab: FleetLab): string {
   return script.replaceAll("10.77.0.1", lab.host("h1").address)
     .replaceAll(/SWMTKN-1-\S*…/g, "$(fleet join-token -q worker)");

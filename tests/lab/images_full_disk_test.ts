@@ -6,10 +6,10 @@ import { withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../support/until.ts";
 
 const APP = "127.0.0.1:2378/app";
-/** Imports the image $0, with busybox and $1 random bytes in its only layer. */
+/** Imports an image named $0. Its only layer contains busybox and $1 random bytes. */
 const IMPORT = `d=$(mktemp -d); cp "$(command -v busybox)" "$d"; head -c "$1" /dev/urandom >"$d/x"
 tar -C "$d" -c . | docker import -c 'CMD ["/busybox", "sleep", "100000"]' - "$0"; rm -r "$d"`;
-/** Shrinks the tmpfs at $0 to its contents and 4 MiB, and fills the rest. */
+/** Shrinks the tmpfs at $0 to its current usage plus 4 MiB, then fills the remaining space. */
 const FILL = `mount -o "remount,size=$(($(df -k --output=used "$0" | tail -1) + 4096))k" "$0"
 ! dd if=/dev/zero of="$0/filler" bs=4096`;
 /** Backdates all pull times to 1970 in the agent's records, which are in the folder $0. */
@@ -23,7 +23,8 @@ async function shell(host: LabHost, script: string, ...args: string[]): Promise<
 Deno.test("a node with a full disk refuses images by name, and cleans up by itself", async (t) => {
   await withFleetLab("full-disk", 3, async (lab) => {
     const [manager, full] = [lab.host("h1"), lab.host("h3")];
-    // The agent and the engine share one disk. The mount ends with the host's mount namespace.
+    // The agent and the engine share one disk. The mount needs no cleanup, because it disappears
+    // with the host's mount namespace.
     const disk = full.layout.dataDir;
     await Promise.all([full.stop("agent"), full.stop("dockerd")]);
     await shell(full, 'mount -t tmpfs -o size=1g,mode=0700 small "$0"', disk);

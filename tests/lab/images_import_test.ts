@@ -1,4 +1,7 @@
-/** `fleet image push` reads layers from the files of an engine with the classic image store. */
+/**
+ * Tests that `fleet image push` reads layers directly from the engine's files when the engine uses
+ * the classic image store.
+ */
 import assert from "node:assert/strict";
 import { engineFolder, fetchEngine } from "../../scripts/fetch_engine.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";

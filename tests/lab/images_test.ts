@@ -120,7 +120,8 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
         const deployed = async (word: string, engine: string) => {
           await Deno.writeTextFile(`${folder}/.env`, `WORD=${word}\n`);
           await withSshd(async ({ folder: ssh, port, path }) => {
-            // Start a second SSH server with the same settings on h3. It ends with the lab.
+            // Start a second SSH server with the same settings on h3. It stops when the lab is
+            // removed.
             const serve = `mkdir -p /run/sshd && exec /usr/sbin/sshd -f ${ssh}/sshd_config`;
             const served = await laptop.exec(["sh", "-c", serve]);
             assert.equal(served.code, 0, served.stderr);
@@ -162,8 +163,8 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
       () => keepsAttestations(lab, `${folder}/attested`),
     );
 
-    // Both patterns also accept a plain 403, because engines with images in containerd do not show
-    // why a registry refused a request.
+    // Both patterns also accept a plain 403, because engines that use containerd's image store do
+    // not show why a registry refused a request.
     await t.step("a worker can neither pull nor replace images of other nodes", async () => {
       assert.equal(await typed("fleet image push busybox:latest"), `${REGISTRY}/busybox:latest\n`);
       const other = (await stored(lab, "busybox"))!.Nodes.includes("h2") ? "h3" : "h2";
@@ -233,7 +234,8 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
 
       // After the first fetch, the image is available without its registry.
       const other = `${registry.address}/once:1`;
-      // The client's own login has expired, so the cluster's login must find the digest.
+      // The client's own login has expired, so the digest must be looked up with the cluster's
+      // login.
       const create = [...flags, "once", ...on("h2"), other, ...sleep].join(" ");
       await typed(`DOCKER_CONFIG=${registry.login} fleet ${create}`);
       await lab.converged("once", 1);

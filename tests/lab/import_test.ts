@@ -1,6 +1,4 @@
-/**
- * Copies the services of a real Docker Swarm on the second host into fleet's cluster on the first.
- */
+/** Tests importing services from a real Docker Swarm (on h2) into a fleet cluster (on h1). */
 import assert from "node:assert/strict";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../support/until.ts";
@@ -90,7 +88,7 @@ Deno.test("fleet imports the services, networks and configs of a Docker Swarm", 
         async () => {
           const { code, stderr } = await imported();
           assert.equal(code, 0, stderr);
-          // Count the tasks, not the containers: those of the Swarm on h2 have the same labels.
+          // Count the tasks, not the containers: Swarm's containers on h2 have the same labels.
           await runs("shop_web", 2);
           await Deno.mkdir(`${folder}/secrets`);
           await Deno.writeTextFile(`${folder}/secrets/shop_pw`, "s3cret");

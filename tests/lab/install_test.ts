@@ -1,4 +1,4 @@
-/** install.sh on a machine with Debian's base system and nothing else. */
+/** Tests install.sh on a machine that has only Debian's base system installed. */
 import assert from "node:assert/strict";
 import { capture } from "../../src/adapters/lab_hosts/process.ts";
 import { programsOf } from "../../src/base/programs.ts";
@@ -11,7 +11,7 @@ import { releaseKeys } from "../support/release_keys.ts";
 
 const ARCH = Deno.build.arch;
 const KEYS = releaseKeys();
-/** A small script in place of fleet, because these tests only check install.sh. */
+/** A small script that stands in for fleet, because these tests only check install.sh. */
 const standIn = (version: string) =>
   `#!/bin/sh
 case $1 in

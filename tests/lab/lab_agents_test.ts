@@ -33,7 +33,7 @@ Deno.test("the lab's commands create, show, use and remove hosts with agents", a
     const again = await fleetLab("fleet lab up --hosts 2");
     assert.deepEqual([again.code, /exists already/.test(again.stderr)], [1, true]);
 
-    // Inside a host, `fleet` and `docker` find their sockets without settings.
+    // Inside a host, `fleet` and `docker` find their sockets without any configuration.
     const exec = (...command: string[]) =>
       new Deno.Command(BINARY, { args: ["lab", "exec", "--name", NAME, "h2", "--", ...command] })
         .output();

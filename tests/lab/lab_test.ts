@@ -7,7 +7,10 @@ import { labFolder } from "../../src/adapters/lab_hosts/layout.ts";
 import { tracesOf } from "./support/traces.ts";
 import { until } from "../support/until.ts";
 
-/** Runs `body` with a lab of engines, and checks afterwards that nothing of the lab is left. */
+/**
+ * Runs `body` with a lab whose hosts run Docker Engine. Afterwards, checks that the lab has left
+ * nothing behind.
+ */
 async function withLab(
   name: string,
   hosts: number,
@@ -181,7 +184,8 @@ Deno.test("a cancelled or failed start leaves nothing behind", async () => {
 });
 
 /**
- * Kill points. Each round kills the process that creates the lab once one of these files appears.
+ * Each file marks a stage of creating a lab. Each round of the test waits for one of these files to
+ * appear, then kills the process that is creating the lab.
  */
 const MOMENTS = ["lab.json", "h1/boot.sh", "h2/daemon.json", "h1/dockerd.pid", "h2/docker.sock"];
 

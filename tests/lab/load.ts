@@ -16,11 +16,14 @@ const { values } = parseArgs({ options: { requests: { type: "string", default: "
 const WANTED = Number(values.requests);
 const REPLICAS = 20;
 const CONNECTIONS = 4;
-/** Limit for the rounds, so that the program also ends on a slow machine. */
+/** Maximum number of rounds, so that the program finishes even on a slow machine. */
 const MAX_ROUNDS = 12;
 const SERVE = "hostname >/www/index.html; exec httpd -f -p 80 -h /www";
 
-/** The host that leads, according to the first manager that answers; "" if none does. */
+/**
+ * The leader's host name, as reported by the first manager that responds; "" if no manager
+ * responds.
+ */
 async function leader(lab: FleetLab): Promise<string> {
   for (const { name } of lab.lab.hosts) {
     const { code, stdout } = await lab.try(

@@ -93,7 +93,7 @@ Deno.test("one manager shows the logs of tasks on all nodes", async (t) => {
       const victim = (await lab.containers("talk")).find(({ host }) => host === "h3")!;
       await lab.host("h3").docker(["kill", victim.id]);
       seen = "";
-      // The log of a new task begins with its first line, although `--tail` is 1.
+      // A task that starts later is shown from its first log line, even though `--tail` is 1.
       await upTo(/@h3.*line 1\n/);
       follow.kill("SIGINT");
       await reader.cancel();
@@ -124,8 +124,8 @@ Deno.test("one manager shows the logs of tasks on all nodes", async (t) => {
       const all = (least: number) =>
         until(`${least} ticks each`, () => Math.min(...ticks) >= least, 120_000);
       await all(6);
-      // All streams are open. Check that they stay live: every client must get six lines past the
-      // highest count so far.
+      // All streams are now open. Check that they keep delivering: every client must get six lines
+      // further than the fastest client is now.
       const sofar = Math.max(...ticks);
       await all(sofar + 6);
       assert.equal(open, FOLLOWERS);
@@ -165,8 +165,8 @@ Deno.test("one manager shows the logs of tasks on all nodes", async (t) => {
           "2",
           "talk",
         ]);
-        // fleet stops waiting for the log of a silent node after 5 s. A busy machine may take
-        // longer.
+        // fleet stops waiting for the log of a silent node after 5 s. The limit here is much
+        // higher, to allow for a busy machine.
         assert((performance.now() - started) / 1000 < 40);
         assert.match(stdout + stderr, /tick|line/);
         assert.match(stderr, /incomplete log stream.*h3/s);

@@ -1,6 +1,6 @@
 /**
- * fleet turns a machine with only Debian's base system and an SSH server into a node, and removes
- * it again.
+ * Tests that fleet can add a bare machine to the cluster and remove it again. The machine has only
+ * Debian's base system and an SSH server.
  */
 import assert from "node:assert/strict";
 import { capture, must } from "../../src/adapters/lab_hosts/process.ts";
@@ -40,7 +40,8 @@ async function withMachine(run: (machine: DebianMachine, folder: string) => Prom
 Deno.test("machine add, ls, env, ssh, exec and rm over OpenSSH", async (t) => {
   await withMachine((machine, folder) =>
     withFleetLab("machine", 2, async (lab) => {
-      // The new machine has no network or engine, and uses those of the lab's host h2.
+      // The new machine has no network or engine of its own, so it borrows them from the lab's host
+      // h2.
       const { layout, address } = lab.host("h2");
       await lab.host("h2").stop("agent");
       await lab.fleet("h1", "init", "--advertise-addr", lab.host("h1").address);
@@ -67,7 +68,7 @@ Deno.test("machine add, ls, env, ssh, exec and rm over OpenSSH", async (t) => {
           },
           timeoutMs: 300_000,
         });
-      /** Runs a command line of the guide. */
+      /** Runs a command line from the guide. */
       const typed = async (line: string) => {
         const { code, stdout, stderr } = await fleet(...line.split(" ").slice(1));
         assert.equal(code, 0, `${line}: ${stdout}${stderr}`);

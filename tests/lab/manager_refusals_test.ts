@@ -53,7 +53,7 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
     };
     /**
      * Starts h3 on data that `spoil` has changed. h3 must refuse to work, with a reason that
-     * matches `words`. Then h3 gets its original data back.
+     * matches `words`. Afterwards, h3's original data is restored.
      */
     const spoiled = async (spoil: () => void | Promise<void>, words: RegExp) => {
       // Use SIGKILL, because SQLite would remove its write-ahead log on a clean shutdown.
@@ -159,8 +159,8 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
     await t.step(
       "an old disk image that lacks acknowledged writes, after a restart of all managers",
       async () => {
-        // Copy the data of a running process, as a hypervisor does. The process is not restarted
-        // afterwards, so only the missing writes show that the copy is old.
+        // Copy the data while the agent is running, as a VM snapshot would. The process is not
+        // restarted afterwards, so only the missing writes show that the copy is old.
         third.signal("agent", "SIGSTOP");
         await copy(dataDir, image);
         third.signal("agent", "SIGCONT");

@@ -6,7 +6,7 @@ import { until } from "../support/until.ts";
 
 const MANAGERS = ["h1", "h2", "h3"];
 
-/** The host that leads, according to `host`. */
+/** The leader's host name, as reported by `host`. */
 async function leader(lab: FleetLab, host: string): Promise<string | undefined> {
   const { stdout } = await lab.try(
     host,

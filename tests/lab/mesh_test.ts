@@ -15,8 +15,8 @@ const ECHO =
   `socket(S,2,2,17); bind(S,pack("S n x12",2,9000)); while(defined($p=recv(S,$b,99,0))){send(S,$ENV{HOSTNAME},0,$p)}`;
 
 /**
- * A web server that requires the PROXY header. Answers with the client's address, the server's
- * address and the server's port from this header.
+ * A web server that requires the PROXY header. It responds with three values from that header: the
+ * client's address, the server's address and the server's port.
  */
 const NGINX = "user root; daemon off; worker_processes 1; error_log /dev/null; pid /tmp/pid; " +
   "events {} http { access_log off; server { listen 80 proxy_protocol; location / " +
@@ -440,7 +440,7 @@ networks:
           await lab.docker("h1", "service", "update", "--detach=false", "-q", ...flags, name);
         };
         const [host, mesh] = ["mode=host,published=8098,target=80", "published=8098,target=80"];
-        // Docker's client removes a port by its target and mode.
+        // Docker's client identifies the port to remove by its target port and mode.
         const notHost = ["--publish-rm", "mode=host,target=80"];
         await create("mover", "--publish", host);
         await answers("h2", "mover");

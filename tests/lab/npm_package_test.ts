@@ -25,7 +25,7 @@ Deno.test("npm and npx install a fleet that works outside the checkout", async (
     FLEET_CACHE_DIR: `${folder}/cache`,
   };
   const PATH = `${folder}/global/bin:${Deno.env.get("PATH")}`;
-  /** Runs commands of the guide in the new repository. */
+  /** Runs commands from the guide in the new repository. */
   const typed = (script: string) =>
     must(["sh", "-ec", script], {
       cwd: `${folder}/repository`,

@@ -9,7 +9,10 @@ const QUICK = ["--stop-grace-period", "0s", "--restart-delay", "500ms"];
 const withLogin = (lab: FleetLab, registry: LabRegistry, ...args: string[]) =>
   lab.docker("h1", "--config", registry.login, ...args);
 
-/** The image, and the image's label `content`, of the service's container on each host. */
+/**
+ * For each host, the image of the service's container and the value of that image's `content`
+ * label.
+ */
 async function imagesOf(lab: FleetLab, service: string): Promise<Record<string, string>> {
   const found: Record<string, string> = {};
   for (const { host, id } of await lab.containers(service)) {
@@ -48,7 +51,8 @@ Deno.test("images, placement, moves and jobs work on real engines", async (t) =>
         assert.deepEqual(await imagesOf(lab, "app"), { h2: `${image} first` });
         const second = await registry.push("app:1", "second");
         assert.notEqual(second, first);
-        // Update without credentials: h3 pulls with those given when the service was created.
+        // Update without credentials: h3 must pull with the credentials that were given when the
+        // service was created.
         const move = [
           "--constraint-rm",
           "node.hostname==h2",
@@ -201,7 +205,8 @@ Deno.test("images, placement, moves and jobs work on real engines", async (t) =>
         await lab.fleet("h1", "policy", "set", "--privileged", "--devices"),
         /Privileged containers:\tallowed\nDevices of hosts:\tallowed/,
       );
-      // Only check the request to the engine: the machine itself may not allow full privileges.
+      // Only check what fleet asked the engine for, because the test machine may not allow
+      // privileged containers to run.
       await lab.docker("h1", ...flags, ...labels, ...SLEEP);
       const show = "{{.HostConfig.Privileged}} {{json .HostConfig.Devices}}";
       const wanted = /^true \[\{"PathOnHost":"\/dev\/null","PathInContainer":"\/dev\/nil"/m;
@@ -245,7 +250,7 @@ Deno.test("images, placement, moves and jobs work on real engines", async (t) =>
         await refused(lab, "sick", /unhealthy container/);
         await lab.converged("sick", 1);
         assert.notEqual((await lab.containers("sick"))[0]!.id, before!.id);
-        // Without the label, h2 no longer meets the constraint of the service zone.
+        // Without the label, h2 no longer meets the constraint of the service `zone`.
         await lab.fleet("h1", "node", "update", "--label-rm", "zone", "h2");
         await refused(lab, "zone", /assigned node no longer meets constraints/);
         await lab.docker("h1", "service", "rm", "port", "big", "zone", "sick");

@@ -42,7 +42,10 @@ async function hasShortCut(lab: FleetLab, host: string): Promise<boolean> {
   return code === 0;
 }
 
-/** Number of bytes that have bypassed the bridge between this host's containers and other hosts. */
+/**
+ * Bytes of traffic between this host's containers and other hosts that took the fast path around
+ * the bridge.
+ */
 async function shortCutBytes(lab: FleetLab, host: string): Promise<number> {
   const { stdout } = await lab.host(host).exec(["nft", "list", "table", "netdev", "fleet"]);
   return [...stdout.matchAll(/counter packets \d+ bytes (\d+)/g)]
@@ -86,7 +89,8 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
           await insideMust(lab, "client", host, `ping -c1 -W3 -s 1400 ${address} >/dev/null`);
         }
         assert.match(await insideMust(lab, "client", host, `nslookup ${vip}`), /web/);
-        // udev does not change a MAC address of type 3, which means "set by a program".
+        // `addr_assign_type` must be 3 ("set by a program"), because udev leaves such MAC addresses
+        // alone.
         const assigned = ["sh", "-c", "cat /sys/class/net/flx-*/addr_assign_type | sort -u"];
         assert.equal((await lab.host(host).exec(assigned)).stdout.trim(), "3");
       }
@@ -335,8 +339,8 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
       "a running container can be connected and disconnected",
       async () => {
         // Docker sets a container's resolver when it creates the container. So a container that is
-        // connected later gets an address and reaches other containers, but resolves no names of
-        // the cluster.
+        // connected later gets an address and reaches other containers, but cannot resolve the
+        // cluster's names.
         const [vip] = names(await insideMust(lab, "client", "h1", "getent hosts web"));
         await lab.docker("h3", "run", "-d", "--name", "late", NETWORK_IMAGE);
         await lab.docker("h3", "network", "connect", "--ip", "10.0.1.200", "back", "late");

@@ -135,7 +135,7 @@ Deno.test("problems of a node with overlay networks are reported or avoided", as
           await lab.docker("h1", "network", "create", "-d", "overlay", name);
         }
         await create("all", ...names.flatMap((name) => ["--network", name]), ...h2);
-        // Create more services while the node is still making these networks.
+        // Create more services while the node is still setting up these networks.
         for (const name of names.slice(0, 10)) {
           await create(`${name}x`, "--network", name, ...h2);
         }

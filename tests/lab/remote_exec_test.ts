@@ -20,7 +20,7 @@ Deno.test("exec, attach and cp reach containers of other nodes", async (t) => {
     assert.equal(there?.host, "h3");
     const { id, task } = there;
 
-    // h1 leads. h2 is a manager that has to ask the leader.
+    // h1 is the leader. h2 is a follower, so its requests go through the leader.
     for (const from of ["h1", "h2"]) {
       const exec = (args: readonly string[], stdin?: string) =>
         lab.tryDocker(from, ["exec", ...args], stdin);

@@ -1,4 +1,7 @@
-/** Stacks that follow a real Git server, over HTTP and SSH, with the commands of docs/git.md. */
+/**
+ * Tests deploying stacks from a real Git server over HTTP and SSH, using the commands in
+ * docs/git.md.
+ */
 import assert from "node:assert/strict";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";

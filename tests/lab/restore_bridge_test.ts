@@ -1,5 +1,6 @@
 /**
- * Restores a bridge that was deleted under running containers, in a network namespace of its own.
+ * Tests restoring a bridge that was deleted while containers were attached to it. Runs in a
+ * separate network namespace.
  */
 import assert from "node:assert/strict";
 import { inNetworkNamespace } from "./support/in_namespace.ts";

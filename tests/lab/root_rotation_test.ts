@@ -1,6 +1,6 @@
 /**
- * Changes the root CA while a service runs. No task restarts, no node's session ends, and a new
- * leader continues the change.
+ * Rotates the root CA while a service runs. Checks that no task restarts, that no node loses its
+ * session, and that a new leader continues the rotation.
  */
 import assert from "node:assert/strict";
 import { inspect, issue } from "../../src/adapters/crypto/certificates.ts";
@@ -13,7 +13,7 @@ import { until } from "../support/until.ts";
 
 const HOSTS = ["h1", "h2", "h3"];
 const DAY_MS = 24 * 3_600_000;
-/** Time limit for a rotation with all nodes; the machine may be busy. */
+/** Timeout for a rotation to reach all nodes. It is generous, because the machine may be busy. */
 const ROTATION_MS = 180_000;
 
 interface Swarm {
@@ -236,7 +236,9 @@ async function rotations(t: Deno.TestContext, lab: FleetLab, folder: string): Pr
   });
 }
 
-/** Replaces a stopped node's certificate by one that expired ten days ago, for the same key. */
+/**
+ * Replaces a stopped node's certificate with one that has the same key but expired ten days ago.
+ */
 async function expire(lab: FleetLab, host: string, folder: string): Promise<void> {
   const { dataDir } = lab.host(host).layout;
   const [certFile, keyFile] = [`${dataDir}/node.crt`, `${dataDir}/node.key`];

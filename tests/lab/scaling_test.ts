@@ -111,7 +111,8 @@ Deno.test("replicas follow a load that rises and falls, without a failed request
         busy.Scaling?.Change ?? "",
         /^from 1 to 2 replicas: CPU is at \d+%, target 50%$/,
       );
-      // The compose file still says one replica, but a new deployment keeps the present number.
+      // The compose file still specifies one replica, but redeploying keeps the current replica
+      // count.
       assert.match(await deploy(), /keeps its 2 replicas/);
       await lab.converged("shop_web", 2);
       const { good, bad, failures } = await load.stop();

@@ -5,7 +5,7 @@ import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { until } from "../support/until.ts";
 
-/** Runs a command of the guide on the first host. */
+/** Runs a command from the guide on the first host. */
 async function type(lab: FleetLab, folder: string, line: string): Promise<string> {
   const { code, stdout, stderr } = await lab.host("h1").exec(
     ["sh", "-c", `cd ${folder} && ${line}`],

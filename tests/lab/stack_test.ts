@@ -1,4 +1,6 @@
-/** Stacks in a lab: the same compose files with fleet's own commands and with Docker's client. */
+/**
+ * Tests stacks in a lab, by deploying the same compose files with both fleet's CLI and Docker's.
+ */
 import assert from "node:assert/strict";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";

@@ -6,8 +6,7 @@ const CHROMIUM = "/usr/bin/chromium";
 
 /**
  * How long Chromium may run before it is killed. On a busy machine it sometimes hangs, and some
- * calls wait for it without a limit. The kill makes these calls fail, so that the test can be
- * repeated.
+ * browser calls have no timeout. The kill makes these calls fail, so that the test can be repeated.
  */
 const LIFETIME_MS = 5 * 60_000;
 

@@ -11,7 +11,7 @@ export function cuttablePort(target: number) {
     try {
       connection.close();
     } catch {
-      // The connection has ended by itself.
+      // The connection is already closed.
     }
   };
   const join = async (one: Deno.Conn) => {

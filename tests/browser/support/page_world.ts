@@ -1,7 +1,7 @@
 /**
- * The dashboard of a cluster in memory, with the real page, routes and control methods. The test
- * decides what tasks do. There are no containers, so states that take minutes on real nodes are
- * reached at once.
+ * Serves the dashboard of an in-memory cluster, using the real page, routes and control methods.
+ * The test decides what tasks do. There are no containers, so states that take minutes on real
+ * nodes are reached at once.
  */
 import type { Page } from "playwright-core";
 import { realClock, realRandom } from "../../../src/adapters/host/real_clock.ts";
@@ -24,11 +24,11 @@ import { cuttablePort } from "./cuttable_port.ts";
 export interface WorldOptions {
   readonly nodes?: readonly string[];
   /**
-   * Makes the second node a manager with its own dashboard. Returns a link to this dashboard for
-   * the role.
+   * If set, the second node is a manager with its own dashboard. The callback returns a link to
+   * that dashboard for the given role.
    */
   readonly other?: (role: string | null) => string;
-  /** By image, the digest that its registry reports. */
+  /** The digest that the registry reports for each image, keyed by image name. */
   readonly registry?: Readonly<Record<string, string>>;
 }
 
@@ -108,7 +108,7 @@ export async function pageWorld(
     if (changes.length > 0) store.apply(store.index + 1, changes);
   };
   let tasks = 0;
-  /** Does the work of managers and nodes: each service gets its tasks. */
+  /** Stands in for the managers and nodes by creating each service's tasks. */
   const converge = () =>
     write((tx) => {
       const ready = [...tx.all("node")].filter(({ Status, Spec }) =>
@@ -187,7 +187,7 @@ export async function pageWorld(
     silent,
     link: (role: UiRole = "operator") =>
       `${url}/#link=${sessions.createLink(role, `${role} of root`)}`,
-    /** Sends a request as a client of the agent's socket does. */
+    /** Sends a request as if it came from a client of the agent's socket. */
     send: async (method: string, path: string, body: unknown) => {
       const response = await made.app(
         new Request(`http://fleet${path}`, {
@@ -299,8 +299,8 @@ function taskOf(
 }
 
 /**
- * Converts a time in a query to the format of log lines. The result is text, because a number is
- * not precise enough for nanoseconds.
+ * Converts a time from a query parameter to the timestamp format of log lines. The result is text,
+ * because a number is not precise enough for nanoseconds.
  */
 function timeIn(query: URLSearchParams, name: string, otherwise: string): string {
   const [seconds, nanos = ""] = (query.get(name) || otherwise).split(".");

@@ -3,7 +3,10 @@ import { shapesOf } from "./shapes.ts";
 import type { Shape, Shapes } from "./shapes.ts";
 
 const IN_TREE = new URL("docker.json", import.meta.url);
-/** Docker's own API description. Only some machines have this file, beside the repository. */
+/**
+ * Docker's own API description. The file lives outside the repository and exists only on some
+ * machines.
+ */
 const DESCRIPTION = new URL("../../../../shared/reference/docker-engine-api.yaml", import.meta.url);
 
 /** The structure of Docker's API, as stored in docker.json. */
@@ -57,7 +60,7 @@ const INTENDED: readonly (readonly [fault: RegExp, reason: string])[] = [
   [/\.Source is extra$/, "a published port's: fleet's own way to show clients' addresses"],
 ];
 
-/** The faults that are not intended, without duplicates. */
+/** Returns the mismatches that are not listed in `INTENDED`, without duplicates. */
 export function unintended(faults: readonly string[]): string[] {
   return [...new Set(faults.filter((fault) => !INTENDED.some(([pattern]) => pattern.test(fault))))];
 }

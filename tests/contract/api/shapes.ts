@@ -1,6 +1,8 @@
 /** The structure of an API's requests and answers: names and types of fields, nothing else. */
 export type Shape =
-  /** A type such as `integer`, `any` for every value, or `#Name` for a definition. */
+  /**
+   * A type name such as `integer`. `any` matches every value, and `#Name` refers to a definition.
+   */
   | string
   | { readonly words: readonly string[] }
   | { readonly list: Shape }
@@ -11,7 +13,7 @@ export interface Endpoint {
   readonly query: readonly string[];
   readonly headers: readonly string[];
   readonly body?: Shape;
-  /** Shapes by status; null for an answer without a body. */
+  /** Response shapes by HTTP status code; null for a response without a body. */
   readonly answers: Readonly<Record<string, Shape | null>>;
 }
 
@@ -28,7 +30,7 @@ const OURS = /^\/(swarm|nodes|services|tasks|secrets|configs|networks)(\/|$)/;
 const SHARED = ["/info", "/version", "/events"];
 /** Network routes that concern only the local engine, such as `prune`. */
 const ENGINES_OWN = /^\/networks\/(\{id\}\/|prune)/;
-/** Schemas that are nested more deeply are refused. */
+/** Maximum nesting depth of a schema. Deeper schemas are rejected. */
 const MAX_DEPTH = 40;
 
 /** Extracts the cluster's part of Docker's API description (Swagger 2.0, parsed). */

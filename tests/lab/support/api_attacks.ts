@@ -1,4 +1,4 @@
-/** The steps of `attacks_test.ts` against the API's socket. */
+/** The steps of `attacks_test.ts` that target the API socket. */
 import assert from "node:assert/strict";
 import * as attack from "../../support/attacker.ts";
 import type { FleetLab } from "../../support/fleet_lab.ts";

@@ -2,9 +2,7 @@ import { createWebCertificate } from "../../../src/adapters/crypto/web_certifica
 import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
 import { until } from "../../support/until.ts";
 
-/**
- * An ACME certificate authority with its own name server, on a host of the lab: Debian's pebble.
- */
+/** Runs Debian's pebble, an ACME certificate authority with its own name server, on a lab host. */
 export class LabAuthority {
   /** The URL of the ACME directory. */
   readonly directory: string;
@@ -62,7 +60,9 @@ export class LabAuthority {
       `remove) curl -fsS -d '{"host":"'"$2."'"}' ${server}/clear-txt ;;\nesac\n`;
   }
 
-  /** The root certificate of the certificates that the authority signs, as PEM. */
+  /**
+   * The authority's root certificate as PEM. All certificates that it issues chain to this root.
+   */
   async issuer(): Promise<string> {
     return (await this.#curl(`https://${this.#host.address}:15000/roots/0`)).stdout;
   }

@@ -4,7 +4,7 @@
  */
 type Json = Record<string, unknown>;
 
-/** The target for one part of a multiplexed stream. */
+/** Receives either the stdout or the stderr of a multiplexed stream. */
 interface Sink {
   write(chunk: Uint8Array): boolean;
 }

@@ -9,7 +9,8 @@ const PATIENCE_MS = 120_000;
 type Events = ReturnType<Docker["getEvents"]> extends Promise<infer S> ? S : never;
 
 /**
- * Uses the cluster behind a socket as programs with dockerode do. Returns a line for each result.
+ * Exercises the cluster at `socketPath` through dockerode, as a typical client program would.
+ * Returns one line per result.
  */
 export async function useDockerode(socketPath: string): Promise<string[]> {
   const docker = new Docker({ socketPath });
@@ -160,7 +161,7 @@ async function running(docker: Docker, service: string, count: number) {
   return tasks;
 }
 
-/** Collects the content of a stream. Joins the two parts of a multiplexed stream. */
+/** Collects the content of a stream. If the stream is multiplexed, stdout and stderr are merged. */
 function collected(from: Events, multiplexed?: Docker) {
   const chunks: Uint8Array[] = [];
   const sink = { write: (chunk: Uint8Array) => chunks.push(chunk) > 0 };

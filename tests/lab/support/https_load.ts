@@ -22,7 +22,7 @@ const HANDSHAKE = [
 export interface HttpsLoadResult {
   readonly good: number;
   readonly failures: Readonly<Record<string, number>>;
-  /** Number of WebSockets that ended although their tasks kept running. */
+  /** Number of WebSockets that were closed although their tasks kept running. */
   readonly cut: number;
   /** Time from the service update request until the first WebSocket closed, in ms. */
   readonly drainedMs: number;

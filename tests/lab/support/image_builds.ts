@@ -11,7 +11,7 @@ import { withSshd } from "./sshd.ts";
 const REGISTRY = "127.0.0.1:2378";
 const PLATFORMS = "linux/arm64,linux/amd64";
 const FILES = {
-  // Without RUN, other platforms need no emulator.
+  // The Dockerfile has no RUN step, so building for other platforms needs no emulator.
   "Dockerfile": `FROM scratch
 ARG TARGETARCH
 COPY busybox /
@@ -56,7 +56,8 @@ async function prepare(host: LabHost, folder: string): Promise<boolean> {
     await Deno.writeTextFile(`${folder}/${name}`, text);
   }
   await shell(host, folder, 'cp "$(command -v busybox)" .');
-  // This also writes the client's settings, with the folder of buildx.
+  // As a side effect, `ownClient` writes the client's config file, which tells the client where to
+  // find buildx.
   const status = await ownClient(host, folder, "info", "--format", "{{.DriverStatus}}");
   return status.includes("io.containerd.snapshotter");
 }
@@ -65,7 +66,7 @@ export async function buildsWithOptions(lab: FleetLab, folder: string): Promise<
   const host = lab.host("h1");
   const keepsSeveral = await prepare(host, folder);
   const typed = (line: string) => shell(host, folder, line);
-  // The engine builds, whatever builder the user has chosen for other work.
+  // fleet must use the engine's own builder, even if the user has selected a different one.
   await typed("BUILDX_BUILDER=other fleet stack deploy -d -c compose.yaml options");
   assert.equal(await typed(`docker run --rm ${REGISTRY}/options/staged cat /seen`), "one two");
   await lab.converged("options_both", lab.lab.hosts.length);
@@ -74,7 +75,8 @@ export async function buildsWithOptions(lab: FleetLab, folder: string): Promise<
   assert.equal(Number(platforms), keepsSeveral ? 2 : 1);
 
   await withSshd(async ({ folder: ssh, port, path }) => {
-    // All hosts see the same files, so a server on h1 reaches the socket of h2. It ends with the lab.
+    // All hosts share one file system, so an SSH server on h1 can reach h2's socket. The server
+    // stops when the lab is removed.
     await typed(`mkdir -p /run/sshd; /usr/sbin/sshd -f ${ssh}/sshd_config`);
     await typed(`fleet node update --label-add fleet.ssh=root@127.0.0.1:${port} h2`);
     const programs = `PATH=${dirname(BINARY)}:${host.layout.engine}/bin:${path}`;

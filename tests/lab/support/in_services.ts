@@ -14,7 +14,7 @@ export async function create(
   await lab.docker(
     "h1",
     ...["service", "create", "--detach", "--no-resolve-image", "--name", name],
-    // Most of these commands ignore SIGTERM, so kill them soon.
+    // Most of these commands ignore SIGTERM, so use a short grace period.
     ...["--stop-grace-period", "1s", ...flags],
     ...networks.flatMap((network) => ["--network", network]),
     NETWORK_IMAGE,

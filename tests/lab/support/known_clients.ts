@@ -6,15 +6,15 @@
 
 export interface Query {
   /**
-   * Method and target. The caller replaces `{service-id}` and `{node}` by ids, and `{service}` by a
-   * filter for the service's running tasks.
+   * The HTTP method and path. The caller replaces `{service-id}` and `{node}` by ids, and
+   * `{service}` by a filter for the service's running tasks.
    */
   readonly request: string;
   /** Pattern for a body that is not JSON. */
   readonly text?: RegExp;
   /**
-   * The fields that the program reads, one path and type on each line. `[]` stands for every member
-   * of a list, `[?]` for at least one.
+   * The fields that the program reads, one per line, as a path and a type. In a path, `[]` means
+   * every item of a list, and `[?]` means at least one item.
    */
   readonly fields?: string;
 }
@@ -286,7 +286,7 @@ export const KNOWN_CLIENTS: readonly KnownClient[] = [
 ];
 
 /**
- * Compares an answer with the expected fields. Returns a sentence for each field that is missing or
+ * Compares an answer with the expected fields. Returns a message for each field that is missing or
  * has a wrong type.
  */
 export function missingFields(answer: unknown, fields: string): string[] {
@@ -316,8 +316,8 @@ function look(value: unknown, path: readonly string[], kind: string): string | u
 }
 
 /**
- * The type of a value, named as in `fields`. An address must have a prefix length, because Go's
- * clients refuse the whole answer if one address is invalid.
+ * The type of a value, named as in `fields`. An address must have a prefix length, because clients
+ * written in Go reject the whole response if one address is invalid.
  */
 function kindOf(value: unknown, wanted: string): string {
   if (value === undefined) return "absent";
