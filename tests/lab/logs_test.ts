@@ -124,8 +124,8 @@ Deno.test("one manager shows the logs of tasks on all nodes", async (t) => {
       const all = (least: number) =>
         until(`${least} ticks each`, () => Math.min(...ticks) >= least, 120_000);
       await all(6);
-      // All streams are now open. Check that they keep delivering: every client must get six lines
-      // further than the fastest client is now.
+      // All streams are now open. Check that they keep delivering: take the highest line count of
+      // any client so far, and wait until every client has received six more than that.
       const sofar = Math.max(...ticks);
       await all(sofar + 6);
       assert.equal(open, FOLLOWERS);
