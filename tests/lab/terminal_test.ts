@@ -62,7 +62,7 @@ const CREATE = `${FLEET} service create --no-resolve-image --replicas 2 nginx`;
 const BYTES = new Uint8Array([1, 2, 3]);
 const FACTS = { CreatedAt: "2026-01-02T03:04:05Z", Version: "1", ClusterID: "c", NodeID: "n1" };
 
-/** A fake agent with two tasks, which run once `isUp` returns true. */
+/** A fake agent with two tasks. It reports them as running once `isUp` returns true. */
 function agent(isUp: () => boolean): FakeAgent {
   return new FakeAgent(({ path }) => {
     if (path === "/services/create") return { ID: "svc1" };

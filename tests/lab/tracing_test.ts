@@ -98,7 +98,7 @@ Deno.test("one service create is one trace, from the API to the container on ano
         const order = ["POST /services/create", "orchestrator", "scheduler", "task start"]
           .map((name) => Math.min(...spans.filter((s) => s.name === name).map((s) => s.startMs)));
         // The times are comparable, because both hosts share one clock. Allow a difference of 2 ms,
-        // because some spans have their times in whole milliseconds.
+        // because the timestamps of some spans are rounded to whole milliseconds.
         for (let i = 1; i < order.length; i++) {
           assert.ok(order[i]! >= order[i - 1]! - 2, `${order}`);
         }

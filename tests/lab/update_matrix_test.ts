@@ -3,8 +3,9 @@ import { createMatrix, EVENTS, playEvent } from "../support/update_matrix.ts";
 import { until } from "../support/until.ts";
 
 /**
- * Names of the faults to test, separated by commas. A single fault is the default, which is enough
- * to test the matrix itself; `deno task matrix` tests all of them (`FLEET_MATRIX=all`).
+ * The names of the faults to test, separated by commas. By default, only one fault is tested, which
+ * is enough to check the test code itself. `deno task matrix` tests all faults
+ * (`FLEET_MATRIX=all`).
  */
 const chosen = Deno.env.get("FLEET_MATRIX") ?? "leader killed";
 const events = chosen === "all" ? Object.keys(EVENTS) : chosen.split(",");

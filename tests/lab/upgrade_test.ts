@@ -118,13 +118,13 @@ Deno.test("an upgrade continues after a kill, and rolls back a build that does n
         await child.status;
         assert.match(said, /\nh3: 0\.1\.0 -> 0\.2\.0\n$/);
         assert.deepEqual(await containers(), before);
-        // Start the agent again once it has ended, as a service manager does.
+        // Restart the agent after it exits, as a service manager would.
         await until("h1's agent is gone", () => lab.host("h1").pid("agent") === undefined);
         await lab.host("h1").startAgent([own("h1")], undefined, {
           FLEET_RELEASE_KEY_FILE: `${folder}/release.pem`,
         });
-        // Begin the next step as soon as a manager leads. The new leader has received no heartbeats
-        // yet, so all nodes are still in the state `unknown`.
+        // Begin the next step as soon as a leader is elected. The new leader has received no
+        // heartbeats yet, so all nodes are still in the state `unknown`.
         await until("a manager leads", async () => (await lab.try("h2", "node", "ls")).code === 0);
       });
 

@@ -1,6 +1,6 @@
 /**
- * Tests backups of a database under load, and the restore of a whole cluster on a new machine, with
- * the commands of docs/backups.md.
+ * Tests the commands in docs/backups.md: backing up a database while it is under load, and
+ * restoring a whole cluster on a new machine.
  */
 import assert from "node:assert/strict";
 import { withFleetLab } from "../support/fleet_lab.ts";
@@ -31,7 +31,7 @@ async function typed(lab: FleetLab, host: string, line: string): Promise<string>
 
 /**
  * Runs a command in the service's running task and returns its output, even if the command fails.
- * Returns an empty text if no task runs.
+ * Returns an empty string if no task is running.
  */
 async function inTask(lab: FleetLab, service: string, command: string): Promise<string> {
   const [container] = await lab.containers(service);

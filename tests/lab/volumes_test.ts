@@ -1,5 +1,6 @@
 /**
- * Tests persistent data: a database moves under load, waits for its node, and starts from a copy.
+ * Tests persistent volumes with a database. The database is moved to another node while under load,
+ * waits for its node to return, and starts from a copy of its volume.
  */
 import assert from "node:assert/strict";
 import type { Volume } from "../../src/model/volume.ts";

@@ -1,4 +1,4 @@
-/** Tests the rights of people with accounts, with the real API routes and control methods. */
+/** Tests the permissions of user accounts, using the real API routes and control methods. */
 import assert from "node:assert/strict";
 import { actionOf, ACTIONS } from "../../src/api/access/actions.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
@@ -95,8 +95,8 @@ Deno.test("a maintainer restarts, stops, scales and rolls back, and changes noth
     ]
   ) {
     const change = (spec: ServiceSpec) => withContainer(spec, container);
-    // With `resolveImage`, and for old clients, the manager adds a digest to the image. A
-    // maintainer may trigger this, but must not set an image or a digest directly.
+    // The manager adds a digest to the image if `resolveImage` is set or the client is old. A
+    // maintainer may trigger this lookup, but must not set an image or a digest directly.
     const { status, text } = await update("maintainer", "web", change, "&resolveImage=true");
     assert.equal(status, 403);
     assert.match(text, /may only restart, scale and roll back web/);
@@ -410,8 +410,8 @@ Deno.test("a deployer cannot take a part of another stack's domain", async () =>
   for (const free of ["shop.example.com", "shop.example.com/a", "x.login.b.example.com"]) {
     assert.equal(await create(free), 201, free);
   }
-  // An administrator gives a service another stack's domain. A deployer can still update the
-  // service, and it keeps the domain.
+  // An administrator assigns a domain of another stack to a service. A deployer can still update
+  // the service, which keeps the domain.
   await root("POST", "/services/create", at("shop_x", "shop", "bank.example.com/shop"));
   const env = (spec: ServiceSpec) => withContainer(spec, { Env: ["B=1"] });
   assert.equal((await update("deployer", "shop_x", env)).status, 200);
@@ -445,7 +445,7 @@ Deno.test("a removed service's volumes stay with its stack, whatever the names f
   await root("POST", "/fleet/users/deployer/update", { Role: "deployer", Stacks: ["shop_db"] });
   const mounting = (name: string, stack: string, Source: string) =>
     specOf(name, stack, { Mounts: [{ Type: "volume", Source, Target: "/data" }] });
-  /** Runs a service with the volume, and removes the service. */
+  /** Runs a service that mounts the volume, then removes the service, leaving the volume behind. */
   const leave = async (name: string, stack: string, volume: string) => {
     const spec = mounting(name, stack, volume);
     const { ID } = await root("POST", "/services/create", spec);
@@ -529,8 +529,8 @@ Deno.test("a plan does not reveal whether a guess of another stack's secret is r
 });
 
 /**
- * Returns the deployer with a fresh id. Only a limited number of refusals is recorded per id, and
- * other tests have already drawn on the quota of the deployer's real id.
+ * Returns the deployer with a fresh id. fleet records only a limited number of refused requests per
+ * id, and other tests have already used up part of that limit for the real id.
  */
 const uncounted = (store: MemoryStore) => ({
   ...personOf(store.byName("user", "deployer")!),

@@ -12,8 +12,8 @@ export interface Answer {
 }
 
 /**
- * Creates a cluster with the real API routes and control methods, and with an account for each
- * role. The account has the name of its role; the deployer may change the stacks `shop*`.
+ * Creates a cluster that uses the real API routes and control methods. It has one account per role,
+ * named after the role. The deployer may change the stacks that match `shop*`.
  */
 export async function world() {
   const made = api();

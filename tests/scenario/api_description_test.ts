@@ -1,6 +1,4 @@
-/**
- * Compares fleet's endpoints and the fields of its requests with the description of Docker's API.
- */
+/** Checks fleet's endpoints and request fields against Docker's API specification. */
 import assert from "node:assert/strict";
 import { ClusterSpec } from "../../src/model/cluster.ts";
 import { ConfigSpec } from "../../src/model/config.ts";
@@ -24,7 +22,7 @@ Deno.test({
   },
 });
 
-/** Endpoints whose requests fleet passes to the engine unchanged, with the reason. */
+/** Endpoints that fleet forwards to the engine unchanged. Each value gives the reason. */
 const PASSED_ON: Readonly<Record<string, string>> = {
   "GET /version": "nothing in it is about the cluster",
 };
@@ -42,7 +40,7 @@ Deno.test("every endpoint of the cluster's part of Docker's API is served", () =
   assert.deepEqual(missing, Object.keys(PASSED_ON));
 });
 
-/** Fields of requests that fleet does not support, with the reason. */
+/** Request fields that fleet does not support. Each value gives the reason. */
 const NOT_KNOWN: Readonly<Record<string, string>> = {
   "services.TaskTemplate.PluginSpec": "services of runtime plugin are refused with a sentence",
 };

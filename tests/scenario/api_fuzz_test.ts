@@ -17,11 +17,11 @@ const SEED = Number(Deno.env.get("FLEET_FUZZ_SEED") ?? 20261121);
  */
 const RUNS = Number(Deno.env.get("FLEET_FUZZ_RUNS") ?? 100);
 /**
- * A request without an answer after this time counts as hanging. The limit is high enough for a
- * busy machine.
+ * A request is considered hung if it gets no response within this time. The limit is high enough
+ * for a busy machine.
  */
 const LONGEST_MS = 20_000;
-/** Messages of errors for which Docker itself returns status 500. */
+/** Matches the error messages that Docker itself returns with status 500. */
 const ITS_OWN_500 =
   /out of sequence|constraint |network .* ?not found|filter: '|plugin ".*" not found|rollback option|previous spec|does not have a previous|template/;
 /** Endpoints whose answer can be a stream that ends only when the client disconnects. */
@@ -51,8 +51,8 @@ const QUERIES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 };
 
 /**
- * An unexpected value for a field: of another type, at a limit, far too long, or the name of some
- * object.
+ * An unexpected value for a field. It has the wrong type, is a boundary value, is far too long, or
+ * is the name of some object.
  */
 const odd = fc.oneof(
   fc.constantFrom<unknown>(

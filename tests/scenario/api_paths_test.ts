@@ -1,6 +1,6 @@
 /**
- * Sends invalid names, such as paths and control characters, to every route with a name in its
- * path. The routes come from the API itself, so the test also covers new routes.
+ * Calls every route that has a path parameter with invalid values, such as file paths and control
+ * characters. The routes come from the API itself, so the test also covers new routes.
  */
 import assert from "node:assert/strict";
 import { FrontRequest } from "../../src/api/front/front_request.ts";
@@ -20,7 +20,7 @@ const EVIL = [
 ];
 /** Matches the parameters in a route pattern. A parameter can list its allowed values in braces. */
 const PARAMETER = /:\w+(?:\{[^}]*\})?|\*/g;
-/** A request that takes longer counts as hanging. */
+/** A request is considered hung if it takes longer than this. */
 const LONGEST_MS = 20_000;
 
 Deno.test("invalid path parameters are refused with a sentence in every route, and change nothing", async (t) => {

@@ -39,11 +39,11 @@ export function api(
     readonly worker?: boolean;
     readonly networks?: readonly unknown[];
     readonly backend?: Partial<Backend>;
-    /** The clock of this manager, for the times of events. */
+    /** This manager's clock, which timestamps events. */
     readonly now?: () => number;
-    /** The clock of the leader, for the times of changes. */
+    /** The leader's clock, which timestamps changes to the store. */
     readonly leaderNow?: () => number;
-    /** Returns the engine's answer to a request target, or undefined for the usual answer. */
+    /** Overrides the fake engine's response to a request. Return undefined to use the default. */
     readonly answer?: (...request: Parameters<EngineFetch>) => Response | undefined;
   } = {},
 ) {
@@ -152,7 +152,7 @@ export function api(
     networks: () => undefined,
     probe: NOT_HERE,
   };
-  /** Method and pattern of all served routes. */
+  /** The HTTP method and path pattern of every route. */
   const routes = createRoutes(backend, engine, new EngineWords(engine), options).routes
     .map(({ method, path }) => ({ method, path }));
   /** Returns the API for one user. Without `person`, the user has all rights. */

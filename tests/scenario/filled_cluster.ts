@@ -156,7 +156,10 @@ function write(store: ReturnType<typeof api>["store"], change: (tx: Transaction)
   store.apply(store.index + 1, tx.changes());
 }
 
-/** Adds a task to each service, and the fields that only agents and the managers' loops write. */
+/**
+ * Adds a task to each service. Also fills in the fields that are written only by agents and by the
+ * managers' control loops.
+ */
 function complete(tx: Transaction): void {
   const time = "2026-01-01T00:00:00Z";
   const node = tx.get("node", "node1")!;

@@ -1,4 +1,4 @@
-/** Tests what the command line says about a cluster with a manager that has not caught up. */
+/** Tests the CLI's output while a joining manager has not yet caught up with the Raft log. */
 import assert from "node:assert/strict";
 import { quorum } from "../../cli/doctor/cluster.ts";
 import { FakeAgent } from "../../cli/testing/fake_agent.ts";

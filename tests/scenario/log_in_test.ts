@@ -1,5 +1,6 @@
 /**
- * Tests logins on the dashboards of two managers, and access with tokens and client certificates.
+ * Tests dashboard logins across two managers. Also tests authentication by token and by client
+ * certificate.
  */
 import assert from "node:assert/strict";
 import { realRandom } from "../../src/adapters/host/real_clock.ts";
@@ -19,7 +20,7 @@ const PASSWORD = "four random words";
 async function world() {
   const clock = new ManualClock();
   const sockets: FakeSocket[] = [];
-  // Simulates a command in a terminal, which runs until its connection is closed.
+  // Simulates a terminal session, which runs until its connection is closed.
   const exchange = (_: unknown, signal: AbortSignal) =>
     new Promise<never>((_, reject) =>
       signal.addEventListener("abort", () => reject(signal.reason), { once: true })
@@ -268,7 +269,7 @@ Deno.test("on TCP, a certificate has its account's rights; without one, all of t
     const head = { method, target, headers, version: "1.1", length: 0, chunked: false } as const;
     return await admit(options, head).then(() => "served", (error: Error) => error.message);
   };
-  // The method, path and headers are enough to allow or refuse a request for the engine.
+  // Requests bound for the engine are allowed or refused by method, path and headers alone.
   assert.equal(await send("ops", "POST", "/v1.41/containers/create"), "served");
   assert.match(await send("ann", "POST", "/v1.41/containers/create"), /ann is a viewer/);
   assert.match(await send("ANN", "GET", "/containers/x/archive?path=/"), /ann is a viewer/);
@@ -344,7 +345,7 @@ Deno.test("a long answer ends when its certificate loses its rights", async () =
   await clock.advance(5_000);
   assert.equal(closed, 1);
   // The certificate CN=ops has all rights as long as no account `ops` exists. Creating that account
-  // makes it a viewer, which terminates the request in progress.
+  // reduces the certificate to a viewer's rights, which aborts the request in progress.
   await root("POST", "/fleet/users", { Name: "ops" });
   await clock.advance(5_000);
   assert.equal(closed, 2);

@@ -1,4 +1,4 @@
-/** Tests that a backup in each earlier format can still be opened completely. */
+/** Tests that backups in all earlier formats can still be read in full. */
 import assert from "node:assert/strict";
 import { openBackup } from "../../src/adapters/crypto/backup_file.ts";
 import { FleetError } from "../../src/base/errors.ts";
@@ -6,7 +6,8 @@ import { backupFacts, readBackup } from "../../src/roles/node/backup.ts";
 import { api } from "./cluster_api.ts";
 
 /**
- * The passphrases of the backups by format number; 8 characters were enough for the first format.
+ * The passphrase of each backup, by format version. Format 1 allowed passphrases of only 8
+ * characters.
  */
 const PASSPHRASES = { 1: "8 chars." };
 

@@ -1,4 +1,4 @@
-/** Tests the orchestrator with random services and events, against rules that must always hold. */
+/** Checks the orchestrator's invariants, using random services and events. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { DEFAULT_MOVES_PER_MINUTE, relocate } from "../../src/core/orchestrator/relocate.ts";
@@ -106,7 +106,8 @@ Deno.test("an update that pauses while successors wait beside their tasks leaves
   await play(cluster, { do: "look" });
   await play(cluster, { do: "image", pick: 0, to: "bad:1" });
   await play(cluster, { do: "steps", count: 5 });
-  // End one of the old tasks. A task with the new image then gets the free resources, and fails.
+  // Let one of the old tasks fail. A task with the new image then takes over the freed resources,
+  // and fails too.
   await play(cluster, { do: "end", pick: 0, state: "failed" });
   await play(cluster, { do: "steps", count: 4 });
   for (const name of NODES) giveRoom(cluster, name);

@@ -1,4 +1,6 @@
-/** The API stores the cluster's registry logins, and finds digests of images with them. */
+/**
+ * Tests that the API stores the cluster's registry logins and uses them to look up image digests.
+ */
 import assert from "node:assert/strict";
 import { FleetError } from "../../src/base/errors.ts";
 import { answerConnection } from "../../src/base/http/answer.ts";
@@ -21,7 +23,9 @@ const post = (path: string, body: unknown, headers = {}) =>
     body: JSON.stringify(body),
   });
 
-/** A cluster with a private registry. `tried` lists the logins that the registry has got. */
+/**
+ * A cluster with a private registry. `tried` lists the credentials that the registry has received.
+ */
 function withRegistry(hasLogin = true) {
   const tried: (string | undefined)[] = [];
   const login = hasLogin ? { auth: CLUSTERS, name: "ann" } : undefined;

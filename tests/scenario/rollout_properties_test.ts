@@ -110,8 +110,8 @@ Deno.test("an image that cannot be pulled for a while stops no more tasks than t
 });
 
 /**
- * A step of one task, or an event that can interrupt an update or a drain, such as a change to a
- * missing image.
+ * A random action. It either advances one task by a step, or interrupts an update or a drain, for
+ * example by switching the service to a missing image.
  */
 const interruption = fc.oneof(
   {
@@ -136,7 +136,7 @@ const interruption = fc.oneof(
     weight: 2,
     arbitrary: fc.record({
       do: fc.constant("node" as const),
-      // The last node stays active, so that tasks always have a place.
+      // The last node stays active, so that there is always a node to run tasks on.
       name: fc.constantFrom(...NODES.slice(0, -1)),
       availability: fc.constantFrom("drain" as const, "active" as const),
     }),

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { scheduleTrial } from "../support/schedule_trial.ts";
 
 /**
- * Number of random trials. For a long run, set `FLEET_SCHEDULE_SEEDS=10000`, and the first seed
- * with `FLEET_SCHEDULE_SEED`.
+ * Number of random trials. For a long run, set `FLEET_SCHEDULE_SEEDS=10000`. `FLEET_SCHEDULE_SEED`
+ * sets the first seed.
  */
 const SEEDS = Number(Deno.env.get("FLEET_SCHEDULE_SEEDS") ?? 100);
 const FIRST = Number(Deno.env.get("FLEET_SCHEDULE_SEED") ?? 1);

@@ -17,8 +17,8 @@ const encoder = new TextEncoder();
 const stamp = (second: number) => `2026-01-01T00:00:${String(second).padStart(2, "0")}.000000000Z`;
 
 /**
- * A task's log in the engine's format. Lines have times in whole seconds, and more lines can follow
- * until `end` is called.
+ * A task's log in the engine's format. Timestamps are whole seconds. Lines can be appended until
+ * `end` is called.
  */
 class Log {
   readonly #lines: { second: number; text: string }[] = [];
@@ -54,7 +54,7 @@ class Log {
   async *read(query: URLSearchParams, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     this.asked.push(query);
     const [, seconds = "0", nanos = "0"] = /^(\d+)\.(\d+)$/.exec(query.get("since") ?? "") ?? [];
-    // Round `since` up to a whole second, because all lines have times in whole seconds.
+    // Round `since` up to a whole second, because all timestamps in this log are whole seconds.
     const since = Number(seconds) * 1000 + (Number(nanos) > 0 ? 1000 : 0);
     const tail = query.get("tail") === "all" ? Infinity : Number(query.get("tail"));
     const follow = query.get("follow") === "1";
@@ -167,7 +167,10 @@ async function cluster(options: { tty: boolean }) {
   return { app, send, task, remove, service, logs, listeners, view: store as View };
 }
 
-/** Reads a response in parts: `upTo` reads until a text has arrived, and `rest` until the end. */
+/**
+ * Reads a response incrementally. `upTo` reads until a given string has arrived, and `rest` reads
+ * to the end.
+ */
 function readerOf(response: Response) {
   assert.equal(response.status, 200);
   const reader = response.body!.getReader();
@@ -221,7 +224,7 @@ Deno.test("a terminal service's log has the lines of all tasks, by time and with
   a.say(2, "a one");
   b.say(3, "b one");
   a.say(4, "a two");
-  // This task is older than the service's terminal setting, so its log still has frames.
+  // This task was created before the service enabled a TTY, so its log is still framed.
   task("t4", "failed", false).say(5, "framed one");
 
   const plain = await send("/services/s/logs?stdout=1&stderr=1");
@@ -230,7 +233,7 @@ Deno.test("a terminal service's log has the lines of all tasks, by time and with
     await plain.text(),
     "dead one\r\na one\r\nb one\r\na two\r\nframed one\n",
   );
-  // `tail` limits the lines of each task, as in Docker.
+  // `tail` limits the number of lines per task, as in Docker.
   assert.equal(
     await (await send("/services/s/logs?stdout=1&tail=1")).text(),
     "dead one\r\nb one\r\na two\r\nframed one\n",
@@ -310,7 +313,8 @@ Deno.test("lines that --tail leaves out do not appear when the log is followed",
       await send(`/services/s/logs?stdout=1&follow=1&tail=${tail}`),
     );
     const reading = upTo("a two\r\n");
-    // Wait until the logs are followed, so that the next line arrives as a new line.
+    // Wait for fleet's `follow` request, so that the next line is streamed live rather than read
+    // from the existing log.
     while (!a.asked.some((query) => query.get("follow") === "1")) await turns();
     a.say(4, "a two");
     assert.equal(await reading, `${old}a two\r\n`);
@@ -404,8 +408,7 @@ Deno.test("a followed log ends at once with its service, also while a node is aw
   a.say(1, "a one");
   const real = globalThis.setTimeout;
   const paused = Promise.withResolvers<void>();
-  // Make the pause before the next request endless, so that only the removal of the service can end
-  // the log.
+  // Make the retry delay infinite, so that only removing the service can end the log stream.
   globalThis.setTimeout = ((run: () => void, ms = 0) => {
     if (ms < 1_000) return real(run, ms);
     paused.resolve();

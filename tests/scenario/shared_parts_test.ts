@@ -1,4 +1,7 @@
-/** Tests that deployers, who are limited to some stacks, cannot change what all stacks share. */
+/**
+ * Tests that a deployer, who is limited to certain stacks, cannot change resources that all stacks
+ * share.
+ */
 import assert from "node:assert/strict";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";

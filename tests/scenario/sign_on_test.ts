@@ -65,9 +65,9 @@ Deno.test("an account is found by its subject, or by an address that the provide
 Deno.test("people cannot choose the name of an account that a rule creates", async () => {
   const { logIn } = await world();
   const groups = ["ops"];
-  // Users can choose their own name at the provider, so it must not become the account name
-  // unchanged. Otherwise, an account `deploy-bot` would change the rights of the client certificate
-  // CN=deploy-bot.
+  // Users can choose any name at the provider, so that name must not be used as the account name
+  // unchanged. Otherwise, a user could create the account `deploy-bot`, whose role would then apply
+  // to the client certificate CN=deploy-bot.
   const name = async (claims: Readonly<Record<string, unknown>>) =>
     (await logIn({ groups, ...claims })).Name;
   assert.equal(
@@ -77,7 +77,7 @@ Deno.test("people cannot choose the name of an account that a rule creates", asy
   assert.equal(await name({ sub: "auth0|2", email: "x@y.z" }), "auth0-2@id.example.com");
   const ann = { email: "Ann@example.com", email_verified: true, preferred_username: "bot" };
   assert.equal(await name({ sub: "3", ...ann }), "ann@example.com");
-  // These addresses cannot be the name of an account, so the user name is used.
+  // These email addresses are not valid account names, so `preferred_username` is used instead.
   for (const [sub, email] of [["4", "a/b@example.com"], ["5", `${"x".repeat(60)}@example.com`]]) {
     const claims = { sub, email, email_verified: true, preferred_username: `p${sub}` };
     assert.equal(await name(claims), `p${sub}@id.example.com`);

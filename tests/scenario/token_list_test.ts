@@ -1,4 +1,4 @@
-/** Tests the filters of the list of join tokens, from the command line to the real route. */
+/** Tests filtering the join token list, end to end from the CLI to the real API route. */
 import assert from "node:assert/strict";
 import { FakeAgent } from "../../cli/testing/fake_agent.ts";
 import { runFleet } from "../../cli/testing/fake_environment.ts";

@@ -26,8 +26,8 @@ function update(cluster: TestCluster, order?: "start-first"): void {
 }
 
 /**
- * Lets the cluster work until the update is completed, and returns the smallest number of running
- * tasks on the way.
+ * Runs the cluster until the update completes. Returns the lowest number of running tasks seen
+ * during the update.
  */
 async function fewestRunning(cluster: TestCluster): Promise<number> {
   let fewest = Infinity;

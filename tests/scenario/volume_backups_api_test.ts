@@ -1,6 +1,6 @@
 /**
- * Tests the API for the backup repository: how to set it, what the API shows of it, and invalid
- * settings.
+ * Tests the backup repository's API: configuring the repository, reading its settings, and
+ * rejecting invalid settings.
  */
 import assert from "node:assert/strict";
 import { answerConnection } from "../../src/base/http/answer.ts";

@@ -20,8 +20,8 @@ interface Key {
   readonly name: string;
   left: number;
   /**
-   * Values that clients have written. A compare-and-set expects one of the last two, so that it can
-   * succeed.
+   * Values that clients have written. A compare-and-set picks its expected value from the last two,
+   * so that it has a chance to succeed.
    */
   readonly values: string[];
 }
@@ -60,7 +60,7 @@ export class Workload {
     for (let client = 0; client < this.#options.clients; client++) this.#think(client);
   }
 
-  /** Lets running operations end or time out, and starts no more. */
+  /** Stops starting new operations. Operations in progress still complete or time out. */
   stop(): void {
     this.#stopped = true;
   }

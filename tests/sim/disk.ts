@@ -11,7 +11,9 @@ export interface WriteRecord {
   readonly snapshot?: Snapshot;
   readonly entries?: readonly Entry[];
   readonly hardState?: HardState;
-  /** A snapshot that this member has made. Afterwards, the log up to `compactTo` can be removed. */
+  /**
+   * A snapshot that this member took itself. Afterwards, the log up to `compactTo` can be removed.
+   */
   readonly made?: { readonly index: number; readonly conf: ConfState; readonly data: Uint8Array };
   readonly compactTo?: number;
 }
@@ -28,7 +30,7 @@ export class SimDisk {
   #platter = new MemoryStorage();
   #cached: WriteRecord[] = [];
   #syncMs: number;
-  /** Counts crashes, so that callbacks from before a crash are ignored. */
+  /** Incremented on each crash, so that callbacks from before the crash can be ignored. */
   #epoch = 0;
   failNextSync = false;
   full = false;

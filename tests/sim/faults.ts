@@ -25,11 +25,11 @@ export interface Targets {
   leader(): SimMember | undefined;
   /** Adds, promotes or removes members. */
   churn(): void;
-  /** Restarts a follower with an old state of its disk. */
+  /** Restarts a follower from an outdated image of its disk. */
   restoreOldImage(): void;
 }
 
-/** Causes random faults until it is stopped, and ends each lasting fault after a while. */
+/** Injects random faults until it is stopped. Faults that persist are undone after a while. */
 export class Nemesis {
   readonly #world: Targets;
   #stopped = false;

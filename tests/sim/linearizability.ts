@@ -48,11 +48,14 @@ export function checkHistory(events: readonly HistoryEvent[]): Verdict {
   return undecided.length > 0 ? { kind: "undecided", keys: undecided } : { kind: "linearizable" };
 }
 
-/** A call or return in the linked list of operations that are not linearized yet. */
+/**
+ * A node in the linked list of operations that are not linearized yet. Each node represents either
+ * the call or the return of an operation.
+ */
 interface Node {
   readonly event: HistoryEvent;
   readonly bit: number;
-  /** The return that belongs to this call; undefined for a return. */
+  /** For a call node, the matching return node. Undefined for a return node. */
   readonly match: Node | undefined;
   previous: Node | undefined;
   next: Node | undefined;

@@ -111,7 +111,7 @@ Deno.test("for random histories of a single copy, the checker agrees with a brut
           output = typeof output === "string" ? output + "1" : !output;
           lied = true;
         }
-        // The operation with the number i takes effect at position 100 * i.
+        // Operation `i` takes effect at time `100 * i`.
         const times = { call: 100 * i - r.before * 10 - 1, return: 100 * i + r.after * 10 + 1 };
         return r.known === 0
           ? { client: i, op: r.op, call: times.call, return: Infinity, output: undefined }

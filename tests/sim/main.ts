@@ -12,7 +12,7 @@ import type { Tally } from "./parallel.ts";
 import { runSeeds } from "./run.ts";
 import { simulate } from "./simulation.ts";
 
-/** Limit for the number of seeds with `--hours`. */
+/** The maximum number of seeds to run when `--hours` is given. */
 const MAX_SEEDS = 10_000_000;
 const MS_PER_HOUR = 3_600_000;
 
@@ -28,7 +28,7 @@ const { values } = parseArgs({
     only: { type: "string" },
     /** Number of parallel processes. */
     jobs: { type: "string", default: "1" },
-    /** For child processes: prints a single line with the results at the end. */
+    /** Set for child processes, which then print their results as a single line before exiting. */
     tally: { type: "boolean", default: false },
   },
 });
@@ -115,7 +115,7 @@ function shares(from: number, count: number, hours: string | undefined, jobs: nu
   ]);
 }
 
-/** The tested commit, which is needed to repeat a failure. */
+/** Returns the Git commit under test, which is needed to reproduce a failure. */
 async function commit(): Promise<string> {
   try {
     const git = new Deno.Command("git", { args: ["rev-parse", "--short", "HEAD"] });

@@ -41,7 +41,7 @@ export interface Surroundings {
   readonly network: SimNetwork;
   readonly observer: Observer;
   readonly mutation: Mutation;
-  /** Called when the disk has failed, so that the process has to end. */
+  /** Called when the disk has failed. The process must then exit. */
   onDiskFailure(id: RaftId): void;
 }
 
@@ -60,7 +60,9 @@ export class SimMember implements Endpoint {
   #conf: ConfState = EMPTY_CONF;
   #applied = 0;
   #snapshotIndex = 0;
-  /** Counts the starts of the process, so that callbacks of an earlier process are ignored. */
+  /**
+   * Incremented on each start and crash, so that callbacks from an earlier process can be ignored.
+   */
   #epoch = 0;
   #writing = false;
   #pumping = false;
@@ -228,8 +230,8 @@ export class SimMember implements Endpoint {
   }
 
   /**
-   * Runs `action` on the core. Returns false if the process does not answer, or if the core
-   * refuses.
+   * Runs `action` on the core. Returns false if the process is down or paused, or if the core
+   * refuses the action.
    */
   #try(action: () => void): boolean {
     if (!this.#node || this.#paused()) return false;
@@ -253,8 +255,8 @@ export class SimMember implements Endpoint {
     const ok = this.#try(() => {
       where = this.#node!.propose(encodeCommand(id, op));
       this.#world.observer.proposed(id, where);
-      // This proposal overwrites an earlier one at the same index. The earlier outcome is unknown,
-      // because another member may still commit it.
+      // This proposal overwrites an earlier one at the same index. The outcome of the earlier
+      // proposal is unknown, because another member may still commit its entry.
       this.#proposals.get(where.index)?.done({ kind: "unknown" });
       this.#proposals.set(where.index, { term: where.term, done });
       if (this.#world.mutation.acknowledgeEarly) done({ kind: "ok", output: true });
@@ -377,7 +379,7 @@ export class SimMember implements Endpoint {
     const record = { made, compactTo: Math.max(0, this.#applied - options.keepEntries) };
     let ok = true;
     this.disk.write(record, false, (written) => void (ok = written));
-    // Without disk space nothing is compacted; the next write reports the error.
+    // If the disk is full, skip the compaction. The next write reports the error.
     if (!ok) return;
     this.#snapshotIndex = this.#applied;
     apply(this.#storage!, record);

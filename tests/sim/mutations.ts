@@ -6,7 +6,7 @@ import type { HardState } from "../../src/core/raft/types.ts";
 /** A deliberate bug, in the core's rules or in the code around the core. */
 export interface Mutation {
   readonly rules?: Rules;
-  /** Sends all messages before the disk has the data. */
+  /** Sends messages without waiting for the disk sync. */
   readonly sendBeforeSync?: boolean;
   /** Treats data as durable when it is only in the page cache. */
   readonly neverSync?: boolean;

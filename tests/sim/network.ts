@@ -37,7 +37,7 @@ export class SimNetwork {
   readonly #random: Random;
   readonly #options: Options;
   readonly #endpoint: (id: RaftId) => Endpoint | undefined;
-  /** The number of current faults that cut each link. */
+  /** For each link, the number of active faults that have cut it. */
   readonly #cut = new Map<string, number>();
   /** Extra delay of each link, in milliseconds. */
   readonly #clogged = new Map<string, number>();
@@ -79,8 +79,8 @@ export class SimNetwork {
   }
 
   /**
-   * Drops the messages that are on their way from or to the removed member `id`, because a new
-   * member may get the same id.
+   * Drops all in-flight messages from or to the removed member `id`, because a new member may reuse
+   * the id.
    */
   bury(id: RaftId): void {
     this.#lives.set(id, (this.#lives.get(id) ?? 0) + 1);
@@ -121,14 +121,17 @@ export class SimNetwork {
   }
 
   /**
-   * Cuts links; the returned function repairs them, except those that another fault has cut as
-   * well.
+   * Cuts the links, and returns a function that repairs them. A link stays cut if another fault has
+   * also cut it.
    */
   cut(links: readonly (readonly [from: RaftId, to: RaftId])[]): () => void {
     return this.#change(this.#cut, links, 1);
   }
 
-  /** Delays all messages on links by another `extraMs`; the returned function ends the delay. */
+  /**
+   * Adds `extraMs` of delay to all messages on the links. Returns a function that removes the
+   * delay.
+   */
   clog(links: readonly (readonly [from: RaftId, to: RaftId])[], extraMs: number): () => void {
     return this.#change(this.#clogged, links, extraMs);
   }

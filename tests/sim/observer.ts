@@ -42,11 +42,11 @@ export class Observer {
   /** All entries that some member has applied, in order: `#committed[i]` has index `i + 1`. */
   readonly #committed: Committed[] = [];
   readonly #machine = new Machine();
-  /** The index of the last removal of each id. */
+  /** For each member id, the log index of its latest removal. */
   readonly #removed = new Map<RaftId, number>();
   readonly #snapshots = new Map<number, Uint8Array>();
   readonly #proposals = new Map<number, { index: number; term: number }>();
-  /** Terms whose leader's log has been compared with the entries committed in earlier terms. */
+  /** The terms for which leader completeness has already been checked. */
   readonly #complete = new Set<number>();
   /** A running hash of all events. Two runs with the same seed must have the same hash. */
   digest = 0;

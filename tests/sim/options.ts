@@ -51,7 +51,7 @@ export interface Options {
   readonly maxMessageBytes: number;
   readonly maxUncommittedBytes: number;
   readonly maxCommittedBytes: number;
-  /** Applied entries between two snapshots. */
+  /** Number of entries applied between two snapshots. */
   readonly snapshotEvery: number;
   /** Number of entries before the snapshot index that compaction retains. */
   readonly keepEntries: number;
@@ -59,13 +59,13 @@ export interface Options {
   readonly thinkMs: number;
 }
 
-/** Virtual milliseconds of a tick. */
+/** The length of a Raft tick, in virtual milliseconds. */
 export const TICK_MS = 100;
 
 export function drawOptions(seed: number): Options {
   const random: Random = new SeededRandom(seed);
-  // Sizes 3 and 5 are the most likely, because users run groups with odd sizes. Groups of 1 and 2
-  // have special cases.
+  // Sizes 3 and 5 are the most likely, because users run groups with odd sizes. Sizes 1 and 2 are
+  // included because they are edge cases.
   const members = pick(random, [1, 2, 3, 3, 3, 4, 5, 5, 6, 7]);
   const calm = chance(random, 0.1);
   const electionTicks = between(random, 5, 12);
@@ -140,7 +140,7 @@ function drawChurn(random: Random): Partial<Options> {
 
 /**
  * Options for a run with many reads while leaders are cut off from their majority. The run reveals
- * old leaders that still return old data.
+ * deposed leaders that still serve stale reads.
  */
 function drawDivided(random: Random): Partial<Options> {
   return {
@@ -156,7 +156,7 @@ function drawDivided(random: Random): Partial<Options> {
   };
 }
 
-/** Returns all settings except the seed in one line. */
+/** Formats all settings except the seed as a single line. */
 export function describe(options: Options): string {
   return Object.entries(options)
     .filter(([key]) => key !== "seed")

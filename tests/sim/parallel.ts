@@ -1,7 +1,7 @@
 import type { Fault } from "./options.ts";
 import type { Summary } from "./run.ts";
 
-/** A {@link Summary} that JSON can represent. Each child process prints one before it ends. */
+/** A JSON-serializable {@link Summary}. Each child process prints its tally before it exits. */
 export interface Tally extends Omit<Summary, "failed" | "faults"> {
   readonly failed: number;
   readonly faults: readonly (readonly [Fault, number])[];

@@ -24,15 +24,15 @@ export interface Summary {
 
 export interface RunOptions {
   readonly mutation?: Mutation;
-  /** Use these faults instead of the seed's own. */
+  /** Faults to use instead of those drawn from the seed. */
   readonly only?: readonly Fault[];
   /** Called after each seed; ends the run early if it returns true. */
   readonly until?: (summary: Summary) => boolean;
 }
 
 /**
- * Simulates `count` seeds, beginning with `from`. For each failure, `log` gets the reason and the
- * command that repeats the run.
+ * Simulates `count` seeds, beginning with `from`. For each failure, calls `log` with the reason and
+ * the command that reproduces the run.
  */
 export async function runSeeds(
   from: number,

@@ -1,6 +1,6 @@
 /**
- * Tests the simulator itself: it must detect deliberately broken Raft cores, and repeat a run from
- * its seed.
+ * Tests the simulator itself: it must detect deliberately broken Raft cores, and the same seed must
+ * reproduce the same run.
  */
 import assert from "node:assert/strict";
 import { MUTATIONS } from "./mutations.ts";
@@ -10,7 +10,10 @@ import { simulate } from "./simulation.ts";
 
 /** The number of seeds within which each broken core must be detected. */
 const MUTATION_SEEDS = 600;
-/** Seeds for the short test in `deno task ok`; `deno task test` plays 500 through `main.ts`. */
+/**
+ * Number of seeds for the quick test in `deno task ok`. `deno task test` runs 500 seeds through
+ * `main.ts`.
+ */
 const QUICK_SEEDS = 40;
 
 const silent = () => {};

@@ -19,15 +19,15 @@ import { VirtualTime } from "./virtual_time.ts";
 const HEAL_BOUND_MS = 60_000;
 /** Virtual milliseconds for clients to learn the outcome of their last operations. */
 const DRAIN_MS = 3_000;
-/** Interval at which to consider stopping a removed member's process, in virtual milliseconds. */
+/** Interval between checks that may stop a removed member's process, in virtual milliseconds. */
 const RETIRE_MS = 2_000;
-/** Virtual milliseconds between two images of all disks. */
+/** How often an image of every disk is saved, in virtual milliseconds. */
 const IMAGE_MS = 500;
 /** The minimum age of a restored disk image, in virtual milliseconds. */
 const MIN_IMAGE_AGE_MS = 1_500;
-/** Limit for the membership changes that are requested at once. */
+/** The maximum number of membership changes that are requested at once. */
 const CHURN_BURST = 4;
-/** The largest group that membership changes create. */
+/** Membership changes never grow the group beyond this size. */
 const MAX_MEMBERS = 7;
 /** Virtual milliseconds until a process with a failed disk is started again. */
 const RESTART_MS = 1_000;
@@ -43,7 +43,7 @@ export interface Result {
   readonly messages: number;
   readonly lost: number;
   readonly faults: ReadonlyMap<Fault, number>;
-  /** Number of keys with too many possible orders of operations to check. */
+  /** Number of keys left unchecked because their operations have too many possible orders. */
   readonly undecided: number;
   /** Virtual milliseconds from healing until all members had all entries. */
   readonly healMs: number;
@@ -52,7 +52,7 @@ export interface Result {
   readonly digest: number;
 }
 
-/** Plays one seed. Never throws: failures are part of the result. */
+/** Runs the simulation for one seed. Never throws: failures are part of the result. */
 export function simulate(options: Options, mutation: Mutation = CORRECT): Result {
   return new Simulation(options, mutation).run();
 }
@@ -165,7 +165,7 @@ class Simulation {
     const member = this.#members.get(id);
     if (!member) return;
     const members = () => [...this.#members.values()];
-    // After a disk failure, the content of the disk counts as unknown, as after a power loss.
+    // Treat a disk failure like a power loss, because it is unknown which writes reached the disk.
     crash({ time: this.#time, random: this.#random, members }, member, true);
     this.#time.after(RESTART_MS, () => member.start());
   }
@@ -232,8 +232,8 @@ class Simulation {
   }
 
   /**
-   * Restarts a random follower with an old disk image, at most once per run. With a probability of
-   * one half, the leader crashes at the same time and returns later.
+   * Restarts a random follower with an old disk image, at most once per run. In half of the cases,
+   * the leader crashes at the same time and restarts later.
    */
   #restoreOldImage(): void {
     const now = this.#time.now();

@@ -6,8 +6,8 @@ const KEYS = 3;
 /** At most one in this many operations of a client is a deletion. */
 const DELETE_EVERY = 10;
 /**
- * If an answer takes longer, the outcome counts as unknown: the operation may or may not take
- * effect.
+ * Request timeout. After a timeout, the outcome is recorded as unknown: the operation may or may
+ * not take effect.
  */
 const TIMEOUT_MS = 3_000;
 /**
@@ -23,9 +23,9 @@ interface Config {
 }
 
 /**
- * Clients of the HTTP API that create, read, update and delete configs, each time through another
- * manager. They record a history for `checkHistory`, in which each config is a register. The
- * register holds the value of the config's label `v`, or an empty text if the config does not
+ * Clients of the HTTP API that create, read, update and delete configs, switching managers between
+ * requests. They record a history for `checkHistory`, in which each config is a register. The
+ * register holds the value of the config's label `v`, or an empty string if the config does not
  * exist. Creations and updates are recorded as compare-and-set operations.
  */
 export class ApiClients {
@@ -140,8 +140,9 @@ export class ApiClients {
 
   async #get(host: string, key: string): Promise<Config | "none" | undefined> {
     const answer = await this.#request(host, "GET", `/configs/${key}`);
-    // Ignore responses given without a quorum, because they may be stale. Such a response is marked
-    // as stale or, for a 404, has a message that does not end with "not found".
+    // Ignore responses from a manager without a quorum, because they may be stale. Such a response
+    // is marked as stale. If it is a 404, it is recognized by its message, which does not end with
+    // "not found".
     if (answer.status === 404 && /not found"/.test(answer.text)) return "none";
     if (answer.status !== 200 || answer.stale) return undefined;
     return JSON.parse(answer.text) as Config;

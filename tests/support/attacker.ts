@@ -1,5 +1,5 @@
 /**
- * The abilities of an attacker who can reach a manager's ports, or has stolen the files of a node.
+ * Helpers that simulate an attacker who can reach a manager's ports or has stolen a node's files.
  */
 import * as net from "node:net";
 import * as tls from "node:tls";
@@ -97,7 +97,7 @@ export async function pretendToLead(
   throw new Error("the stream ended without a refusal");
 }
 
-/** Opens a TLS connection to port 2377 that can send any bytes. */
+/** Opens a raw TLS connection to port 2377, over which the test can send arbitrary bytes. */
 export async function rawTls(
   host: LabHost,
   own?: Pick<TlsCredentials, "certPem" | "keyPem">,

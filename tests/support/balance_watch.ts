@@ -23,8 +23,8 @@ export interface Sample {
 }
 
 /**
- * Calls `tell` at each change of the addresses that a host has for a service. The returned process
- * watches until it is killed.
+ * Watches a service's addresses as seen from a host, and calls `tell` whenever they change. The
+ * returned process keeps watching until it is killed.
  */
 export async function sample(
   lab: FleetLab,
@@ -70,8 +70,8 @@ export async function sample(
 }
 
 /**
- * Calls `look` again and again, with pauses of `every` milliseconds. Prints each change as a
- * {@link Sample}.
+ * Calls `look` repeatedly, with pauses of `every` milliseconds. Prints a {@link Sample} whenever
+ * the result changes.
  */
 async function watch(every: number, look: () => Promise<string[]>): Promise<void> {
   let last = "";

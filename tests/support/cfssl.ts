@@ -5,7 +5,10 @@ import { until } from "./until.ts";
 
 const PORT = 8888;
 
-/** The default rules sign node certificates; the profile `CA` signs CA certificates. */
+/**
+ * cfssl's signing policy. The default profile is for node certificates, and the profile `CA` is for
+ * CA certificates.
+ */
 const RULES = {
   signing: {
     default: {
@@ -37,9 +40,9 @@ export async function makeRoot(folder: string, name: string): Promise<void> {
 }
 
 /**
- * Starts the server on `host` with the root `name`, which also signs the server's own certificate.
- * Clients need a certificate from a root in `clientRoots` (PEM). The server runs until the host
- * ends. Returns the URL for signing requests.
+ * Starts the server on `host`, using the root CA `name`. That CA also signs the server's own
+ * certificate. Clients need a certificate issued by a root in `clientRoots` (PEM). The server runs
+ * until the host shuts down. Returns the URL for signing requests.
  */
 export async function startCfssl(
   host: LabHost,

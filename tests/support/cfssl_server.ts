@@ -28,7 +28,7 @@ export interface CfsslServer extends AsyncDisposable {
   readonly url: string;
   /** All requests, with the common names of the clients' certificates. */
   readonly asked: { readonly request: CfsslRequest; readonly client: string | undefined }[];
-  /** If set, its result is sent instead of a certificate. */
+  /** If set, the server responds with this function's result instead of a certificate. */
   answer: (() => { readonly status: number; readonly body: string }) | undefined;
 }
 

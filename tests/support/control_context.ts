@@ -2,7 +2,7 @@ import type { ControlContext } from "../../src/core/control/context.ts";
 import { MemoryStore } from "../../src/core/store/memory_store.ts";
 import { Transaction } from "../../src/core/store/transaction.ts";
 
-/** The current time for control methods under test. */
+/** The fixed time that control methods see as "now" in tests. */
 export const CONTROL_NOW = Date.UTC(2026, 0, 1);
 
 /**

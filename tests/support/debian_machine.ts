@@ -37,8 +37,8 @@ export class DebianMachine {
   }
 
   /**
-   * Starts a shell script in the machine and in the network `place.namespace`. The script finds the
-   * engine `place.engineSocket` at /run/docker.sock. Killing the returned process ends the script.
+   * Starts a shell script in the machine, using the network namespace `place.namespace`. The script
+   * sees `place.engineSocket` as /run/docker.sock. Killing the returned process ends the script.
    */
   start(
     script: string,
@@ -80,7 +80,7 @@ export class DebianMachine {
     ];
   }
 
-  /** The path, outside the machine, of a file that the machine has created or changed. */
+  /** Returns the host path of a file that was created or changed inside the machine. */
   path(inside: string): string {
     return `${this.folder}/upper${inside}`;
   }

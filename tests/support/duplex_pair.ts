@@ -1,7 +1,7 @@
 import type { Duplex } from "../../src/base/duplex.ts";
 
 /**
- * One direction of a connection in memory. `write` waits until the other end has read all bytes.
+ * One direction of an in-memory connection. `write` waits until the other end has read all bytes.
  */
 class Pipe {
   #bytes: Uint8Array = new Uint8Array(0);
@@ -46,7 +46,7 @@ class Pipe {
   }
 }
 
-/** Both ends of a connection in memory, which buffers nothing. */
+/** Returns both ends of an unbuffered in-memory connection. */
 export function duplexPair(): [Duplex, Duplex] {
   const [there, back] = [new Pipe(), new Pipe()];
   const end = (input: Pipe, output: Pipe): Duplex => ({

@@ -22,12 +22,12 @@ const MAX_HEAD_BYTES = 64 * 1024;
 /** Buffer size of the TCP proxy. A large buffer keeps the proxy fast. */
 const GATE_BYTES = 512 * 1024;
 
-/** A request as the engine gets it; the handler writes the answer to `connection`. */
+/** A request as received by the engine. The handler writes the response to `connection`. */
 export interface EngineRequest {
   /** Method and path, such as `GET /containers/…`. */
   readonly line: string;
   readonly head: string;
-  /** Body bytes that arrived with the head. */
+  /** The start of the body, which was read together with the headers. */
   readonly rest: Uint8Array;
   readonly connection: Duplex;
 }
@@ -41,9 +41,9 @@ type Serve = Pick<NodeExchanges, "serve">;
  */
 export class ExchangeWorld implements AsyncDisposable {
   readonly requests: string[] = [];
-  /** Messages that the node got over its session. */
+  /** Messages that the node has received over its session. */
   readonly told: ExchangeMessage[] = [];
-  /** Answers exchanges on the node; a test can replace it. */
+  /** The node's handler for exchanges. A test can replace it. */
   node: Serve;
   readonly #lab: Lab;
   readonly #nodeSide: BulkStreams;
@@ -130,7 +130,7 @@ export class ExchangeWorld implements AsyncDisposable {
     return this.#gate.address;
   }
 
-  /** Breaks all open connections between the nodes. New connections work. */
+  /** Breaks all open connections between the nodes. New connections can still be opened. */
   cut(): void {
     this.#gate.cut();
   }

@@ -22,7 +22,7 @@ export interface CreateBody {
   readonly [field: string]: unknown;
 }
 
-/** The behaviour of one of the few commands that tests use. */
+/** The simulated behaviour of a container command. Tests use only a few commands. */
 interface Program {
   /** The exit code of a command that ends at once; undefined if the command keeps running. */
   readonly exits?: number;

@@ -14,8 +14,8 @@ interface FakeVolume {
 type Handler = (params: string[], query: URLSearchParams, call: EngineCall) => Response;
 
 /**
- * A Docker Engine in memory: images and containers with their states, events, and the errors of the
- * real engine. It passes the same contract tests (`tests/contract/`) as a real engine.
+ * An in-memory Docker Engine. It simulates images, containers and their states, events, and the
+ * real engine's errors. It passes the same contract tests (`tests/contract/`) as a real engine.
  */
 export class FakeEngine implements EngineApi {
   readonly socket = "/fake/docker.sock";
@@ -32,7 +32,7 @@ export class FakeEngine implements EngineApi {
   readonly volumes = new Map<string, FakeVolume>();
   /** The state of the engine's own swarm mode. */
   swarmState = "inactive";
-  /** Fields of `GET /info` that replace the usual ones. */
+  /** Fields of `GET /info` that override the defaults. */
   info: Readonly<Record<string, unknown>> = {};
   /** Awaited before every answer, so that a test can delay calls. */
   beforeAnswer: (method: string, path: string) => Promise<void> | void = () => {};
@@ -55,7 +55,7 @@ export class FakeEngine implements EngineApi {
     this.#began = new Date();
   }
 
-  /** Ends every event stream, but not the engine. */
+  /** Closes every event stream. The engine keeps running. */
   breakEvents(): void {
     for (const stream of this.#streams) stream.close();
     this.#streams.clear();

@@ -26,8 +26,8 @@ export class FakeExecutor implements AgentExecutor {
   readonly programs = new Map<string, FakeProgram>();
   description: NodeDescription = { Hostname: "fake", Resources: { NanoCPUs: 2e9 } };
   /**
-   * Awaited while a task is prepared. An error rejects the task, unless it is a
-   * {@link TemporaryError}.
+   * Awaited while a task is prepared. If the hook throws, the task is rejected, unless the error is
+   * a {@link TemporaryError}.
    */
   beforePrepare: (task: Task, signal: AbortSignal) => Promise<void> | void = () => {};
   beforeStart: (task: Task, signal: AbortSignal) => Promise<void> | void = () => {};

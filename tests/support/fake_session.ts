@@ -99,7 +99,7 @@ class FakeSession implements OpenSession {
     this.#assignments("complete", [...more, ...tasks.map(assignment)], []);
   }
 
-  /** Sends the changes since the last assignments of this session. */
+  /** Sends an incremental update to the assignments previously sent in this session. */
   change(update: readonly Task[], removed: readonly string[] = []): void {
     const remove = removed.map((id) => ({ kind: "task", id } as const));
     this.#assignments("incremental", update.map(assignment), remove);

@@ -5,7 +5,7 @@ export interface FakeSpan {
   readonly options: SpanOptions;
   readonly context: string;
   attributes: Record<string, string | number | boolean>;
-  /** Set when the span has ended, with its error if there was one. */
+  /** Set once the span has ended. Holds the span's error, if any. */
   ended: { readonly error: unknown } | undefined;
 }
 

@@ -35,8 +35,8 @@ export interface TaskRow {
 }
 
 /**
- * Several Docker hosts on this machine, each with an agent. Tests control them by commands, as a
- * user would.
+ * Several Docker hosts on this machine, each with an agent. Tests control them through the command
+ * line, as a user would.
  */
 export class FleetLab {
   readonly lab: Lab;
@@ -62,12 +62,12 @@ export class FleetLab {
     return this.lab.host(name);
   }
 
-  /** Runs `fleet …` with a host's agent and returns the output, even if the command fails. */
+  /** Runs `fleet …` against a host's agent and returns the output, even if the command fails. */
   async try(host: string, ...args: string[]): Promise<Output> {
     return await capture([BINARY, ...args], { env: this.host(host).env(), timeoutMs: COMMAND_MS });
   }
 
-  /** Like {@link try}, with standard input. */
+  /** Like {@link try}, but also feeds `stdin` to the command. */
   async tryWith(host: string, args: readonly string[], stdin: string): Promise<Output> {
     const env = this.host(host).env();
     return await capture([BINARY, ...args], { env, stdin, timeoutMs: COMMAND_MS });
@@ -78,7 +78,7 @@ export class FleetLab {
     return expectSuccess(`fleet ${args.join(" ")}`, await this.try(host, ...args));
   }
 
-  /** Runs `docker …` with a host's agent and returns the output, even if the command fails. */
+  /** Runs `docker …` against a host's agent and returns the output, even if the command fails. */
   async tryDocker(host: string, args: readonly string[], stdin?: string): Promise<Output> {
     return await capture(["docker", ...args], {
       env: this.host(host).env(),

@@ -1,9 +1,9 @@
 import { must } from "../../src/adapters/lab_hosts/process.ts";
 
-/** Runs a command where the server is: on this machine, or on a host of a lab. */
+/** Runs a command on the server's host, which is either this machine or a lab host. */
 type Run = (command: readonly string[]) => Promise<unknown>;
 
-/** A Git server with one repository, over HTTP with a token, and over SSH. */
+/** A Git server with one repository. It serves both HTTP (with token authentication) and SSH. */
 export class GitServer {
   readonly folder: string;
   readonly token = "secret-token";
@@ -86,7 +86,9 @@ export class GitServer {
     await this.startSshd();
   }
 
-  /** Commits and pushes files, and returns the commit's id. An empty text removes a file. */
+  /**
+   * Commits and pushes files, and returns the commit's id. A file whose content is "" is deleted.
+   */
   async push(files: Readonly<Record<string, string>>, branch = "main"): Promise<string> {
     const work = `${this.folder}/work`;
     const git = (...args: string[]) =>

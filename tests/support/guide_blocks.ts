@@ -18,17 +18,20 @@ export interface Block {
   readonly hosts: readonly string[];
   readonly expect: RegExp | undefined;
   readonly runBy: string | undefined;
-  /** Placeholders in the lines, which the test `runBy` replaces by other texts. */
+  /** Placeholders in the block's lines. The test named by `runBy` substitutes its own values. */
   readonly where: readonly string[];
   readonly tasks: boolean;
   readonly byHand: string | undefined;
-  /** The commands to type: for a `console` block, the lines with a prompt, without the prompt. */
+  /**
+   * The commands to type. In a `console` block, these are the lines that start with a prompt; the
+   * prompt itself is stripped.
+   */
   readonly script: string;
 }
 
 /**
- * Paths of the pages from the repository's root, in the order in which they are run: README.md
- * first.
+ * Returns the guide's pages in the order in which they are run, README.md first. The paths are
+ * relative to the repository root.
  */
 export async function guidePages(): Promise<string[]> {
   const docs = (await Array.fromAsync(Deno.readDir(fromRoot("docs"))))

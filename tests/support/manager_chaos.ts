@@ -6,17 +6,17 @@ import { BINARY, FleetLab } from "./fleet_lab.ts";
 import { until } from "./until.ts";
 
 const HOSTS = ["h1", "h2", "h3", "h4", "h5"];
-/** The host with its data on a small disk, which the fault `full disk` fills. */
+/** This host keeps its data on a small disk, so that the fault `full disk` can fill it. */
 const SMALL_DISK = "h5";
 const SMALL_DISK_SIZE = "48m";
 const CLIENTS = 16;
-/** Writes that must succeed during the faults of each round. */
+/** Number of writes that must succeed in each round while the faults are active. */
 const WRITES_PER_ROUND = 30;
 const ROUND_TIMEOUT_MS = 120_000;
 
 /**
- * The largest change of a clock, in either direction. Certificates are valid from one hour before
- * their creation, so a manager whose clock is more than an hour behind is rightly disconnected.
+ * The maximum clock jump, in either direction. It is below one hour because certificates are
+ * backdated by one hour: a manager whose clock is further behind is rightly disconnected.
  */
 const MAX_JUMP_SECONDS = 3_000;
 
@@ -78,9 +78,9 @@ async function startAgent(lab: FleetLab, host: string): Promise<void> {
 }
 
 /**
- * Runs five managers with up to two faults at a time, one of them on the leader if possible. The
- * clients' operations must continue, their history must be linearizable, and all managers must end
- * with the same data.
+ * Runs five managers and injects up to two faults at a time. If possible, one fault hits the
+ * leader. The clients' operations must continue, their history must be linearizable, and all
+ * managers must end with the same data.
  */
 export async function managerChaos(
   name: string,

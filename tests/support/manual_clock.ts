@@ -3,7 +3,7 @@ import type { Clock } from "../../src/base/clock.ts";
 /** Number of microtask turns to run before the next timer fires. */
 const TURNS = 200;
 
-/** A clock that only moves when the test says so, for code that waits with promises. */
+/** A clock for testing async code. It advances only when the test tells it to. */
 export class ManualClock implements Clock {
   #now: number;
   readonly #timers = new Set<{ readonly at: number; readonly run: () => void }>();

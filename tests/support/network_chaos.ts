@@ -8,12 +8,12 @@ const HOSTS = ["h1", "h2", "h3"];
 const NETWORKS = ["blue", "green", "red"];
 const MAX_SERVICES = 6;
 const MAX_REPLICAS = 4;
-/** Steps between two comparisons of the networks with their expected state. */
+/** Number of random steps between two checks of the networks' state. */
 const STEPS_BETWEEN_CHECKS = 8;
 const SETTLE_MS = 120_000;
 /**
- * Pause between two attempts of a command that fails for a temporary reason, and the time limit for
- * all attempts.
+ * `RETRY_MS` is the delay before retrying a command after a transient error. `COMMAND_MS` is the
+ * time limit for all attempts together.
  */
 const RETRY_MS = 100;
 const COMMAND_MS = 60_000;

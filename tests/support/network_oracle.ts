@@ -221,8 +221,8 @@ async function balancerDifferences(
 const chainOf = (vip: string) => `vip-${vip.replaceAll(".", "-")}`;
 
 /**
- * For each of a host's networks except `ingress`, resolves all service names from one container.
- * Returns a message for each wrong answer.
+ * Resolves all service names from inside one container on each of a host's networks, except
+ * `ingress`. Returns a message for each wrong answer.
  */
 async function nameDifferences(
   lab: FleetLab,
@@ -275,7 +275,10 @@ async function nameDifferences(
   return wrong;
 }
 
-/** The overlay networks of a host by name, from its engine and its kernel. */
+/**
+ * Returns a host's overlay networks, keyed by name. The data comes from the host's engine and
+ * kernel.
+ */
 async function hostNetworks(lab: FleetLab, host: string): Promise<Map<string, HostNetwork>> {
   const json = async <T>(argv: string): Promise<T[]> => {
     const { stdout } = await lab.host(host).exec(argv.split(" "));

@@ -31,8 +31,8 @@ echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
 tar -C "$root" -cf "$1" .`;
 
 /**
- * Loads an image with an HTTP server and network clients on the hosts. `more` names programs of
- * this machine to add to the image.
+ * Loads a test image onto the hosts. The image contains an HTTP server and network clients, plus
+ * the programs named in `more`, which are copied from this machine.
  */
 export async function loadNetworkImage(
   hosts: readonly LabHost[],

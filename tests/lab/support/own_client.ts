@@ -5,8 +5,8 @@ import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 const CLIENT_TIMEOUT_MS = 120_000;
 
 /**
- * Runs the Docker client of the host's engine version in `folder`, and returns its output. Newer
- * clients have `build` and `compose` as plugins.
+ * Runs the Docker client that matches the host's engine version, and returns its output. `folder`
+ * is the working directory. In newer clients, `build` and `compose` are plugins.
  */
 export async function ownClient(host: LabHost, folder: string, ...args: string[]): Promise<string> {
   const plugins = `${host.layout.engine}/cli-plugins`;

@@ -75,7 +75,7 @@ export async function stopsAndStarts(lab: FleetLab, hosts: readonly string[]): P
     await insideMust(lab, "client", "h2", "ping -c1 -W2 mine");
     await lab.docker("h3", "exec", "mine", "sh", "-c", patiently("getent hosts web"));
 
-    // While `mine` is stopped, `thief` takes its address. Start `mine` directly through the engine,
+    // Stop `mine` and let `thief` take its address. Then start `mine` directly through the engine,
     // bypassing fleet. The agent must notice the start and give `mine` a new address.
     await lab.docker("h1", "rm", "-f", "thief");
     await lab.docker("h3", "kill", "mine");

@@ -6,9 +6,9 @@ export const POSTGRES_IMAGE = "postgres:debian";
 const CACHE = "dist/cache";
 
 /**
- * Writes an image archive with Debian's PostgreSQL, without installing PostgreSQL here. Downloads
- * and unpacks the packages, plus any dependencies missing on this machine. Then adds the required
- * shared libraries.
+ * Writes an image archive that contains Debian's PostgreSQL, without installing the packages.
+ * Downloads and unpacks the packages, plus any dependencies missing on this machine. Then adds the
+ * required shared libraries.
  */
 const SCRIPT = `set -e
 work=$(mktemp -d)

@@ -2,7 +2,7 @@ import { must } from "../../../src/adapters/lab_hosts/process.ts";
 import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
 import { proxySpec } from "../../../src/core/control/proxy_service.ts";
 
-/** Writes an image archive with this machine's HAProxy and its libraries. */
+/** Writes an image archive that contains this machine's HAProxy and its libraries. */
 const SCRIPT = `set -e
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT

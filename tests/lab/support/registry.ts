@@ -6,7 +6,7 @@ import type { TokenAccount } from "./token_server.ts";
 
 const PORT = 5000;
 const TOKEN_PORT = 5001;
-/** The shortest life that the registry's protocol allows a token. */
+/** The minimum token lifetime that the registry protocol allows. */
 const TOKEN_SECONDS = 60;
 export const USER = "reader";
 export const PASSWORD = "only-in-this-lab";
@@ -15,11 +15,11 @@ export const PASSWORD = "only-in-this-lab";
 export const REGISTRY_SETTINGS = { "insecure-registries": ["10.0.0.0/8"] };
 
 /**
- * A real registry that always requires a password. It runs on a host of the lab until {@link stop}
- * or until the host ends.
+ * A real registry that always requires a password. It runs on a lab host until {@link stop} is
+ * called or the host shuts down.
  */
 export class LabRegistry {
-  /** `address:port`, the first part of the names of images in this registry. */
+  /** The registry's `address:port`, which is the prefix of its image names. */
   readonly address: string;
   /** A folder for `docker --config` that contains the registry's login. */
   readonly login: string;
@@ -31,7 +31,7 @@ export class LabRegistry {
     this.login = `${folder}/login`;
   }
 
-  /** With `tokens`, clients exchange the password for bearer tokens, as at Docker Hub. */
+  /** If `tokens` is set, clients exchange the password for a bearer token, as on Docker Hub. */
   static async start(host: LabHost, { tokens = false } = {}): Promise<LabRegistry> {
     const folder = `${host.layout.folder}/registry`;
     await Deno.mkdir(folder, { recursive: true });
@@ -72,8 +72,8 @@ export class LabRegistry {
   }
 
   /**
-   * Pushes busybox under a name, with `content` as a label, so that each content has its own
-   * digest. Returns the digest.
+   * Pushes the busybox image as `name`, and returns its digest. `content` is stored in a label, so
+   * different values of `content` produce different digests.
    */
   async push(name: string, content: string): Promise<string> {
     const image = `${this.address}/${name}`;
@@ -128,7 +128,10 @@ export class LabRegistry {
   }
 }
 
-/** Starts a token service that ends with the host, and returns the registry's settings for it. */
+/**
+ * Starts a token service, which runs until the host shuts down. Returns the settings that make the
+ * registry use this service.
+ */
 async function startTokenServer(host: LabHost, folder: string): Promise<Record<string, string>> {
   await must([
     ...["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=lab"],

@@ -4,7 +4,7 @@ import { until } from "../../support/until.ts";
 export interface Sshd {
   readonly folder: string;
   readonly port: number;
-  /** A PATH with an `ssh` command that has a key for the server and never prompts. */
+  /** A value for PATH. Its `ssh` command logs in to this server with a key and never prompts. */
   readonly path: string;
 }
 
@@ -33,7 +33,7 @@ export async function withSshd(run: (sshd: Sshd) => Promise<void>): Promise<void
     "bin/ssh",
     `exec /usr/bin/ssh -F none -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR -i ${folder}/user "$@"`,
   );
-  // A fake `fleet` command for SSH sessions, which records its arguments and its input.
+  // SSH sessions find this fake `fleet` command, which records its arguments and its input.
   await script("there/fleet", `echo "$*" >>${folder}/called; cat >>${folder}/input; echo done`);
   await Deno.writeTextFile(
     `${folder}/sshd_config`,

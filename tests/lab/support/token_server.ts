@@ -1,10 +1,11 @@
 /**
- * The token service of a lab's registry, as a program for a host of the lab:
+ * The token service for a lab's registry. Run it on a lab host:
  *
  *     deno run -A token_server.ts FOLDER PORT
  *
- * It signs with `key.pem` and `cert.pem` of the folder, and reads `account.json` at each request.
- * Like Docker Hub, it refuses a wrong password, and gives strangers a token without rights.
+ * It signs tokens with `key.pem` and `cert.pem` from FOLDER, and rereads `account.json` on every
+ * request. Like Docker Hub, it rejects a wrong password, and gives anonymous clients a token that
+ * grants no access.
  */
 import { sign, X509Certificate } from "node:crypto";
 
@@ -15,7 +16,7 @@ export interface TokenAccount {
   readonly lifeSeconds: number;
 }
 
-/** docker-registry accepts a token for this long after its end. */
+/** docker-registry still accepts a token for this long after the token has expired. */
 const LEEWAY_SECONDS = 60;
 
 const bytesOf = (text: string) => new TextEncoder().encode(text);
@@ -23,7 +24,7 @@ const encoded = (bytes: Uint8Array) =>
   new Uint8Array(bytes).toBase64({ alphabet: "base64url", omitPadding: true });
 
 function answer(folder: string, { method, url, headers }: Request): Response {
-  // Clients that try OAuth's POST first repeat the request as GET after this status.
+  // Some clients first try an OAuth POST request. A 404 makes them fall back to GET.
   if (method !== "GET") return new Response(null, { status: 404 });
   const read = (name: string) => Deno.readTextFileSync(`${folder}/${name}`);
   const { user, password, lifeSeconds } = JSON.parse(read("account.json")) as TokenAccount;

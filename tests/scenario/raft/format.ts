@@ -7,8 +7,8 @@ import type { RaftStatus } from "../../../src/core/raft/status.ts";
 const decoder = new TextDecoder();
 
 /**
- * Formats an entry as index/term, such as `5/2`, followed by `=` and its text, or by its membership
- * change in parentheses.
+ * Formats an entry as index/term, such as `5/2`. A normal entry continues with `=` and its text. A
+ * membership change continues with its description in parentheses.
  */
 export function formatEntry(entry: Entry): string {
   const at = `${entry.index}/${entry.term}`;

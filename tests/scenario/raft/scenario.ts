@@ -1,9 +1,9 @@
 import { Interpreter } from "./interpreter.ts";
 
 /**
- * Runs the commands of a scenario, and returns its text with their real output. Lines that start
- * with `> ` are commands. The lines directly below a command are its expected output, up to an
- * empty line or the next command. Lines that start with `#` are comments.
+ * Runs the commands of a scenario, and returns the scenario's text with the actual output filled
+ * in. Lines that start with `> ` are commands. The lines directly below a command are its expected
+ * output, up to an empty line or the next command. Lines that start with `#` are comments.
  */
 export function play(text: string): string {
   const interpreter = new Interpreter();

@@ -18,7 +18,7 @@ export class AsyncTime extends VirtualTime {
     return super.after(Math.ceil(ms), run);
   }
 
-  /** Lets `ms` pass, or less if `stop` returns true earlier. */
+  /** Advances the clock by `ms`. Stops early if `stop` returns true. */
   async pass(ms: number, stop: () => boolean = () => false): Promise<void> {
     const end = this.monotonic() + ms;
     await settle();

@@ -54,7 +54,7 @@ Deno.test("control plane: an agent that returns just as its node is given up bec
   await time.pass(1_000);
   await found;
   // Keep the log busy with back-to-back writes. Any other change then has to wait for the next log
-  // entry, which gives the store time to change before that entry is committed.
+  // entry, so the store can change again before that entry is committed.
   let busy = true;
   const traffic = async () => {
     while (busy) {

@@ -12,9 +12,9 @@ const TASKS_PER_NODE = 5;
 const SMALL = 25;
 const LARGE = 200;
 /**
- * Maximum ratio of store reads per node in the large cluster to those in the small one. A quadratic
- * scan of the nodes would give a ratio of 8. The load of the machine does not matter, because the
- * test counts reads and runs on virtual time.
+ * Maximum factor by which the number of store reads per node may grow from the small cluster to the
+ * large one. A quadratic scan of the nodes would give a factor of 8. The load of the machine does
+ * not matter, because the test counts reads and runs on virtual time.
  */
 const MAX_GROWTH = 2.5;
 const WITHIN_MS = 60_000;

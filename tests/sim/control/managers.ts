@@ -37,7 +37,7 @@ export class Managers {
   readonly #members: Member[];
   /** The state after all committed entries, for checks. */
   readonly truth = new MemoryStore();
-  /** The error of a leader's loop that ended unexpectedly. */
+  /** The error message, if one of the leader's control loops has ended unexpectedly. */
   failure: string | undefined;
   elections = 0;
 
@@ -49,9 +49,9 @@ export class Managers {
     random: SeededRandom,
     count: number,
     /**
-     * With `followersApply`, followers apply every entry at once, as a benchmark needs. Entries are
-     * then removed from the log to save memory, so no manager may crash. Otherwise, a follower
-     * applies entries only when it becomes the leader.
+     * With `followersApply`, followers apply every entry immediately, which benchmarks need.
+     * Applied entries are then dropped from the log to save memory, so no manager may crash.
+     * Without this option, a follower applies entries only when it becomes the leader.
      */
     options: { readonly followersApply?: boolean; readonly newStore?: () => MemoryStore } = {},
   ) {
@@ -115,7 +115,10 @@ export class Managers {
     return this.#log[index - 1];
   }
 
-  /** Runs one transaction on the leader. @throws FleetError unavailable without a leader */
+  /**
+   * Runs one transaction on the leader.
+   * @throws FleetError of kind "unavailable" if there is no leader
+   */
   async write<T>(run: (tx: Transaction) => T): Promise<T> {
     const { leader } = this;
     if (!leader) throw new FleetError("unavailable", "no manager leads");
@@ -206,7 +209,8 @@ class Member implements Proposer {
       caIssuer: () => ({ Subject: "ca", PublicKey: "key" }),
     });
     group.wait().catch((error: unknown) => {
-      // "unavailable" only means that the leader has lost the lead; any other error is a bug.
+      // "unavailable" only means that this manager is no longer the leader; any other error is a
+      // bug.
       if (this.#group !== group || kindOf(error) === "unavailable") return;
       this.#all.failure ??= `a loop of the leader ended: ${messageOf(error)}`;
     });

@@ -17,7 +17,7 @@ import type { Managers } from "./managers.ts";
 const MAX_PREPARE_MS = 2_000;
 const MAX_START_MS = 1_000;
 const MAX_STOP_MS = 3_000;
-/** The longest life of a crashing program, and the longest run of a job. */
+/** The maximum time until a crashing program exits or a job completes. */
 const MAX_LIFE_MS = 5_000;
 
 /** Controls program failures. The images `bad` and `crash` fail until `calm` is set. */
@@ -99,7 +99,7 @@ export class SimNode {
     });
   }
 
-  /** Ends the agent; programs keep running unless the machine loses its power. */
+  /** Stops the agent. Its programs keep running unless `powerLoss` is set. */
   stop(powerLoss = false): void {
     this.#busy = this.#busy.then(async () => {
       const agent = this.#agent;

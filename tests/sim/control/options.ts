@@ -1,6 +1,6 @@
 import { randomInt, SeededRandom } from "../../../src/base/random.ts";
 
-/** Possible faults during the first part of a run. */
+/** The faults that can occur during the first phase of a run. */
 const CONTROL_FAULTS = [
   "leader crash",
   "leader change",
@@ -19,7 +19,7 @@ export interface ControlOptions {
   readonly managers: number;
   readonly nodes: number;
   readonly services: number;
-  /** Duration of the first part of the run, with faults and changes. */
+  /** Duration of the run's first phase, during which faults and changes occur. */
   readonly stormMs: number;
   readonly faultEveryMs: number;
   readonly changeEveryMs: number;

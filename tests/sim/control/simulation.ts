@@ -18,7 +18,8 @@ import { change, drawService, heal } from "./workload.ts";
 const HEAL_WITHIN_MS = 20 * 60_000;
 const LOOK_EVERY_MS = 1_000;
 /**
- * Maximum attempts per change. A change is retried if there is no leader or on a version conflict.
+ * Maximum attempts per change. A change is retried after a version conflict or if there is no
+ * leader.
  */
 const MAX_ATTEMPTS = 50;
 const MAX_DEVIATIONS_TOLD = 5;
@@ -153,8 +154,8 @@ class Run {
   }
 
   /**
-   * Retries a request, as a client would, if there is no leader or on a version conflict. Any other
-   * error is not retried.
+   * Sends a request. Like a client, retries it after a version conflict or if there is no leader.
+   * Any other error is not retried.
    */
   async #ask(run: () => Promise<unknown>): Promise<void> {
     for (let i = 0; i < MAX_ATTEMPTS; i++) {
@@ -291,8 +292,8 @@ class Run {
   }
 
   /**
-   * Lists mismatches at two levels: services against their tasks in the store, and those tasks
-   * against the programs running on the machines.
+   * Lists mismatches. Compares each service with its tasks in the store, and then compares those
+   * tasks with the programs running on the machines.
    */
   #wrong(): string[] {
     const { truth } = this.#managers;
