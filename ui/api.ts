@@ -28,10 +28,10 @@ export class ApiFailure extends Error {
 }
 
 /**
- * Storage key of the session's secret, which each request needs in addition to the cookie. The
- * cookie alone is not enough: browsers send it to every port of the agent's host, whereas only
- * same-origin pages can read the secret. The stored secret is shared by all tabs and survives a
- * reload.
+ * Storage key for the session's secret. Every request must include this secret as well as the
+ * cookie. The cookie alone is not enough: browsers send it to every port of the agent's host,
+ * whereas only same-origin pages can read the secret. The stored secret is shared by all tabs and
+ * survives a reload.
  */
 const SECRET = "session";
 
@@ -57,7 +57,7 @@ export function isOperator(): boolean {
   return session?.role === "operator";
 }
 
-/** Whether the session allows no changes at all. */
+/** Whether the session is strictly read-only. */
 export function isReadOnly(): boolean {
   return !isOperator() && (session?.person?.role ?? "viewer") === "viewer";
 }
@@ -90,8 +90,8 @@ export function hasLink(): boolean {
 const LINK = /^#link=([\w-]+)(\/.*)?$/;
 
 /**
- * Returns this browser's session, if it has one. A log-in link or a provider's answer in the URL
- * begins a new session, and is removed from the URL.
+ * Returns this browser's session, if it has one. If the URL contains a log-in link or a response
+ * from the single sign-on provider, starts a new session with it and removes it from the URL.
  */
 export async function openSession(): Promise<Session | undefined> {
   const answer = providersAnswer();
@@ -119,7 +119,7 @@ export async function toProvider(): Promise<void> {
   location.assign(url);
 }
 
-/** The query of the provider's redirect, if this tab began the login. */
+/** The query string with which the provider redirected back here, if this tab started the login. */
 function providersAnswer(): string | undefined {
   const { search } = location;
   const state = new URLSearchParams(search).get("state");
@@ -150,7 +150,7 @@ async function storedSession(): Promise<Session | undefined> {
     session = await getJson<Session>("/session");
   } catch (error) {
     if (!isLoggedOut(error)) throw error;
-    // Keep the secret if another tab has logged in since.
+    // Remove the stored secret, unless another tab has logged in meanwhile and replaced it.
     if (localStorage.getItem(SECRET) === secret) localStorage.removeItem(SECRET);
   }
   return session;
@@ -191,7 +191,7 @@ export async function get(path: string, signal?: AbortSignal): Promise<Response>
   return response;
 }
 
-/** Sends a change. @throws ApiFailure */
+/** Sends a write request, such as POST or DELETE. @throws ApiFailure */
 export async function send<T>(method: string, path: string, body?: unknown): Promise<T> {
   const response = await fetch(path, {
     method,

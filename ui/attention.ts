@@ -12,7 +12,8 @@ import type { Role } from "../src/model/roles.ts";
 /** A task counts as recovered when it has run this long after a failure. */
 const STEADY_MS = 10_000;
 /**
- * If a slot's last failure is older than this, its new task counts as recovered as soon as it runs.
+ * If a slot's last failure is older than this, its new task counts as recovered as soon as it runs,
+ * without waiting for `STEADY_MS`.
  */
 const SERIES_MS = 120_000;
 /** Ids in error messages, which differ from task to task even if the cause is the same. */
@@ -20,13 +21,13 @@ const IDS = /\b[0-9a-f]{12,64}\b|\b[0-9a-z]{25}\b/g;
 
 const DOWN = "down";
 
-/** An object with the problem, such as a node or a service, and its page. */
+/** An object that a problem affects, such as a node or a service, with a link to its page. */
 export interface Place {
   readonly page: string;
   readonly name: string;
 }
 
-/** Identifies a place among the places of a problem. */
+/** A key that is unique among the objects that a problem affects. */
 export const keyOfPlace = ({ page, name }: Place): string => `${page} ${name}`;
 
 export interface Action {
@@ -34,7 +35,10 @@ export interface Action {
   readonly page: string;
   /** The lowest role that may use the action. */
   readonly role: Role;
-  /** The stack of the service that the action changes, because a role can be limited to stacks. */
+  /**
+   * The stack that contains the affected service. It is needed for the permission check, because a
+   * role can be limited to certain stacks.
+   */
   readonly stack?: string;
 }
 
@@ -42,7 +46,7 @@ export interface Action {
 export interface Problem {
   readonly key: string;
   readonly title: string;
-  /** The reason, in the cluster's own words if it reports one. */
+  /** The reason for the problem. If the cluster reports a reason, its message is used verbatim. */
   readonly sentence: string;
   readonly advice: string;
   readonly places: readonly Place[];
@@ -65,8 +69,8 @@ export interface ClusterState {
 }
 
 /**
- * All present problems, each cause once. Problems of managers and nodes come first, then those of
- * volumes, domains and Git repositories, and last those of services.
+ * Returns all current problems, one per cause. Problems of managers and nodes come first, then
+ * those of volumes, domains and Git repositories, and last those of services.
  */
 export function needsAttention(state: ClusterState, now: number): readonly Problem[] {
   const found = new Map<string, Problem>();
@@ -278,7 +282,7 @@ function* ofService(
   }
 }
 
-/** The title, advice and actions for a task that does not run. */
+/** Returns the title, advice and actions to show for a task that is not running. */
 function mending(
   service: ServiceRow,
   task: TaskRow,
@@ -305,7 +309,8 @@ function mending(
   }
   const logs: Action = { label: "Logs", page: `#/logs/service/${service.id}`, role: "viewer" };
   return {
-    // Exits of programs in different services are different problems, even with the same message.
+    // If a container exited, the key includes the service: failures in different services are
+    // separate problems, even if their messages are identical.
     key: `failed ${task.container ? service.id : ""} ${cause}`,
     title: "Tasks fail",
     advice: task.container

@@ -180,7 +180,7 @@ Deno.test("a job that is done is no problem; a failed one is", () => {
 Deno.test("the last run of a scheduled job decides, on whichever node it was", () => {
   const services = [service("backup", { mode: "replicated-job" })];
   const nodes = [node("1"), node("2")];
-  // Slots of jobs begin with 0. The lists below have the newest task first.
+  // Job slots are numbered from 0. The lists below have the newest task first.
   const run = (id: string, state: string, on: string) =>
     task("backup", 0, state, {
       id,

@@ -1,7 +1,7 @@
 import type { ShownUser, UserChange } from "../src/model/user.ts";
 
 /**
- * The fields that differ between an account and its form. The other fields are left out, because
+ * Returns the account fields that were edited in the form. The other fields are left out, because
  * another administrator may have changed them while the form was open.
  */
 export function changedRights(
@@ -9,8 +9,8 @@ export function changedRights(
   { Role, Stacks, SignOn, Disabled }: Required<UserChange>,
 ): UserChange {
   return {
-    // Always send the stacks with a new role, because a maintainer without a stack list may change
-    // every stack.
+    // When the role changes, always send the stack list too. A maintainer without a stack list
+    // would be allowed to change every stack.
     ...(Role === user.Role ? {} : { Role, Stacks }),
     ...(Stacks.join() === (user.Stacks ?? []).join() ? {} : { Stacks }),
     ...(SignOn === (user.SignOn ?? "") ? {} : { SignOn }),

@@ -4,7 +4,7 @@ export interface Mark {
   readonly value: number;
 }
 
-/** Marks divide an axis into at most this many steps. */
+/** Tick marks divide an axis into at most this many intervals. */
 const MAX_STEPS = 5;
 /** Possible distances between the marks of a time axis, in seconds. */
 const STEPS = [
@@ -27,7 +27,7 @@ export function topOf(highest: number, counting: Counting): number {
   return Math.max(LEAST_TOP[counting], top);
 }
 
-/** The marks of a value axis from 0 to `top`, at round values. */
+/** Returns tick marks at round values for a value axis that runs from 0 to `top`. */
 export function valueMarks(top: number, counting: Counting): readonly Mark[] {
   const unit = counting === "bytes"
     ? 1024 ** Math.floor(Math.log(Math.max(1, top)) / Math.log(1024))
@@ -53,8 +53,8 @@ export function timeMarks(from: number, to: number): readonly Mark[] {
 }
 
 /**
- * The label of a mark on a time axis: day and month at midnight, otherwise the time of day. Seconds
- * are left out if they are 0.
+ * Formats a tick label for a time axis. A tick at midnight shows the day and month; any other tick
+ * shows the time of day. Seconds are omitted if they are 0.
  */
 export function timeLabel(seconds: number): string {
   const time = new Date(seconds * 1000);
@@ -71,8 +71,8 @@ export type Point = readonly [x: number, y: number | null];
 
 /**
  * An SVG path through the points, in a view box of 1000 × 1000, with gaps where there is no value.
- * With `steps`, a value stays the same until the next point. With `area`, each part is closed along
- * the bottom, so that it can be filled.
+ * With `steps`, a value stays the same until the next point. With `area`, each segment is closed
+ * along the bottom, so that it can be filled.
  */
 export function linePath(points: readonly Point[], { steps = false, area = false } = {}): string {
   const round = (share: number) => Math.round(share * 1000);

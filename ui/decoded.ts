@@ -1,6 +1,6 @@
 /**
  * Decodes percent-encoded text. Returns the text unchanged if its encoding is invalid, for example
- * because a URL was cut.
+ * because a URL was truncated.
  */
 export function decoded(text: string): string {
   try {

@@ -1,4 +1,4 @@
-/** A compose file that was typed but not deployed yet. */
+/** A compose file that the user has edited but not yet deployed. */
 export interface Draft {
   readonly text: string;
   /** The newest version of the stack that the user has seen; 0 if there was none. */

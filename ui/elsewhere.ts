@@ -1,6 +1,6 @@
 import { getJson, hasSecret, openLink } from "./api.ts";
 
-/** Another manager's dashboard, with a link that logs in there. */
+/** Another manager's dashboard, with a log-in link for it. */
 export interface Elsewhere {
   readonly name: string;
   readonly url: string;
@@ -40,7 +40,7 @@ export function keepLinks(): () => void {
         knownSince = Date.now();
       },
       () => {
-        // Keep the last links: they are needed exactly when the agent does not answer.
+        // On failure, keep the previous links: they are needed precisely when the agent is down.
       },
     );
   void renew();
@@ -53,8 +53,8 @@ export function keepLinks(): () => void {
 
 /**
  * Opens this page on another manager that answers. Returns false if there is none, or if the links
- * are too old. For `"silence"`, first probes the current manager and stays if it responds, because
- * the browser's own network may have been at fault.
+ * are too old. If `after` is `"silence"`, first probes the current manager. If that manager
+ * responds, the page does not move, because the browser's own network may have been at fault.
  */
 export async function moveOn(after: "silence" | "refusal"): Promise<boolean> {
   if (Date.now() - knownSince > USABLE_MS) return false;

@@ -47,11 +47,11 @@ export function clockTime(ms: number): string {
 }
 
 export function dateTime(ms: number): string {
-  // Swedish dates are written as in ISO 8601.
+  // The Swedish locale formats dates as ISO 8601.
   return `${new Date(ms).toLocaleDateString("sv-SE")} ${clockTime(ms)}`;
 }
 
-/** Converts the UTC times in a message of the cluster to the browser's time zone. */
+/** Converts the UTC times in a message from the cluster to the browser's time zone. */
 export function inLocalTime(sentence: string, now = Date.now()): string {
   return sentence.replaceAll(/\b(\d\d:\d\d:\d\d) UTC\b/g, (_, time) => {
     const day = new Date(now).toISOString().slice(0, 10);
@@ -65,14 +65,17 @@ export function preciseTime(text: string): string {
   return Number.isNaN(ms) ? text : `${clockTime(ms)}.${String(ms % 1000).padStart(3, "0")}`;
 }
 
-/** The hue of a name's colour in degrees, the same on every page and in every browser. */
+/**
+ * Derives a colour hue, in degrees, from a name. A name has the same hue on every page and in every
+ * browser.
+ */
 export function hueOf(name: string): number {
   let hash = 2166136261;
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 16777619);
   return Math.round(((hash >>> 0) * 137.508) % 360);
 }
 
-/** The state of a task, as a word that selects its colour. */
+/** Maps a task's state to the tone that determines its colour. */
 export function toneOf(state: string, desired: string): "ok" | "busy" | "bad" | "idle" {
   // The desired state of a job's running task is `complete`.
   if (state === "running") return desired === "running" || desired === "complete" ? "ok" : "busy";

@@ -14,8 +14,8 @@ Deno.test("every time is shown in the browser's time zone", () => {
 });
 
 Deno.test("logs are shown without the escape sequences of terminals", () => {
-  // The output of `tput setaf 1` and `tput sgr0`, then a colour code with colons and a window
-  // title.
+  // The first input has the output of `tput setaf 1` and `tput sgr0`. The second has a colour code
+  // with colons, and a sequence that sets the window title.
   assert.equal(plain("\x1b[31mfailed\x1b(B\x1b[m to start"), "failed to start");
   assert.equal(plain("\x1b[38:2::255:0:0mred\x1b[0m \x1b]0;title\x07text"), "red text");
 });

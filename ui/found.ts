@@ -10,8 +10,8 @@ export interface Found {
 const MAX_FOUND = 12;
 
 /**
- * Finds services, stacks, nodes, networks and secrets whose kind and name together contain all
- * words of `text`. Names that begin with the first word come first.
+ * Searches services, stacks, nodes, networks and secrets. An object matches if every word of `text`
+ * occurs in its kind or its name. Names that begin with the first word are listed first.
  */
 export function findAll(store: Store, text: string): readonly Found[] {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);

@@ -4,7 +4,7 @@ import { keepLoading } from "./loading.ts";
 import type { Loaded } from "./loading.ts";
 import { store } from "./store.ts";
 
-/** Draws the component again whenever the store has changed. */
+/** Redraws the component whenever the store changes. */
 export function useStore(): typeof store {
   const [, again] = useReducer((n: number) => n + 1, 0);
   useEffect(() => store.subscribe(() => again(0)), []);
@@ -20,7 +20,7 @@ export function useNow(periodMs = 1_000): number {
   return now;
 }
 
-/** Opens the page or dialog of a link, without a new entry in the browser's history. */
+/** Navigates to the page or dialog at `hash`, without adding a browser history entry. */
 export function showPage(hash: string): void {
   history.replaceState(null, "", hash);
   dispatchEvent(new Event("hashchange"));

@@ -4,7 +4,10 @@ export function linesOfLabels(labels: Readonly<Record<string, string>>): string 
     .map(([key, value]) => value === "" ? key : `${key}=${value}`).join("\n");
 }
 
-/** Parses labels from text with one label per line. @throws Error that quotes a malformed line */
+/**
+ * Parses text that has one label per line.
+ * @throws Error if a line is malformed; the message quotes the line
+ */
 export function labelsOf(text: string): Record<string, string> {
   const lines = text.split("\n").map((line) => line.trim()).filter((line) => line !== "");
   return Object.fromEntries(lines.map((line) => {

@@ -12,7 +12,7 @@ const RETRY_MS = 3_000;
  * request would hang forever on the dead connection after a phone switches networks.
  */
 const PATIENCE_MS = 30_000;
-/** The status with which the agent answers if it could not reach a node or the managers. */
+/** The HTTP status that the agent returns if it cannot reach a node or the managers. */
 const UNAVAILABLE = 503;
 
 /**

@@ -3,7 +3,7 @@ import { ApiFailure } from "./api.ts";
 import { keepLoading } from "./loading.ts";
 import type { Loaded } from "./loading.ts";
 
-/** Starts `keepLoading` with timers that the test runs itself. */
+/** Starts `keepLoading` with fake timers, which the test fires manually. */
 function begin(everyMs?: number) {
   const asked: (PromiseWithResolvers<string> & { readonly signal: AbortSignal })[] = [];
   const timers: { readonly run: () => void; readonly ms: number }[] = [];

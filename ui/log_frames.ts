@@ -5,7 +5,8 @@ export interface LogLine {
   readonly key: number;
   readonly stream: "stdout" | "stderr" | "system";
   /**
-   * The time as the engine wrote it; empty if the line has none, such as a message of the agent.
+   * The timestamp as the engine wrote it. Empty for lines without one, such as messages from the
+   * agent.
    */
   readonly time: string;
   readonly task: string;
@@ -15,16 +16,19 @@ export interface LogLine {
 
 const HEAD_BYTES = 8;
 /**
- * Limit for the characters of a line. Longer lines are cut, because nobody reads a line of a
- * megabyte.
+ * Maximum number of characters shown per line. Longer lines are truncated, because nobody reads a
+ * megabyte-long line.
  */
 const MAX_SHOWN = 4_096;
-/** A frame that claims to be longer is malformed. */
+/** A frame whose header declares a greater length is treated as malformed. */
 const MAX_FRAME_BYTES = 16 * 1024 * 1024;
 const STREAMS = ["stdout", "stdout", "stderr", "system"] as const;
 const decoder = new TextDecoder();
 
-/** Reads the lines of a log from a response. The log of a task with a terminal has no frames. */
+/**
+ * Reads the lines of a log from a response. If the task has a TTY, the log is plain text rather
+ * than multiplexed frames.
+ */
 export async function* readLogLines(response: Response): AsyncGenerator<LogLine[]> {
   if (!response.body) return;
   const framed = response.headers.get("content-type")?.includes("multiplexed");

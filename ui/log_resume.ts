@@ -6,14 +6,17 @@ import type { LogLine } from "./log_frames.ts";
  */
 const OVERLAP_MS = 30_000;
 
-/** The value of `since` that continues a log after these lines; undefined if no line has a time. */
+/**
+ * Returns the `since` parameter for resuming a log after these lines. Returns undefined if no line
+ * has a timestamp.
+ */
 export function resumeSince(lines: readonly LogLine[]): string | undefined {
   const times = lines.map(({ time }) => Date.parse(time)).filter((ms) => !Number.isNaN(ms));
   const [oldest] = times;
   if (oldest === undefined) return undefined;
   const newest = times.reduce((a, b) => Math.max(a, b));
   // Do not go back beyond the oldest kept line: the page could not tell whether an earlier line is
-  // new or was dropped before.
+  // new, or was already received and then discarded.
   return (Math.max(newest - OVERLAP_MS, oldest) / 1000).toFixed(3);
 }
 

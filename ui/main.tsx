@@ -69,7 +69,8 @@ function Banner() {
 }
 
 /**
- * Fails over to another manager's dashboard if the current manager is silent or cannot serve it.
+ * Fails over to another manager's dashboard if the current manager stops responding or cannot serve
+ * the dashboard.
  */
 function useAnotherManager(kind: string): void {
   useEffect(keepLinks, []);
@@ -197,7 +198,7 @@ function ThemeButton() {
   );
 }
 
-/** Shows the error of a failed page, and keeps the rest of the dashboard working. */
+/** An error boundary. It shows a page's error, and keeps the rest of the dashboard working. */
 class Guarded extends Component<{ children: ComponentChildren }, { error?: Error }> {
   override state: { error?: Error } = {};
   static override getDerivedStateFromError(error: Error) {
@@ -231,19 +232,19 @@ function LoggedOut({ message }: { message: string }) {
 }
 
 const root = document.getElementById("app")!;
-/** The agent's version at the first session of this page. */
+/** The agent's version when this page opened its first session. */
 let firstVersion: string | undefined;
 
 /**
- * Continues the stored session or logs in with the URL, then shows the dashboard or the log-in
- * page.
+ * Resumes the stored session, or logs in with the credentials in the URL. Then shows the dashboard
+ * or the log-in page.
  */
 async function open(): Promise<void> {
   try {
     const session = await openSession();
     firstVersion ??= session?.version;
-    // Reload after an upgrade, because the agent no longer has the code that this page loads on
-    // demand.
+    // Reload after an upgrade, because the upgraded agent no longer serves the scripts that this
+    // page loads on demand.
     if (session && session.version !== firstVersion) return location.reload();
     // The key forces a remount for each session, which discards the previous session's state.
     const page = session

@@ -1,7 +1,9 @@
 /** A server-sent event, in the format that the agent writes. */
 export interface ServerEvent {
   readonly name: string;
-  /** The position to continue from after this event; empty when it has not changed. */
+  /**
+   * The stream position at which to resume after this event. Empty if the position is unchanged.
+   */
   readonly id: string;
   readonly data: string;
 }

@@ -3,7 +3,7 @@ import type { Mount } from "../src/model/container_spec.ts";
 import { SCHEDULE_LABEL } from "../src/model/schedule_labels.ts";
 import type { PortConfig, ServiceSpec } from "../src/model/service_spec.ts";
 
-/** The parts of a service that people change every day, as text. Lists have one entry per line. */
+/** The most commonly edited settings of a service, as text. Lists have one entry per line. */
 export interface SpecFields {
   readonly image: string;
   /** `NAME=value` */
@@ -45,8 +45,9 @@ export function fieldsOf(spec: ServiceSpec): SpecFields {
 }
 
 /**
- * The spec with the changed fields. Everything else is preserved, including the hidden options of
- * unchanged list entries. @throws Error that quotes the malformed text
+ * Returns `spec` with the edited fields applied. Everything else is preserved, including the hidden
+ * options of unchanged list entries.
+ * @throws Error that quotes the malformed text
  */
 export function withFields(spec: ServiceSpec, fields: SpecFields): ServiceSpec {
   const before = fieldsOf(spec);
@@ -128,9 +129,9 @@ function kept<T>(
 }
 
 /**
- * Parses the mounts. A changed line keeps the driver and the other options of the mount that it
- * replaces, even if the path has changed. A new line for a volume that is already mounted gets the
- * volume's driver. Without the driver, a node would create an empty volume.
+ * Parses the mounts. An edited line keeps the driver and other options of the mount that it
+ * replaces, even if the path has changed. If a new line mounts a volume that the service already
+ * uses, it inherits that volume's driver. Without the driver, a node would create an empty volume.
  */
 function changedMounts(text: string, known: readonly Mount[]): Mount[] {
   const place = (mount: Mount) => mountLine({ ...mount, ReadOnly: false });
@@ -154,14 +155,14 @@ function changedMounts(text: string, known: readonly Mount[]): Mount[] {
 }
 
 /**
- * Whether a variable or label fits into one line. The form does not show longer values, such as
+ * Whether a variable or label has no line breaks. The form hides multi-line values, such as
  * certificates, and leaves them unchanged.
  */
 const isLine = (variable: string) => !variable.includes("\n");
 
 /**
- * The lines that are not empty, without spaces around them. Lines that are also in the text
- * `before` keep their spaces.
+ * Returns the non-empty lines of `text`, trimmed. A line that also occurs in `before` is not
+ * trimmed.
  */
 function linesOf(text: string, before = ""): string[] {
   const known = new Set(before.split("\n"));

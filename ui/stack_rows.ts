@@ -4,7 +4,7 @@ import type { Store } from "./store.ts";
 
 const STACK_LABEL = "com.docker.stack.namespace";
 
-/** A compose file that the cluster keeps. */
+/** A compose file that is stored in the cluster. */
 export interface KeptFile {
   readonly version: number;
   readonly author: string;

@@ -33,7 +33,10 @@ const SILENCE_MS = 8_000;
  */
 const DRAW_MS = 120;
 const HIDDEN_DRAW_MS = 1_000;
-/** Initial reconnect delay. It backs off up to `MAX_RETRY_MS` while loading a snapshot fails. */
+/**
+ * Initial reconnect delay. Each failed attempt to load a snapshot increases the delay, up to
+ * `MAX_RETRY_MS`.
+ */
 const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 10_000;
 const TABLES: readonly RowTable[] = [
@@ -51,15 +54,15 @@ const TABLES: readonly RowTable[] = [
 type Tables = { [T in RowTable]: Map<string, Rows[T]> };
 
 /**
- * The page's copy of the cluster's state. Changes are batched into one redraw. Arrays without
- * changes keep their identity, so that only changed parts are drawn again.
+ * The page's copy of the cluster's state. Changes are batched into one redraw. Unchanged arrays
+ * keep their object identity, so that only the changed parts of the page are redrawn.
  */
 export class Store {
   readonly tables: Tables = empty();
   cluster: ClusterRow | undefined;
   link: LinkState = { kind: "loading" };
   readonly #tasks = new TaskLists();
-  /** Tasks by node (those without a node under ""), and by service. */
+  /** Tasks grouped by node id and by service id. Tasks without a node are under the key "". */
   readonly tasksByNode: ReadonlyMap<string, readonly TaskRow[]> = this.#tasks.byNode;
   readonly tasksByService: ReadonlyMap<string, readonly TaskRow[]> = this.#tasks.byService;
   #lists: { [T in RowTable]?: readonly Rows[T][] } = {};
@@ -152,8 +155,8 @@ export class Store {
   }
 
   /**
-   * Follows the changes since the last position. If the agent no longer has all of them, the page
-   * loads a new snapshot.
+   * Streams the changes since the last known position. If the agent has already discarded some of
+   * them, the page loads a new snapshot.
    */
   #follow(): void {
     if (this.#stopped) return;
@@ -176,7 +179,7 @@ export class Store {
   }
 
   /**
-   * Reads the stream until it fails, or another stream or a snapshot replaces it. Calls `heard`
+   * Reads the stream until it fails or is superseded by a new stream or snapshot. Calls `heard`
    * after each event.
    */
   async #read(signal: AbortSignal, heard: () => void): Promise<void> {

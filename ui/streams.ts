@@ -2,13 +2,13 @@ import { ApiFailure, currentSession, failureOf, get } from "./api.ts";
 import { SilenceTimer } from "./silence.ts";
 
 /**
- * Time without a message after which the connection counts as cut. The agent sends a heartbeat
+ * The connection is considered lost after this long without a message. The agent sends a heartbeat
  * every 5 s.
  */
 const SILENCE_MS = 12_000;
 /**
- * How long the page waits for an answer over a WebSocket before it uses HTTP. Some proxies leave a
- * WebSocket hanging.
+ * How long the page waits for an answer over a WebSocket before it falls back to HTTP. Some proxies
+ * leave a WebSocket hanging.
  */
 const OPEN_MS = 4_000;
 /** Initial delay before a stream reconnects. It backs off up to `MAX_RETRY_MS`. */
@@ -16,9 +16,9 @@ const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 5_000;
 
 /**
- * Sends a GET request whose answer can go on for hours. The answer comes over a WebSocket, because
- * browsers allow only six HTTP connections to a server for all tabs together. If the WebSocket
- * brings no answer, for example behind some proxies, the request is sent over HTTP.
+ * Sends a GET request whose response may stream for hours. The response is delivered over a
+ * WebSocket, because browsers allow only six HTTP connections per server across all tabs. Falls
+ * back to HTTP if no response arrives over the WebSocket, as happens behind some proxies.
  * @throws ApiFailure
  */
 export async function getStream(path: string, signal: AbortSignal): Promise<Response> {
@@ -28,7 +28,10 @@ export async function getStream(path: string, signal: AbortSignal): Promise<Resp
   return response;
 }
 
-/** The answer over a WebSocket; undefined if the connection fails before the answer begins. */
+/**
+ * Sends the request over a WebSocket. Returns undefined if the connection fails before the response
+ * begins.
+ */
 function overSocket(path: string, signal: AbortSignal): Promise<Response | undefined> {
   const scheme = location.protocol === "https:" ? "wss" : "ws";
   const socket = new WebSocket(
@@ -74,7 +77,7 @@ function overSocket(path: string, signal: AbortSignal): Promise<Response | undef
   return promise;
 }
 
-/** The state of a stream that is continued after a lost connection. */
+/** The state of a stream that reconnects automatically. */
 export type Following =
   | { readonly kind: "reading" | "lost" | "over" }
   | { readonly kind: "failed"; readonly message: string };

@@ -5,7 +5,10 @@ type Lists = Map<string, readonly TaskRow[]>;
 /** A task before and after a change; undefined where the task does not exist. */
 export type TaskChange = readonly [last: TaskRow | undefined, now: TaskRow | undefined];
 
-/** Tasks by node and by service, sorted. Lists without changes keep their identity. */
+/**
+ * Sorted lists of tasks, grouped by node and by service. Unchanged lists keep their object
+ * identity.
+ */
 export class TaskLists {
   /** Tasks without a node are under "". */
   readonly byNode: Lists = new Map();

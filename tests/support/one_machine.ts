@@ -16,24 +16,24 @@ import type { NodeNetwork, Trust } from "../../src/roles/node/ports.ts";
 import { ManualClock } from "./manual_clock.ts";
 
 const DAY_MS = 86_400_000;
-/** The address of a manager of another cluster, which accepts every node. */
+/** The address of another cluster's manager. This manager lets any node join. */
 export const MANAGER_ELSEWHERE = "10.0.0.9:2377";
 /** {@link OneMachine.settled} fails after this many steps of 10 virtual milliseconds. */
 const MAX_STEPS = 2_000;
 
-/** The error of a full disk. */
+/** The error that is thrown when the disk is full. */
 export const FULL = new FleetError("unavailable", "no space left for raft.db: free some space");
 
 /**
- * One node on virtual time, which a test can start and stop. Only its data directory (files, keys,
- * log) is real. The simulated network also has a manager of another cluster, so that the node can
- * join that cluster.
+ * A single node that runs on virtual time. A test can start and stop the node. Only its data
+ * directory (files, keys, log) is real. The simulated network also has a manager of another
+ * cluster, so that the node can join that cluster.
  */
 export class OneMachine {
   readonly clock = new ManualClock();
   readonly folder: string;
   address = "10.0.0.1";
-  /** A second address, on another network than the managers. */
+  /** A second address of this node, outside the managers' network. */
   otherAddress: string | undefined;
   /** The address that this node gave to the other cluster when it became a manager there. */
   managerAddress: string | undefined;
@@ -44,14 +44,14 @@ export class OneMachine {
     open: undefined as Error | undefined,
     /** Thrown when a log is written. */
     write: undefined as Error | undefined,
-    /** The name of a state file; writing it throws {@link FULL}. */
+    /** Writing the state file with this name throws {@link FULL}. */
     file: "",
     /** Thrown when the agent starts. */
     agent: undefined as Error | undefined,
     stopAgent: undefined as Error | undefined,
   };
   checkEngine: () => Promise<void> = () => Promise.resolve();
-  /** Resolves when the agent has its first session. */
+  /** Resolves when the agent has opened its first session. */
   registered: Promise<void> = Promise.resolve();
   /** The `AgentHost` that was passed to the most recently started agent. */
   agentHost: AgentHost | undefined;
@@ -62,7 +62,7 @@ export class OneMachine {
    */
   callsItself = false;
   readonly #routes = new Map<string, Parameters<RouteTable["route"]>[2]>();
-  /** The routes of all calls, in order. */
+  /** The route of every call made so far, in order. */
   readonly calls: string[] = [];
   readonly #trust: Trust = {
     ...crypto,
@@ -82,7 +82,10 @@ export class OneMachine {
 
   path = (name: string) => `${this.folder}/${name}`;
 
-  /** The files in the data directory by name, in base64, without the temporary files of SQLite. */
+  /**
+   * Maps each file name in the data directory to the file's content in base64. Excludes SQLite's
+   * temporary files.
+   */
   files(): Record<string, string> {
     const found = [...Deno.readDirSync(this.folder)].map(({ name }) => name)
       .filter((name) => !/-(wal|shm)$/.test(name)).sort();
@@ -112,7 +115,7 @@ export class OneMachine {
     return node;
   }
 
-  /** Creates the node without starting it. Its API answers already. */
+  /** Creates the node without starting it. Its API already responds to requests. */
   create(): FleetNode {
     const { clock, trouble } = this;
     const plain = stateFiles(this.folder);
@@ -231,7 +234,7 @@ export class OneMachine {
     return { call, close: () => {} } as unknown as RpcCaller;
   }
 
-  /** The answers of the other cluster's manager. */
+  /** Answers a call in the role of the other cluster's manager. */
   #answer(route: string, { csr, addr }: { csr: string; addr: string }): unknown {
     this.calls.push(route);
     switch (route) {

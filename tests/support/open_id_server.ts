@@ -1,4 +1,4 @@
-/** An OpenID Connect provider on this machine that logs people in without asking anything. */
+/** A local OpenID Connect provider that logs users in without prompting them. */
 export interface OpenIdServer extends AsyncDisposable {
   readonly issuer: string;
   /** The claims of the person who logs in next. */

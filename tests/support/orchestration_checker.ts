@@ -12,7 +12,7 @@ import type { MemoryStore } from "../../src/core/store/memory_store.ts";
 
 /**
  * Checks every applied change independently of the code under test, and throws at the first
- * violation of a rule of orchestration.
+ * violated orchestration invariant.
  */
 export class OrchestrationChecker {
   readonly #store: MemoryStore;
@@ -29,7 +29,7 @@ export class OrchestrationChecker {
   readonly #moving = new Set<string>();
 
   /**
-   * Services with the update or rollback order start-first, which can run two tasks in a slot at
+   * Services whose update or rollback order is start-first. They can run two tasks in a slot at
    * once.
    */
   readonly #startingFirst = new Set<string>();
@@ -69,7 +69,8 @@ export class OrchestrationChecker {
       compareStates(before.DesiredState, task.DesiredState) <= 0,
       `${task.ID} is desired ${task.DesiredState} after ${before.DesiredState}`,
     );
-    // The managers have given up this task, so its successor can start before its container ends.
+    // The managers have given up on this task, so its successor may start while the old container
+    // is still running.
     if (task.Status.State === "rejected" && before.Status.State !== "rejected") {
       this.#strays.add(task.ID);
     }
@@ -84,8 +85,8 @@ export class OrchestrationChecker {
     const tasks = [...this.#store.tasksOfService(serviceId)].filter((task) =>
       placeOf(task) === place && !isTerminal(task.Status.State) && !this.#strays.has(task.ID)
     );
-    // Treat the slot as moving until only one task is left. Checking `Relocate` is not enough: that
-    // mark disappears with the old task, when the new task may already be moving again.
+    // Treat the slot as moving until only one task is left. Checking `Relocate` is not enough: the
+    // flag disappears together with the old task, and by then the new task may itself be moving.
     if (tasks.length < 2) this.#moving.delete(slot);
     else if (tasks.some(({ Relocate }) => Relocate)) this.#moving.add(slot);
     const programs = tasks.filter(hasProgram);
@@ -96,7 +97,7 @@ export class OrchestrationChecker {
 
   /**
    * Records whether the service uses start-first. The record is kept after the service is removed,
-   * because that can happen in the middle of an update.
+   * because a service can be removed in the middle of an update.
    */
   #noteOrder({ ID, Spec }: Service): void {
     const orders = [updateConfigOf(Spec, false).Order, updateConfigOf(Spec, true).Order];
@@ -105,8 +106,8 @@ export class OrchestrationChecker {
   }
 
   /**
-   * Throws if the running tasks of a node reserve more than the node has, share a port, or lack
-   * generic resources.
+   * Throws if a node's running tasks reserve more resources than the node offers, or publish the
+   * same port. Also throws if a task was not assigned the generic resources that it reserved.
    */
   #checkNode(nodeId: string): void {
     const node = this.#store.get("node", nodeId);
@@ -156,7 +157,10 @@ function hasProgram(task: Task): boolean {
   return compareStates(task.Status.State, "starting") >= 0 && !isTerminal(task.Status.State);
 }
 
-/** The key and the amount of a resource. Each named resource has its own key, and the amount 1. */
+/**
+ * Returns a generic resource's key and amount. Each named resource has a unique key and an amount
+ * of 1.
+ */
 function genericKey(
   { NamedResourceSpec, DiscreteResourceSpec }: GenericResource,
 ): [string, number] {

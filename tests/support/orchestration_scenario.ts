@@ -12,9 +12,9 @@ import { EPOCH_MS, TestCluster } from "./test_cluster.ts";
 import type { Work } from "./test_cluster.ts";
 
 /**
- * Runs a scenario, which is a text. Lines that start with `> ` are commands. The lines below a
- * command are its expected output, up to an empty line, a comment or the next command. Comments
- * start with `#`. Returns the same text with the real output of the commands.
+ * Runs the scenario in `text`. Lines that start with `> ` are commands. The lines below a command
+ * are its expected output, up to an empty line, a comment or the next command. Comments start with
+ * `#`. Returns the same text with the commands' actual output filled in.
  */
 export async function play(text: string): Promise<string> {
   const scenario = new Scenario();
@@ -154,7 +154,7 @@ class Scenario {
 
   /**
    * Ends the running task of the slot `name`, such as `web.1`. `state` is `failed`, `complete`, or
-   * `interrupted` for a program that was ended from outside.
+   * `interrupted` for a program that was killed externally.
    */
   #end(name: string, state: string): string[] {
     const task = this.#cluster.tasks().find((candidate) =>
@@ -218,7 +218,8 @@ class Scenario {
   }
 
   /**
-   * The runs of a schedule. Times are in January 2026, and shown as the day and the time of day.
+   * Lists the runs of a scheduled service. All times are in January 2026, so only the day and the
+   * time of day are shown.
    */
   #runs(id: string): string[] {
     const time = (text: string | undefined) => text?.replace(/^2026-01-(\d+)T(.*)\.000Z$/, "$1 $2");

@@ -8,7 +8,7 @@ export interface SeenSpan {
   readonly sender: string;
   readonly traceId: string;
   readonly spanId: string;
-  /** Empty for the first span of a trace. */
+  /** Empty for the root span of a trace. */
   readonly parentSpanId: string;
   readonly name: string;
   readonly attributes: Readonly<Record<string, string>>;
@@ -23,7 +23,7 @@ export interface Collector {
   close(): Promise<void>;
 }
 
-/** Starts a server on a host of a lab that receives traces by OTLP (HTTP, JSON). */
+/** Starts an OTLP trace collector (JSON over HTTP) on a lab host. */
 export async function startCollector(host: LabHost): Promise<Collector> {
   const file = await Deno.makeTempFile({ prefix: "fleet-spans-" });
   const endpoint = `http://${host.address}:${PORT}`;

@@ -45,8 +45,8 @@ export async function expressions(): Promise<{ readonly from: string; readonly e
 }
 
 /**
- * The metrics in an expression, without the suffixes that Prometheus adds to the names of
- * histograms.
+ * Returns the metric names that an expression uses. Strips the suffixes that Prometheus adds to
+ * histogram names.
  */
 export function metricsOf(expr: string): string[] {
   const text = expr.replaceAll(/"[^"]*"/g, '""');

@@ -1,6 +1,4 @@
-/**
- * Generates random services and events for the property tests of the orchestrator, and plays them.
- */
+/** Generates and runs random services and events for the orchestrator's property tests. */
 import fc from "fast-check";
 import { relocate } from "../../src/core/orchestrator/relocate.ts";
 import { modeOf } from "../../src/model/service.ts";
@@ -13,7 +11,7 @@ import type { Work } from "./test_cluster.ts";
 const SECOND_NS = 1_000_000_000;
 const GIB = 1024 ** 3;
 export const NODES = ["n1", "n2", "n3", "n4"];
-/** Half of the nodes have GPUs with names, and the others only a number of GPUs. */
+/** Half of the nodes advertise named GPUs. The others advertise only a GPU count. */
 const gpusOf = (node: number): GenericResource[] =>
   node % 2
     ? ["a", "b", "c"].map((Value) => ({ NamedResourceSpec: { Kind: "gpu", Value } }))

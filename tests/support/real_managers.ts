@@ -33,7 +33,7 @@ interface Place {
   manager: Manager | undefined;
 }
 
-/** Managers in this process that use mutual TLS on loopback and the system's clock. */
+/** In-process managers that run on the real clock and communicate over loopback with mutual TLS. */
 export class RealManagers implements AsyncDisposable {
   readonly #ca: TestCa;
   readonly #places = new Map<string, Place>();
@@ -151,7 +151,7 @@ export class RealManagers implements AsyncDisposable {
     });
   }
 
-  /** Connects to the manager `id` with the certificate of the manager `as`. */
+  /** Connects to the manager `id`, authenticating as the manager named by `as`. */
   async dial(id: string, as: string): Promise<RpcCaller> {
     return await this.dialer(await this.credentials(as)).connect(this.address(id));
   }

@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from "node:crypto";
 
-/** A key pair for `layOutRelease` in PEM. */
+/** Generates a PEM-encoded key pair for `layOutRelease`. */
 export function releaseKeys(): { readonly key: string; readonly publicKey: string } {
   const { privateKey, publicKey } = generateKeyPairSync("ec", {
     namedCurve: "P-256",

@@ -11,8 +11,9 @@ import { TestCluster } from "./test_cluster.ts";
 const HOUR_MS = 3_600_000;
 
 /**
- * Schedules with the hours (undefined: every hour) and minutes at which they are due. The test
- * calculates with these numbers, and so does not rely on fleet's parser.
+ * Cron schedules, each with the hours and minutes at which it is due. An undefined `hours` means
+ * every hour. The test computes due times from these numbers, so it does not depend on fleet's
+ * parser.
  */
 const RULES = [
   { text: "30 2 * * *", hours: [2], minutes: [30] },
@@ -50,8 +51,8 @@ function dueTimes(rule: Rule, zone: string, change: string): readonly number[] {
       for (const hour of rule.hours) {
         for (const minute of rule.minutes) {
           const clock = day.toPlainDateTime({ hour, minute });
-          // If the clock skips this time, the run is due after the gap. If the clock shows this
-          // time twice, the run is due the first time.
+          // If daylight saving skips this local time, the run is due after the gap. If the local
+          // time occurs twice, the run is due at the first occurrence.
           found.add(
             clock.toZonedDateTime(zone, { disambiguation: "compatible" }).epochMilliseconds,
           );
@@ -112,7 +113,7 @@ export async function scheduleTrial(seed: number): Promise<TrialResult> {
     Mode: { ReplicatedJob: {} },
   });
   await cluster.settleWithAgents(() => "completes");
-  /** How far the current leader's clock is ahead of the right time. */
+  /** How far the current leader's clock is ahead of the true time. */
   let skewMs = 0;
   let late: readonly Change[] | undefined;
   while (cluster.nowMs < endMs) {
@@ -183,7 +184,10 @@ function account(
   result.remarks += remarks;
 }
 
-/** Stores the changes of a former leader, unless the next leader has changed the service since. */
+/**
+ * Commits a former leader's delayed changes, unless the new leader has modified the service in the
+ * meantime.
+ */
 function storeLate(cluster: TestCluster, changes: readonly Change[]): void {
   try {
     cluster.commit(changes);

@@ -31,7 +31,9 @@ export interface Written {
   readonly body: { readonly Name: string } & Readonly<Record<string, unknown>>;
 }
 
-/** Records the requests with which `deploy` changes an empty cluster, sorted by path and name. */
+/**
+ * Runs `deploy` against an empty cluster, and returns its write requests, sorted by path and name.
+ */
 export async function recordDeploy(deploy: (host: string) => Promise<void>): Promise<Written[]> {
   await using agent = new FakeAgent(emptyCluster);
   await deploy(agent.host);

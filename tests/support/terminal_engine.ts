@@ -5,8 +5,8 @@ import type { EngineRequest } from "./exchange_world.ts";
 const EXEC = "e".repeat(64);
 
 /**
- * An engine with one container, whose log is `hello`. Terminals and attached connections echo their
- * input, prefixed with `> `.
+ * A fake engine with one container. The container's log contains the line `hello`. Terminals and
+ * attached connections echo their input, prefixed with `> `.
  */
 export async function terminalEngine(request: EngineRequest): Promise<void> {
   const { line, connection } = request;

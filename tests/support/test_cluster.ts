@@ -26,7 +26,7 @@ export const EPOCH_MS = Date.UTC(2026, 0, 1);
  * each other's changes.
  */
 const MAX_ROUNDS = 500;
-/** Limit for the changes in one transaction, as in the control loop. */
+/** Maximum number of changes per transaction, as in the real control loop. */
 const MAX_CHANGES = 200;
 
 /**
@@ -136,7 +136,10 @@ export class TestCluster {
     this.perform("service.update", { id, version: Version.Index, spec: change(Spec) });
   }
 
-  /** Rolls a service back, as a user would request it. Does nothing without a previous spec. */
+  /**
+   * Rolls a service back, as if a user had requested it. Does nothing if the service has no
+   * previous spec.
+   */
   rollBack(id: string): void {
     const service = this.store.get("service", id);
     if (!service?.PreviousSpec) return;
@@ -185,7 +188,7 @@ export class TestCluster {
     return changed;
   }
 
-  /** Repeats `look` until nothing changes, while the agents do nothing. */
+  /** Repeats `look` until nothing changes. The agents do not run. */
   settle(): void {
     for (let round = 0; this.look(); round++) {
       assert(round < MAX_ROUNDS, "the control loops do not come to rest");
@@ -263,7 +266,7 @@ export class TestCluster {
  */
 export type Work = "runs" | "rejected" | "fails" | "completes" | "stays";
 
-/** A task's program. Each of its steps ends at once. */
+/** A fake program for a task. Each of its steps completes immediately. */
 function program(work: Work): Controller {
   const done = () => Promise.resolve();
   return {

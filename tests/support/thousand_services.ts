@@ -5,7 +5,10 @@ import type { EndpointAssignment, ServiceAssignment } from "../../src/model/sess
 export const SERVICES = 1_000;
 export const TASKS = 10;
 
-/** A thousand services with ten tasks each; the task with the number `without` is left out. */
+/**
+ * A thousand services with ten tasks each. If `without` is given, the task with that number is
+ * omitted.
+ */
 export function thousandServices(without?: number): DesiredState {
   const services = new Map<string, ServiceAssignment>();
   const endpoints = new Map<string, EndpointAssignment>();

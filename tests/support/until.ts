@@ -5,14 +5,14 @@ import { messageOf } from "../../src/base/errors.ts";
 /** Long enough for a change of leader or the start of a container on a busy machine. */
 const PATIENCE_MS = 60_000;
 /**
- * Cap on the pause after each check, which is otherwise twice the check's duration. Most checks
+ * The pause after each check lasts twice as long as the check did, up to this limit. Most checks
  * spawn a process, so polling without a pause would starve other tests of CPU.
  */
 const MAX_PAUSE_MS = 400;
 
 /**
- * Waits until `ready` returns true. If `ready` throws, for example because a command fails without
- * a leader, the check is repeated. A failed assertion ends the wait at once.
+ * Waits until `ready` returns true. If `ready` throws, for example because a command fails while
+ * there is no leader, the check is repeated. A failed assertion ends the wait at once.
  * @throws the error of a failed assertion, or a timeout FleetError that names `what`. If the last
  * check before the timeout threw, a plain Error with both messages is thrown instead.
  */

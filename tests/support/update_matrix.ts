@@ -12,7 +12,7 @@ const SETTLE_MS = 120_000;
 /** Number of events that were played so far. */
 let rounds = 0;
 
-/** A fault during the updates; resolves to a function that undoes it. */
+/** Injects a fault during the updates. Resolves to a function that undoes the fault. */
 type Event = (lab: FleetLab) => Promise<() => Promise<unknown>>;
 
 export const EVENTS: Readonly<Record<string, Event>> = {
@@ -78,10 +78,10 @@ export async function createMatrix(lab: FleetLab): Promise<void> {
 }
 
 /**
- * Updates every service to a program that fails at once, starts a job of each kind, and causes
- * `event` meanwhile. Waits until each update has ended as its failure action demands, and the jobs
- * are done. Then updates every service to a program that works, and waits until all tasks are
- * running.
+ * Updates every service to a program that fails immediately, starts a job of each kind, and injects
+ * `event` meanwhile. Waits until the jobs are done and each update has reached the state that its
+ * failure action prescribes. Then updates every service to a working program, and waits until all
+ * tasks are running.
  */
 export async function playEvent(lab: FleetLab, event: string): Promise<void> {
   const work = ["busybox:latest", "sleep", "2"];
@@ -96,7 +96,8 @@ export async function playEvent(lab: FleetLab, event: string): Promise<void> {
   await all(SERVICES, (service) => failedAsTold(lab, service, survivor, event));
   await jobsDone(lab, survivor);
   await all(["job-r", "job-g"], (name) => lab.fleet(survivor, "service", "rm", name));
-  // The program must differ each time, because an update without changes has no status.
+  // The program must differ each time, because an update that changes nothing produces no update
+  // status.
   const program = `sleep ${100_000 + ++rounds}`;
   await all(SERVICES, ({ name }) => update(lab, name, program, survivor));
   await allRunning(lab, survivor);
@@ -120,8 +121,8 @@ async function update(lab: FleetLab, name: string, args: string, host = "h1"): P
 }
 
 /**
- * Waits until a failed update has ended as its failure action demands. After a rollback, also waits
- * until all tasks are running.
+ * Waits until a failed update has reached the state that its failure action prescribes. After a
+ * rollback, also waits until all tasks are running.
  */
 async function failedAsTold(
   lab: FleetLab,

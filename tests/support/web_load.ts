@@ -1,7 +1,6 @@
 /**
- * Sends HTTPS requests to a site as fast as it answers, on connections that stay open like a
- * browser's, until the given folder is removed. Then prints the result as JSON. Run on a lab's
- * host:
+ * Sends HTTPS requests to a site as fast as it answers, using keep-alive connections like a
+ * browser. Stops when FOLDER is removed, and prints the result as JSON. Run it on a lab host:
  *
  *     deno run -A web_load.ts FOLDER CONNECTIONS SITE ROOT_FILE ADDRESS...
  */
@@ -146,7 +145,7 @@ export async function startWebLoad(
   { connections, site, root, addresses }: {
     readonly connections: number;
     readonly site: string;
-    /** File with the root that signed the site's certificate. */
+    /** Path of the root CA certificate that signed the site's certificate. */
     readonly root: string;
     readonly addresses: readonly string[];
   },

@@ -79,7 +79,7 @@ async function run(folder: string, count: number, site: string, root: string, ad
 }
 
 export interface OpenSockets {
-  /** The number of sockets that have ended by now. */
+  /** The number of sockets that have closed so far. */
   ended(): number;
   stop(): Promise<SocketsResult>;
 }
@@ -90,7 +90,7 @@ export async function openSockets(
   { count, site, root, addresses }: {
     readonly count: number;
     readonly site: string;
-    /** File with the root that signed the site's certificate. */
+    /** Path of the root CA certificate that signed the site's certificate. */
     readonly root: string;
     readonly addresses: readonly string[];
   },

@@ -1,7 +1,7 @@
 /**
  * Measures requests per second through a published port on real kernels, with IPVS and with
  * nftables. Compares them with a port that the engine publishes, and with the same server on the
- * host's network. The two machines are emulated, so only the ratios have a meaning.
+ * host's network. The two machines are emulated, so only the ratios are meaningful.
  *
  *     deno task vm-bench-mesh
  */
@@ -80,7 +80,7 @@ await withVmCluster(async (lab, vm1, vm2) => {
   ]);
 });
 
-/** Restarts the machine's agent, so that it balances by IPVS or by nftables. */
+/** Restarts the machine's agent with the given load balancer, IPVS or nftables. */
 async function balanceBy(machine: VirtualMachine, mesh: MeshKind): Promise<void> {
   await stopAgent(machine);
   await startAgent(machine, `--mesh-backend ${mesh}`);

@@ -1,6 +1,6 @@
 /**
- * Tests the routing mesh with IPVS and encrypted networks on two virtual machines, each with
- * Debian's kernel, an engine and the compiled executable.
+ * Tests the IPVS routing mesh and encrypted networks. Uses two virtual machines, each with Debian's
+ * kernel, an engine and the compiled executable.
  */
 import { encryptedSteps } from "./support/encrypted_steps.ts";
 import { ipvsSteps } from "./support/ipvs_steps.ts";

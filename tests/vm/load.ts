@@ -1,7 +1,7 @@
 /**
  * Compares Docker Swarm and fleet on the same two emulated machines, one after the other. Both use
- * IPVS for the mesh, and get the same load during start-first rolling updates, the drain of a node,
- * and scaling. Every request uses a new connection. Prints how many requests failed.
+ * IPVS for the mesh. Each serves the same traffic while it performs start-first rolling updates,
+ * drains a node, and scales. Every request uses a new connection. Prints how many requests failed.
  *
  *     deno task vm-load [--rounds 2]
  */

@@ -1,7 +1,7 @@
 /**
- * Loads the settings that `src/core/network` writes for IPVS, nftables and ESP into Debian's
- * kernel, without engine or agent. Network namespaces stand in for tasks, and external requests
- * come from the virtual machines' network. The test is fast, and covers both backends.
+ * Tests the IPVS, nftables and ESP settings from `src/core/network` by loading them directly into
+ * Debian's kernel, without an engine or agent. Network namespaces stand in for tasks, and external
+ * requests come from the virtual machines' network. The test is fast, and covers both backends.
  */
 import assert from "node:assert/strict";
 import { deriveKey } from "../../src/adapters/network/esp_host.ts";
@@ -39,7 +39,7 @@ const INGRESS: NetworkAssignment = {
 
 /**
  * The first machine's desired state for a service with a virtual address and four published ports.
- * `phase` tells the state of each task.
+ * `phase` returns the state of each task.
  */
 function state(phase: (address: string) => "serving" | "draining" | "gone"): DesiredState {
   const endpoints = TASKS.filter((address) => phase(address) !== "gone").map((
@@ -107,8 +107,8 @@ const UDP_CLIENT =
   `perl -e 'alarm 5; socket(S,2,2,17); send(S,"x",0,pack("S n C4 x8",2,9000,${NODE})); recv(S,$b,99,0); print "$b\\n"'`;
 
 /**
- * Opens an SCTP association, prints the first message, and confirms it. Run it on a virtual
- * machine, because the kernel of the tests' machine may not support SCTP.
+ * Opens an SCTP association, prints the first message, and acknowledges that message. Run this
+ * command on a virtual machine, because the host's kernel may not support SCTP.
  */
 const sctpClient = (node = NODE) =>
   `perl -e 'alarm 10; socket(S,2,1,132) or die; connect(S,pack("S n C4 x8",2,9100,${node})) or die "$!"; recv(S,$b,9,0); print "$b\\n"; send(S,"x",0)'`;
@@ -201,7 +201,7 @@ async function thousand(t: Deno.TestContext, machine: VirtualMachine): Promise<v
       const put = async (state: DesiredState) => {
         const had = parseIpvs(await machine.must("ipvsadm -Sn"));
         const lines = planIpvs(ipvsServices(state), had).map(ipvsLine);
-        // The machine measures the time itself, because the connection to it is slow.
+        // Measure the time inside the virtual machine, because the connection to it is slow.
         const times = await machine.must(
           `cat >/run/lines <<'END'\n${
             lines.join("\n")

@@ -1,8 +1,8 @@
 /**
- * Tests the first steps of a new user, on machines with only Debian's base system and Docker: the
- * installation from a release server, and three commands to a cluster. Then tests the system
- * service (reload, restart after a crash, watchdog, start at boot), upgrades, and the
- * uninstallation.
+ * Tests a new user's first steps on machines that have only Debian's base system and Docker. The
+ * user installs fleet from a release server and creates a cluster with three commands. Then tests
+ * the system service (reload, restart after a crash, watchdog, start at boot), upgrading and
+ * uninstalling.
  */
 import assert from "node:assert/strict";
 import { compileAs } from "../../scripts/compile.ts";
@@ -42,8 +42,8 @@ const BROKEN = "0.1.9";
 const KEYS = releaseKeys();
 
 /**
- * Adds a version to the release server. Only {@link GOOD} works; any other version ends with an
- * error when it is started.
+ * Adds a version to the release server. Only {@link GOOD} works; any other version exits with an
+ * error at startup.
  */
 async function writeRelease(output: string, version: string, releases: string): Promise<void> {
   const file = await Deno.makeTempFile();

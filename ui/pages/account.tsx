@@ -9,7 +9,7 @@ import { NewToken } from "../parts/new_token.tsx";
 const PAGE = "#/account";
 const PATH = "/api/fleet/account";
 
-/** The person's own account; `asked` is the open dialog: `password` or `token`. */
+/** The logged-in person's account page. `asked` names the open dialog: `password` or `token`. */
 export function Account({ asked }: { asked: string }) {
   const [changes, setChanges] = useState(0);
   const again = () => setChanges((before) => before + 1);

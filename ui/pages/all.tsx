@@ -16,7 +16,7 @@ import { Services } from "./services.tsx";
 import { Stack, Stacks } from "./stacks.tsx";
 import { Volumes } from "./volumes.tsx";
 
-// Load the terminal separately, because it is most of the dashboard's code.
+// Load the terminal separately, because it makes up most of the dashboard's code.
 const loadTerminal = () => import("./terminal.tsx");
 
 /**

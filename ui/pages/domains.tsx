@@ -10,8 +10,8 @@ const SIGNERS = { public: "public", cluster: "of the cluster", own: "your own" }
 const hostOf = ({ Name: name }: ListedDomain) => name.split("/", 1)[0]!;
 
 /**
- * The page that lists the services' domains. `asked` is `retry` while the dialog for ordering a new
- * certificate for the host `id` is open.
+ * The page that lists the services' domains. If `asked` is `retry`, the page shows the dialog that
+ * orders a new certificate for the host `id`.
  */
 export function Domains({ id, asked }: { readonly id: string; readonly asked: string }) {
   const loaded = useLoaded(

@@ -26,9 +26,9 @@ function usersOf(store: Store, kind: Kind, id: string): readonly ServiceRow[] {
 }
 
 /**
- * Secrets and configs with the services that use them, but without their values. `asked` is the
- * open dialog: `create`, `rotate` or `remove`. `subject` is the kind to create, or the id of the
- * secret or config.
+ * The page that lists secrets and configs, and the services that use them. Values are not shown.
+ * `asked` names the open dialog: `create`, `rotate` or `remove`. `subject` is the kind to create,
+ * or the id of the secret or config.
  */
 export function Files({ asked, subject }: { asked: string; subject: string }) {
   const store = useStore();
@@ -118,8 +118,8 @@ function isOld({ labels }: FileRow): boolean {
 const close = () => backTo(PAGE);
 
 /**
- * The form fields for the value of a secret or config, and the entered value in bytes. The user
- * types the value or chooses a file.
+ * A hook for entering the value of a secret or config. The user types the value or chooses a file.
+ * Returns the form fields, and the entered value as bytes.
  */
 function useValue(kind: Kind) {
   const [typed, setTyped] = useState("");

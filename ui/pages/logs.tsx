@@ -18,7 +18,7 @@ const FIRST_LINES = 500;
 const MAX_TASKS = 200;
 /** How long lines are collected before they are drawn together. */
 const DRAW_MS = 100;
-/** Length of the time range when the user chooses only its end. */
+/** Default length of the time range, used when the user sets only an end time. */
 const DAY_MS = 86_400_000;
 /** How long older lines may take to arrive after the page has requested them. */
 const SETTLE_MS = 1_500;
@@ -77,11 +77,11 @@ function LogView(
   const [from, setFrom] = useParameter("from");
   const [to, setTo] = useParameter("to");
   /**
-   * The lines of the paused view, as they were when the user scrolled back or pressed Pause;
-   * undefined while the view follows new lines.
+   * A snapshot of the lines, taken when the user scrolled back or pressed Pause. Undefined while
+   * the view follows new lines.
    */
   const [frozen, setFrozen] = useState<readonly LogLine[]>();
-  /** How many lines are requested, and how many are drawn. */
+  /** `tail` is the number of lines to request, and `room` the number of lines to draw. */
   const [tail, setTail] = useState(FIRST_LINES);
   const [room, setRoom] = useState(FIRST_LINES);
   const box = useRef<HTMLDivElement>(null);
@@ -141,8 +141,8 @@ function LogView(
       setTail(MAX_LINES);
       setFrozen(undefined);
     }
-    // The scroll position is held while older lines are prepended. Once they have had time to
-    // arrive, release it and pause the view.
+    // The scroll position is held while older lines are prepended. Once those lines have had time
+    // to arrive, release the position and pause the view.
     setTimeout(() => {
       setFrozen((now) => now ?? newest.current.lines);
       below.current = undefined;
@@ -282,7 +282,7 @@ function save(name: string, lines: readonly LogLine[]): void {
   URL.revokeObjectURL(link.href);
 }
 
-/** Reads the log until the returned function is called. Continues after a lost connection. */
+/** Reads the log until the returned function is called. Reconnects if the connection is lost. */
 function follow(
   { path, tail, from, to }: {
     readonly path: string;

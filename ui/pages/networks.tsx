@@ -11,7 +11,7 @@ import { isHostPort } from "./services.tsx";
 
 const PAGE = "#/networks";
 
-/** The number of addresses that a subnet has for tasks and nodes; 0 when it is unknown. */
+/** The number of addresses in a subnet that are usable by tasks and nodes; 0 when it is unknown. */
 function capacity(subnet: string): number {
   const bits = Number(/\/(\d+)$/.exec(subnet)?.[1] ?? 33);
   return bits > 30 ? 0 : 2 ** (32 - bits) - 3;

@@ -11,7 +11,7 @@ import { NODE_ACTIONS, NodeChange } from "./node_changes.tsx";
 import type { NodeAction } from "./node_changes.tsx";
 import { daysLeft } from "./nodes.tsx";
 
-/** A node's answer about its own health. */
+/** A node's own health report. */
 interface Health {
   readonly Version: string;
   readonly KernelVersion: string;
@@ -43,7 +43,7 @@ interface Usage {
 }
 const USAGE_PERIOD_MS = 5_000;
 
-/** A node's page; `asked` is the change whose dialog is open. */
+/** A node's page. `asked` names the action whose dialog is open. */
 export function Node({ id, asked }: { id: string; asked: string }) {
   const store = useStore();
   const node = store.tables.node.get(id);
@@ -181,7 +181,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
   );
 }
 
-/** A button that opens the dialog of a change. */
+/** A button that opens the dialog for an action. */
 function Ask({ id, action, children }: { id: string; action: NodeAction; children: string }) {
   return (
     <button type="button" onClick={() => showPage(`#/node/${id}/${action}`)}>{children}</button>
@@ -189,8 +189,8 @@ function Ask({ id, action, children }: { id: string; action: NodeAction; childre
 }
 
 /**
- * Facts about the machine, most of them from the node's own answer. Dashes are shown until the node
- * answers, to avoid layout shift.
+ * Facts about the machine, mostly from the node's health report. Dashes are shown until the report
+ * arrives, to avoid layout shift.
  */
 function machineFacts(node: NodeRow, health: Loaded<Health>) {
   const said = health.kind === "there" ? health.value : undefined;

@@ -12,10 +12,10 @@ interface FullNode {
 }
 
 type Change = Readonly<Record<string, unknown>>;
-/** Changes parts of the node's newest spec. */
+/** Applies a partial update to the node's latest spec. */
 type SetSpec = (change: Change | ((spec: FullNode["Spec"]) => Change)) => Promise<void>;
 
-/** The changes that a node's page offers; each has its own link. */
+/** The actions that a node's page offers. Each action has its own URL. */
 export const NODE_ACTIONS = ["drain", "activate", "promote", "demote", "labels", "remove"] as const;
 export type NodeAction = typeof NODE_ACTIONS[number];
 
@@ -26,7 +26,7 @@ interface Props {
   readonly onClose: () => void;
 }
 
-/** Asks for confirmation of a change to a node, and shows the effects of the change. */
+/** The confirmation dialog for an action on a node. It describes the action's effects. */
 export function NodeChange({ action, ...props }: Props & { readonly action: NodeAction }) {
   const { node, running, onClose } = props;
   const set: SetSpec = async (change) => {
@@ -187,7 +187,10 @@ const LIVES: readonly (readonly [string, number])[] = [
   ["a week", 7 * 24 * HOUR_NS],
 ];
 
-/** Creates a join token that expires, and shows the command for the new machine. */
+/**
+ * The dialog for adding a node. It creates an expiring join token, and shows the command to run on
+ * the new machine.
+ */
 export function AddNode({ onClose }: { onClose: () => void }) {
   const [role, setRole] = useState("worker");
   const [life, setLife] = useState(HOUR_NS);

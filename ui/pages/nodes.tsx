@@ -11,7 +11,7 @@ export function daysLeft(node: NodeRow): number | undefined {
   return Math.floor((node.certificate - Date.now()) / 86_400_000);
 }
 
-/** All nodes. `asked` is `add` while the dialog for new nodes is open. */
+/** All nodes. `asked` is `add` while the dialog for adding a node is open. */
 export function Nodes({ asked }: { asked: string }) {
   const store = useStore();
   const nodes = store.list("node");

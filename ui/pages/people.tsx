@@ -29,7 +29,7 @@ const WHAT: Readonly<Record<Role, string>> = {
  */
 export function People({ asked, id }: { asked: string; id: string }) {
   const [changes, setChanges] = useState(0);
-  // Load the data again for each dialog, because it may have changed.
+  // Reload the accounts whenever a dialog opens or closes, because they may have changed.
   const loaded = useLoaded(`${changes} ${asked}`, (signal) => getJson<ShownUser[]>(PATH, signal));
   const onClose = () => {
     setChanges((before) => before + 1);

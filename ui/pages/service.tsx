@@ -19,7 +19,7 @@ const UPKEEP: ReadonlySet<ServiceAction> = new Set<ServiceAction>([
   ...["scale", "restart", "rollback", "stop", "start"] as const,
 ]);
 
-/** A service's page; `asked` is the change whose dialog is open. */
+/** A service's page. `asked` names the action whose dialog is open. */
 export function Service({ id, asked }: { id: string; asked: string }) {
   const live = useStore();
   const service = live.tables.service.get(id);
@@ -163,7 +163,7 @@ function NewerImage({ service: { id, spec, stack } }: { service: ServiceRow }) {
   );
 }
 
-/** A button that opens the dialog of a change. */
+/** A button that opens the dialog for an action. */
 function Ask(
   { id, action, disabled = false, children }: {
     id: string;
@@ -187,8 +187,8 @@ function Ask(
 type Point = readonly [number, number, number];
 
 /**
- * The history of the service's replicas up to now, loaded again whenever their running or desired
- * number changes. Undefined until the first answer.
+ * The history of the service's replica counts, up to now. It is reloaded whenever the running or
+ * desired count changes. Undefined until the first response arrives.
  */
 function useHistory(id: string): readonly Point[] | undefined {
   const service = store.tables.service.get(id);

@@ -9,14 +9,14 @@ import { SpecDifference } from "../parts/spec_difference.tsx";
 import { fieldsOf, withFields } from "../spec_fields.ts";
 import type { SpecFields } from "../spec_fields.ts";
 
-/** A service as Docker's API gives it. */
+/** A service as returned by Docker's API. */
 export interface FullService {
   readonly Version: { readonly Index: number };
   readonly Spec: ServiceSpec;
   readonly PreviousSpec?: ServiceSpec;
 }
 
-/** The changes that a service's page offers; each has its own link. */
+/** The actions that a service's page offers. Each action has its own URL. */
 export const SERVICE_ACTIONS = [
   "change",
   "scale",
@@ -32,12 +32,12 @@ export type ServiceAction = typeof SERVICE_ACTIONS[number];
 interface Props {
   readonly service: ServiceRow;
   readonly full: FullService;
-  /** Number of tasks that run now. */
+  /** Number of tasks that are currently running. */
   readonly running: number;
   readonly onClose: () => void;
 }
 
-/** Asks for confirmation of a change to a service, and shows the effects of the change. */
+/** The confirmation dialog for an action on a service. It describes the action's effects. */
 export function ServiceChange({ action, ...props }: Props & { readonly action: ServiceAction }) {
   const Chosen = DIALOGS[action];
   return <Chosen {...props} />;
@@ -306,7 +306,7 @@ function Change(props: Props) {
   );
 }
 
-/** The changed fields with their removed and added lines. */
+/** Shows a line diff for each changed field. */
 function FieldChanges({ before, after }: { before: SpecFields; after: SpecFields }) {
   return (
     <ul class="plain diff">

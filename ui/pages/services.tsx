@@ -5,8 +5,8 @@ import { ago, hueOf } from "../format.ts";
 import { counts } from "../task_counts.ts";
 
 /**
- * Whether a port is only published on the nodes of the service's tasks, and not by the routing
- * mesh.
+ * Whether a port is published in host mode: only on the nodes that run the service's tasks, rather
+ * than through the routing mesh.
  */
 export function isHostPort(port: string): boolean {
   return port.endsWith("on its node");

@@ -24,9 +24,9 @@ const EXAMPLE = `services:
 `;
 
 /**
- * Edits a compose file, shows what it would change, and deploys it. Without a `stack`, the file is
- * new. Otherwise, the editor starts from the stack's `version`, or from the newest version if none
- * is given.
+ * Edits a compose file, shows what it would change, and deploys it. If `stack` is not given, the
+ * editor creates a new stack. Otherwise, the editor starts from the stack's `version`, or from the
+ * newest version if none is given.
  */
 export function StackEditor({ stack, version = "" }: { stack?: string; version?: string }) {
   const [name, setName] = useState(stack ?? "");
@@ -77,8 +77,9 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     setError("");
     try {
       const After = openedAt.current;
-      // The agent refuses this deployment if someone has deployed another version meanwhile. Let a
-      // second attempt overwrite that version, because the page already shows the plan against it.
+      // The agent refuses this deployment if someone has deployed another version meanwhile. A
+      // second attempt may overwrite that version, because by then the page shows the changes
+      // relative to it.
       openedAt.current = newest?.version ?? 0;
       await send("POST", `/api/fleet/stacks/${name}/deploy`, {
         File: text,

@@ -41,7 +41,7 @@ export default function Terminal({ route: [, id = ""] }: PageProps) {
       fontSize: 14,
       screenReaderMode: true,
       theme: { background: "#101418", foreground: "#e6e9ec" },
-      // A click must not open links in a program's output.
+      // Links in a program's output must not open when clicked.
       linkHandler: { activate: () => {} },
     });
     const fit = new FitAddon();

@@ -8,7 +8,7 @@ import { drawSome } from "../parts/later.ts";
 import { NodeColumn } from "../parts/node_column.tsx";
 import type { Store } from "../store.ts";
 
-/** With more tasks than this, boxes are small and have no text. */
+/** Above this number of tasks, each task is drawn as a small box without text. */
 const MANY_TASKS = 400;
 /**
  * Number of nodes whose tasks are drawn at first, before the browser reports which nodes are in
@@ -90,7 +90,7 @@ export function Topology() {
   const small = store.tables.task.size > MANY_TASKS;
   const members = new Map(store.cluster?.managers.map((m) => [m.node, m.reachable]));
   const homeless = store.tasksByNode.get("") ?? NO_TASKS;
-  // On each render, also catch up on a few of the off-screen nodes.
+  // On each render, also redraw a few of the off-screen nodes whose redraw was deferred.
   useLayoutEffect(drawSome);
   return (
     <>

@@ -14,7 +14,7 @@ const MAX_PLACES = 12;
 /** Maximum number of problems that include a task's last log lines. */
 const MAX_LOGS = 4;
 const LAST_LINES = 5;
-/** For each role that an action can require, whether the session has its rights on `stack`. */
+/** For each role, a function that checks whether the session has that role's rights on `stack`. */
 const MAY: Readonly<Record<Role, (stack: string) => boolean>> = {
   viewer: () => true,
   maintainer: mayMaintain,
@@ -22,7 +22,7 @@ const MAY: Readonly<Record<Role, (stack: string) => boolean>> = {
   administrator: isOperator,
 };
 
-/** The present problems with their solutions; nothing if there are none. */
+/** Shows the current problems and how to fix them. Renders nothing if there are no problems. */
 export function NeedsAttention({ store }: { store: Store }) {
   const problems = needsAttention({
     cluster: store.cluster,
@@ -73,7 +73,7 @@ function Item({ problem, log }: { problem: Problem; log: boolean }) {
   );
 }
 
-/** The last log lines of a task; nothing if its node no longer has any. */
+/** Shows a task's last log lines. Renders nothing if the node no longer has the log. */
 function LastLines({ task }: { task: string }) {
   const lines = useLoaded(task, async (signal) => {
     const query = `stdout=1&stderr=1&tail=${LAST_LINES}`;

@@ -24,7 +24,7 @@ export function Failure({ message }: { message: string }) {
   return <p class="failure" role="alert">{message}</p>;
 }
 
-/** Shown instead of an error while the page tries to continue a stream after a lost connection. */
+/** Shown instead of an error while the page tries to resume a stream after a lost connection. */
 export function CutNote() {
   return (
     <p class="soft" role="status">
@@ -53,7 +53,7 @@ export function Dot({ tone, label }: { tone: string; label?: string }) {
   );
 }
 
-/** A bar that shows a fraction, labelled with the numbers. */
+/** A bar that shows `value` as a fraction of `of`, with a text label. */
 export function Bar(
   { value, of, label, tone = "ok" }: { value: number; of: number; label: string; tone?: string },
 ) {
@@ -132,9 +132,9 @@ export interface DialogProps {
   readonly missing?: string;
   /** Whether the dialog stays open after the change, to show its result. */
   readonly keepOpen?: boolean;
-  /** Whether the dialog only shows something, so that there is nothing to cancel. */
+  /** Whether the dialog is purely informational, so that there is nothing to cancel. */
   readonly isResult?: boolean;
-  /** The form's fields, and the effect of the change. */
+  /** The dialog's body: the form fields and a description of the change's effect. */
   readonly children: ComponentChildren;
   readonly onConfirm: () => Promise<void>;
   readonly onClose: () => void;
@@ -221,7 +221,7 @@ export function unreadable({ name }: File): string {
  */
 export const VERBATIM = { spellcheck: false, autocapitalize: "none" } as const;
 
-/** A command or secret to use elsewhere, with a button that copies it. */
+/** Displays a command or secret, with a button that copies it to the clipboard. */
 export function Command({ text }: { text: string }) {
   const [copied, setCopied] = useState(false);
   return (

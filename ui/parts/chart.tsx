@@ -5,8 +5,8 @@ interface ChartProps {
   /** Seconds since 1970, ascending. */
   readonly times: readonly number[];
   /**
-   * The values at each time, null where there is none. The first line is filled, and the second one
-   * dashed.
+   * One array per line, with a value for each entry of `times`, or null where a value is missing.
+   * The first line is filled, and the second line is dashed.
    */
   readonly lines: readonly (readonly (number | null)[])[];
   /** Description of the chart for screen readers. */

@@ -2,12 +2,15 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { findAll } from "../found.ts";
 import { store } from "../store.ts";
 
-/** Finds any service, stack, node, network or secret. The key `/` opens it on every page. */
+/**
+ * The search dialog for services, stacks, nodes, networks and secrets. Pressing `/` opens it on any
+ * page.
+ */
 export function Finder() {
   const element = useRef<HTMLDialogElement>(null);
   const [isOpen, setOpen] = useState(false);
   const [text, setText] = useState("");
-  // A layout effect runs before the next key press, so that no typed letter is lost.
+  // Use a layout effect: it runs before the next key press, so no typed character is lost.
   useLayoutEffect(() => {
     setText("");
     element.current?.showModal();

@@ -17,7 +17,7 @@ export function memo<P extends object>(draw: (props: P) => ComponentChildren) {
   };
 }
 
-/** Whether two objects have the same values. */
+/** Whether two objects are shallowly equal. */
 export function isSame<P extends object>(a: P, b: P): boolean {
   const keys = Object.keys(b) as (keyof P)[];
   return keys.length === Object.keys(a).length && keys.every((key) => a[key] === b[key]);

@@ -5,7 +5,7 @@ import { Command, Dialog, VERBATIM } from "./basics.tsx";
 const DAY_NS = 24 * 3_600e9;
 const LIVES = [["a day", DAY_NS], ["30 days", 30 * DAY_NS], ["a year", 365 * DAY_NS]] as const;
 
-/** Shows a secret that cannot be shown again. */
+/** A dialog that shows a secret once. The secret cannot be retrieved later. */
 export function OnlyOnce(
   { title, secret, children, onClose }: {
     title: string;

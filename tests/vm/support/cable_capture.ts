@@ -3,9 +3,9 @@ import type { VmNetwork } from "./vm_network.ts";
 export interface CableCapture {
   /** Number of ESP packets. */
   readonly esp: number;
-  /** Number of unencrypted packets from or to the UDP port. */
+  /** Number of unencrypted packets from or to the UDP port `what.port`. */
   readonly clear: number;
-  /** Number of captured lines that contain the text. */
+  /** Number of lines in the capture file that contain `what.text`. */
   readonly text: number;
 }
 
@@ -20,8 +20,8 @@ const HEAD_BYTES = 24;
 const LAST = "fleet-last-packet";
 
 /**
- * Captures the traffic of `what.host` while `run` runs. Counts ESP packets, packets of the UDP
- * port, and lines with the text.
+ * Captures the traffic of `what.host` while `run` runs. Counts ESP packets, UDP packets on
+ * `what.port`, and lines that contain `what.text`.
  */
 export async function captureDuring(
   network: VmNetwork,

@@ -2,7 +2,7 @@ import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
 
 /**
  * The connections to the shells of a virtual machine. Each shell runs one script at a time. If a
- * script does not end in time, its shell gets no more scripts, because it may still be busy.
+ * script times out, its shell is not reused, because it may still be busy.
  */
 export class Channels {
   readonly #machine: string;
@@ -22,7 +22,7 @@ export class Channels {
 
   /**
    * Runs a script as soon as a shell is free.
-   * @throws Error if the script does not end in time, the machine ends, or no shell is left
+   * @throws Error if the script times out, the machine stops, or no usable shell is left
    */
   async run(script: string, timeoutMs: number): Promise<Output> {
     const connection = await this.#next();
@@ -45,7 +45,7 @@ export class Channels {
     }
   }
 
-  /** Closes the connections to all shells that run no script. */
+  /** Closes the connections to all idle shells. */
   close(): void {
     for (const connection of this.#idle.splice(0)) {
       connection.close();

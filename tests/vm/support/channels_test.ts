@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { Channels } from "./channels.ts";
 
-/** Calls `use` with channels to two fake shells. The test acts as the shells through `shells`. */
+/**
+ * Calls `use` with channels to two fake shells. `shells` holds the shells' ends of the connections,
+ * which the test controls.
+ */
 async function withShells(
   use: (channels: Channels, shells: readonly Deno.UnixConn[]) => Promise<void>,
 ): Promise<void> {

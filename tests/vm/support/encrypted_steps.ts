@@ -20,8 +20,8 @@ const PORT = 4790;
 const TEXT = "MARKEDTEXT";
 const FILE_BYTES = 500_000;
 /**
- * Number of key rotations in a row. Each one begins after both nodes have the keys of the previous
- * one.
+ * Number of consecutive key rotations. Each rotation starts once both nodes have the keys from the
+ * previous rotation.
  */
 const ROTATIONS = 3;
 const SERVE =
@@ -36,8 +36,8 @@ const spis = async (machine: VirtualMachine) =>
     .map(([, spi]) => spi!).sort().join();
 
 /**
- * Tests encrypted overlay networks, from `network create` to the packets on the wire. Leaves the
- * second machine without ESP.
+ * Tests encrypted overlay networks, from `network create` to the packets on the wire. Afterwards,
+ * ESP remains disabled on the second machine.
  */
 export async function encryptedSteps(step: Step, lab: VmLab): Promise<void> {
   const [vm1, vm2] = lab.machines as [VirtualMachine, VirtualMachine];
@@ -94,7 +94,8 @@ export async function encryptedSteps(step: Step, lab: VmLab): Promise<void> {
     const seen = await sniffed(async () => {
       for (let i = 0; i < ROTATIONS; i++) {
         const old = await spis(vm1);
-        // A rotation soon after another one is refused, so repeat the request.
+        // fleet refuses a rotation that comes too soon after the previous one, so retry the
+        // request.
         await waiting(
           `rotation ${i + 1} is accepted`,
           () => vm1.until(`${api("/fleet/network-keys/rotate")} -X POST`, PATIENCE_MS),
@@ -116,7 +117,7 @@ export async function encryptedSteps(step: Step, lab: VmLab): Promise<void> {
     console.log(`    ${sequence.length} answers, the last one to packet ${sequence.at(-1)}`);
     assert.deepEqual(sequence, sequence.map((_, i) => i), "every answer arrives exactly once");
     assert.deepEqual([seen.clear, seen.text], [0, 0]);
-    // Nodes keep three keys: after three rotations, none of the first keys is left.
+    // Nodes keep three keys: after three rotations, none of the original keys is left.
     const held = new Set(before.split(","));
     assert.deepEqual((await spis(vm2)).split(",").filter((spi) => held.has(spi)), []);
   });

@@ -26,7 +26,10 @@ const AT_ONCE_MS = 9_000;
 const SERVE = "/busybox sh -c '/busybox hostname >/index.html; exec /busybox httpd -f -p 80 -h /'";
 const patient = { timeoutMs: PATIENCE_MS };
 
-/** Answers to `count` requests from outside, each on a new connection, four at a time. */
+/**
+ * Sends `count` requests from outside the cluster, four at a time, and returns the responses. Each
+ * request uses a new connection.
+ */
 async function ask({ network }: VmLab, target: string, count: number): Promise<string[]> {
   const one = `curl -sS -m 60 http://${target}/index.html`;
   const text = await network.must(`seq ${count} | xargs -P 4 -I _ ${one}`, patient);
@@ -50,8 +53,8 @@ async function answered({ network }: VmLab, target: string): Promise<void> {
 }
 
 /**
- * Addresses with a weight above 0 behind each published TCP port, one line per port, such as
- * `8080: 10.0.0.2 10.0.0.5`.
+ * Lists the IPVS backends of each published TCP port, omitting those with weight 0. Returns one
+ * line per port, such as `8080: 10.0.0.2 10.0.0.5`.
  */
 async function balanced(machine: VirtualMachine): Promise<string> {
   const first = portMark({ protocol: "tcp", published: 0 });
@@ -136,8 +139,8 @@ const hello = (protocol: "udp" | "sctp", address: string, port: number) =>
      send(S, "hello", 0); recv(S, my $said, 99, 0); print $said'`;
 
 /**
- * Tests published ports with IPVS, between agents on Debian's kernel. Leaves the first machine with
- * nftables.
+ * Tests published ports with IPVS, between agents on Debian's kernel. Afterwards, the first machine
+ * uses nftables instead of IPVS.
  */
 export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
   const [vm1, vm2] = lab.machines as [VirtualMachine, VirtualMachine];
@@ -163,8 +166,8 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
       for (const address of ["127.0.0.1", vm1.address, vm2.address]) {
         const said = await client.must(
           // Send several requests per task, so that each task is reached even if the round robin
-          // restarts. nftables balances requests to 127.0.0.1, and each audit resets it to the
-          // first task.
+          // restarts. Requests to 127.0.0.1 are balanced by nftables, whose round robin is reset to
+          // the first task by each audit.
           `for i in 1 2 3 4 5 6 7 8 9; do curl -sS -m 60 http://${address}:8080/index.html; done`,
           patient,
         );
@@ -324,7 +327,7 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
     await seen(`${vm2.address}:8083`);
     await seen(`${vm2.address}:8084`);
     assert.equal(await tcp(`${vm1.address}:8084`), "", "no task of its own");
-    // The kernel of the tests' machine may have no SCTP, so the virtual machines ask each other.
+    // The host's kernel may lack SCTP, so the virtual machines send the requests to each other.
     const sctp = (client: VirtualMachine, asked: VirtualMachine, port: number) =>
       waiting(`a task sees who asked ${asked.address}:${port} by SCTP`, () =>
         client.until(
@@ -355,7 +358,10 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
   });
 }
 
-/** Arguments of `docker service` that change `web`, and the final number of replicas. */
+/**
+ * Generates random changes to `web`, as arguments for `docker service`. Also returns the final
+ * number of replicas.
+ */
 function randomChanges(): [changes: readonly string[], replicas: number] {
   let replicas = 2;
   // Whether the service also publishes port 8081. Nothing listens behind it: the test only checks

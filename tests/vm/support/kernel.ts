@@ -1,7 +1,8 @@
 import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
 
 /**
- * Kernel modules that are needed to mount the root file system. All others are loaded from there.
+ * Kernel modules that are needed to mount the root file system. All other modules are loaded from
+ * that file system.
  */
 const EARLY_MODULES = [
   ...["virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "virtio_rng"],
@@ -36,7 +37,7 @@ export async function unpackKernel(name: string, folder: string): Promise<void> 
 }
 
 /**
- * Writes an initial RAM disk to `file`: busybox, the drivers in the order of loading, and `init`.
+ * Writes an initial RAM disk to `file`. It contains busybox, the drivers in load order, and `init`.
  */
 export async function packInitrd(
   { folder: cache, release, file, init }: {

@@ -4,8 +4,8 @@ import { CHANNEL, channelName, CHANNELS, exists } from "./system_image.ts";
 import type { SystemImage } from "./system_image.ts";
 
 /**
- * Folder that keeps the image between runs. After a change to the image, increase the number: an
- * existing image is never updated.
+ * The folder in which the image is cached between runs. An existing image is never rebuilt, so
+ * increment the number in the folder's name whenever the image changes.
  */
 const CACHE = fromRoot("dist/cache/vm-lean-2");
 
@@ -33,7 +33,7 @@ export async function leanImage(): Promise<SystemImage> {
   return image;
 }
 
-/** Folders that start empty in each virtual machine, without the files of the tests' machine. */
+/** Folders that start empty in each virtual machine, instead of showing the host's files. */
 const OWN_FOLDERS = [
   ...["run", "srv", "root", "etc/docker", "etc/fleet"],
   // The rest of the machine runs on overlayfs, on which the engine cannot store its layers.
@@ -42,7 +42,10 @@ const OWN_FOLDERS = [
 const COMMON_FOLDERS = "tmp var/tmp";
 const NAMES = Array.from({ length: CHANNELS }, (_, i) => channelName(i)).join(" ");
 
-/** The init script: mounts the shared system read-only, below a writable layer in memory. */
+/**
+ * The init script. It mounts the shared root file system read-only, and overlays it with a writable
+ * in-memory layer.
+ */
 const INIT = `#!/bin/busybox sh
 alias b=/bin/busybox
 b mkdir -p /proc /sys /dev /memory /shared /new

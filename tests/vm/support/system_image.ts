@@ -8,7 +8,7 @@ export interface SystemImage {
   readonly root: string;
   readonly kernel: string;
   readonly initrd: string;
-  /** The kernel's modules, `/lib/modules` of the machine. */
+  /** The folder of kernel modules, which the machine sees as `/lib/modules`. */
   readonly modules: string;
   /**
    * Whether a machine has a disk, which keeps its data after a power cut. Without a disk, the
@@ -18,8 +18,8 @@ export interface SystemImage {
 }
 
 /**
- * Folder that keeps the image between runs. After a change to the image, increase the number: an
- * existing image is never updated.
+ * The folder in which the image is cached between runs. An existing image is never rebuilt, so
+ * increment the number in the folder's name whenever the image changes.
  */
 const CACHE = fromRoot("dist/cache/vm-2");
 const PACKAGES = [
@@ -29,7 +29,7 @@ const PACKAGES = [
 ];
 const DOWNLOAD_TIMEOUT_MS = 300_000;
 
-/** Returns the existing image, or creates it in about a minute and a half. */
+/** Returns the cached image. Builds it if it is missing, which takes about a minute and a half. */
 export async function systemImage(): Promise<SystemImage> {
   const kernelPackage = await newestKernelPackage();
   const release = releaseOf(kernelPackage);
@@ -52,8 +52,8 @@ export async function systemImage(): Promise<SystemImage> {
 }
 
 /**
- * The init script of the initial RAM disk: loads the drivers, mounts the shared system read-only
- * below the machine's disk, and starts systemd.
+ * The init script of the initial RAM disk. It loads the drivers, mounts the shared root file system
+ * read-only, overlays it with the machine's disk, and starts systemd.
  */
 const INIT = `#!/bin/busybox sh
 alias b=/bin/busybox
@@ -139,7 +139,7 @@ async function prepareRoot(root: string): Promise<void> {
   }
 }
 
-/** Limit for scripts that run in a machine at the same time. */
+/** Maximum number of scripts that can run in a machine at the same time. */
 export const CHANNELS = 4;
 export const channelName = (index: number) => `fleet${index}`;
 

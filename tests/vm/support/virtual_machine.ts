@@ -147,7 +147,7 @@ export class VirtualMachine {
     return await this.#channels.run(script, options.timeoutMs ?? COMMAND_TIMEOUT_MS);
   }
 
-  /** The output of a script that must succeed. */
+  /** Runs a script and returns its output. Throws if the script fails. */
   async must(script: string, options: { timeoutMs?: number } = {}): Promise<string> {
     const { code, stdout, stderr } = await this.run(script, options);
     if (code === 0) return stdout;
@@ -181,7 +181,7 @@ async function makeDisk(path: string): Promise<void> {
   const disk = await Deno.create(path);
   await disk.truncate(DISK_BYTES);
   disk.close();
-  // The journal of ext4 protects the engine's own database from damage by a power cut.
+  // Use ext4, whose journal keeps the engine's database from being corrupted by a power cut.
   await must(["mkfs.ext4", "-q", path]);
 }
 

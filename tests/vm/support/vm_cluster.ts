@@ -28,7 +28,7 @@ export const INFO = api("/fleet/info");
  */
 export const CLIENT = "docker -H unix:///run/fleet/fleet.sock";
 
-/** The log of the machine's agent since the boot. */
+/** Path of the agent's log, which covers the time since the machine booted. */
 export const AGENT_LOG = "/run/agent.log";
 const AGENT_PID = "/run/agent.pid";
 
@@ -59,13 +59,13 @@ export async function withEngines(
   const folder = await Deno.makeTempDir({ prefix: `${VM_PREFIX}${Deno.pid}-` });
   stack.defer(() => Deno.remove(folder, { recursive: true }));
   await Deno.copyFile(BINARY, `${folder}/fleet`);
-  // Unpack the executable here, into a folder that the machines share, because each machine would
-  // need half a minute to unpack it.
+  // Unpack the executable once on the host, into a shared folder. Each emulated machine would need
+  // half a minute to unpack it.
   await must([BINARY, "--version"]);
   await must([
     "sh",
     "-c",
-    // Health checks run their commands with /bin/sh, so the image needs one.
+    // Health checks run their commands with /bin/sh, so the image must include a shell.
     `chmod +x ${folder}/fleet; mkdir -p ${folder}/root/bin; cp "$(command -v busybox)" ${folder}/root/busybox;
      ln -s ../busybox ${folder}/root/bin/sh; tar -C ${folder}/root -cf ${folder}/image.tar .`,
   ]);

@@ -17,7 +17,7 @@ export async function withVms(
     readonly count: number;
     readonly share: string;
     readonly memoryMb?: number;
-    /** The system of the machines; `systemImage` by default. */
+    /** Provides the machines' system image. The default is `systemImage`. */
     readonly image?: () => Promise<SystemImage>;
   },
   use: (lab: VmLab) => Promise<void>,

@@ -67,7 +67,7 @@ export class VmNetwork {
   }
 }
 
-/** Removes the namespaces and temporary folders of processes that have died. */
+/** Removes the namespaces and temporary folders that dead processes have left behind. */
 async function removeLeftovers(): Promise<void> {
   const listed = await must(["ip", "netns", "list"]);
   for (const [name, pid] of listed.matchAll(new RegExp(`^${VM_PREFIX}(\\d+)`, "gm"))) {
