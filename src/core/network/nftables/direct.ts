@@ -51,9 +51,6 @@ export const RENEW_DIRECT_RULES = [
  * from sending packets to a removed device when the agent is gone, or is too old to support the
  * shortcut.
  *
- *
- *
- *
  * @param cables the containers' veth pairs, by bridge; include only pairs that rarely change
  */
 export function nftDirectScript(

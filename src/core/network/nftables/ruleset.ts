@@ -27,7 +27,6 @@ export const TABLE = "fleet";
  * Existing connections keep their real server, which conntrack or IPVS remembers. A task that is no
  * longer in the rules therefore drains.
  *
- *
  * @param routed bridges whose packets the engine does not masquerade
  */
 export function nftRuleset(
