@@ -50,6 +50,8 @@ const BY_NAME = new Map([
   ["src/adapters/git/builds.ts", "command"],
   // The credential helper from the user's Docker settings or from the cluster's login.
   ["src/adapters/host/run_helper.ts", "command"],
+  // fleet itself.
+  ["src/adapters/images/pack_process.ts", "command"],
   ["src/adapters/lab_hosts/host.ts", "command!"],
   ["src/adapters/lab_hosts/process.ts", "command!"],
   ["src/adapters/network/run_tool.ts", "command"],

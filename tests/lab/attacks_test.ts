@@ -3,7 +3,6 @@
  * steps. `src/adapters/rpc/attack_test.ts` attacks the RPC server alone.
  */
 import assert from "node:assert/strict";
-import fc from "fast-check";
 import { createKeyAndCsr } from "../../src/adapters/crypto/certificate_request.ts";
 import { capture } from "../../src/adapters/lab_hosts/process.ts";
 import { issue, makeCa } from "../../src/adapters/rpc/test_support.ts";
@@ -13,7 +12,7 @@ import type { RpcCaller } from "../../src/model/rpc.ts";
 import * as attack from "../support/attacker.ts";
 import { attackApi } from "./support/api_attacks.ts";
 import { attackDashboard, UI_ARGS } from "./support/dashboard_attacks.ts";
-import { FRAMES } from "./support/malformed_frames.ts";
+import { randomFrames } from "./support/malformed_frames.ts";
 import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../support/until.ts";
 
@@ -23,11 +22,6 @@ const OTHER_SECRET = "another-known-secret-60606";
 const FUZZ_SECONDS = Number(Deno.env.get("FLEET_FUZZ_SECONDS") ?? 5);
 const SEED = Number(Deno.env.get("FLEET_FUZZ_SEED") ?? 4);
 const HALF_OPEN = 10_000;
-
-/** An endless sequence of random frames, generated in small batches to save memory. */
-function* frames() {
-  for (let seed = SEED;; seed++) yield* fc.sample(FRAMES, { numRuns: 2_000, seed });
-}
 
 /** Returns the error with which the peer refuses a call. */
 async function refusal(caller: RpcCaller, route: string, body: unknown = {}): Promise<FleetError> {
@@ -462,7 +456,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
       const before = attack.memoryOf(pid);
       const end = performance.now() + FUZZ_SECONDS * 1_000;
       let runs = 0;
-      for (const { who, pieces } of frames()) {
+      for (const { who, pieces } of randomFrames(SEED)) {
         if (performance.now() > end) break;
         const socket = who === "outside"
           ? await attack.halfOpen(h1)

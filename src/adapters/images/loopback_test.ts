@@ -71,13 +71,16 @@ Deno.test("an upload that breaks off fails, and aborts its request", { ignore },
 });
 
 Deno.test("a download that the client gives up is cancelled", { ignore }, async () => {
-  for (const kind of [{}, { type: "bytes" }]) {
+  for (const ofBytes of [false, true]) {
     const cancelled = Promise.withResolvers<void>();
-    const endless = new ReadableStream<Uint8Array>({
-      ...kind,
-      pull: (controller) => controller.enqueue(new Uint8Array(MIB)),
+    const source = {
+      pull: (controller: { enqueue(chunk: Uint8Array<ArrayBuffer>): void }) =>
+        controller.enqueue(new Uint8Array(MIB)),
       cancel: () => cancelled.resolve(),
-    });
+    };
+    const endless = ofBytes
+      ? new ReadableStream({ ...source, type: "bytes" })
+      : new ReadableStream<Uint8Array>(source);
     await using given = await served(() => new Response(endless));
     await (await fetch(`http://127.0.0.1:${given.port}/v2/`)).body!.cancel();
     await cancelled.promise;

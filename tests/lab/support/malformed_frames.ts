@@ -24,7 +24,7 @@ const frame = fc.tuple(
   return bytes;
 });
 /** One connection: the kind of client, and the frames or random bytes that it sends. */
-export const FRAMES = fc.record({
+const FRAMES = fc.record({
   who: fc.constantFrom("outside", "anonymous", "worker"),
   pieces: fc.array(
     fc.oneof({ weight: 3, arbitrary: frame }, {
@@ -34,3 +34,8 @@ export const FRAMES = fc.record({
     { minLength: 1, maxLength: 6 },
   ),
 });
+
+/** An endless sequence of random frames, generated in small batches to save memory. */
+export function* randomFrames(firstSeed: number) {
+  for (let seed = firstSeed;; seed++) yield* fc.sample(FRAMES, { numRuns: 2_000, seed });
+}
