@@ -8,7 +8,7 @@ import { renderTasks } from "./render/tasks.ts";
 import type { Names } from "./render/tasks.ts";
 import type { VerbContext } from "./verb.ts";
 
-/** Flags of the `ps` verbs of services, nodes and stacks. */
+/** Flags shared by `service ps`, `node ps` and `stack ps`. */
 export interface PsFlags extends ListFlags {
   readonly noTrunc?: boolean;
   readonly noResolve?: boolean;

@@ -9,9 +9,9 @@ const MARKS: readonly (readonly [bytes: readonly number[], encoding: string])[] 
 const LINE_END = 10;
 
 /**
- * Decodes a file as UTF-8, or as UTF-16 with a byte-order mark, which PowerShell writes. Other
- * encodings are refused, because a wrong guess could change a password unnoticed.
- * @throws FleetError invalid, with the line
+ * Decodes a file as UTF-8, or as UTF-16 if it has a UTF-16 byte-order mark (PowerShell writes such
+ * files). Other encodings are rejected, because a wrong guess could silently corrupt a password.
+ * @throws FleetError invalid, with the line number
  */
 export function fileText(name: string, bytes: Uint8Array): string {
   const marked = MARKS.find(([mark]) => mark.every((byte, i) => bytes[i] === byte));
@@ -35,8 +35,8 @@ export function fileText(name: string, bytes: Uint8Array): string {
 }
 
 /**
- * The number of the first line that is not UTF-8. Lines can be decoded one by one, because a line
- * feed byte is never part of another character.
+ * Returns the number of the first line that is not valid UTF-8. Lines can be decoded separately,
+ * because a line feed byte never occurs inside a multi-byte character.
  */
 function brokenLine(bytes: Uint8Array): number {
   const decoder = new TextDecoder("utf-8", { fatal: true });

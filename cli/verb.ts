@@ -4,16 +4,16 @@ import type { FleetCommand } from "./fleet_command.ts";
 
 export interface VerbContext {
   readonly env: CliEnvironment;
-  /** The chosen agent; connects on the first request. */
+  /** The client for the selected agent. It connects on the first request. */
   readonly client: ApiClient;
   /**
-   * Whether `--host`, FLEET_HOST or a context names the agent. If so, the CLI does not start an
-   * agent here.
+   * Whether the user selected an agent with `--host`, FLEET_HOST or a context. If so, the CLI does
+   * not start a local agent.
    */
   readonly hostGiven: boolean;
   /** SSH destination `user@machine[:port]` when the agent is reached over SSH. */
   readonly via?: string;
-  /** Every command, for the manual. */
+  /** The full command table, used to generate the manual. */
   readonly commands: Readonly<Record<string, Entry>>;
   /** Writes one line to standard output. */
   print(line: string): void;
@@ -22,16 +22,16 @@ export interface VerbContext {
 }
 
 /**
- * A verb of the CLI, in a file of its own that is loaded when the verb is called. `define` adds
- * arguments, flags and examples. `run` receives the flags by camel-case name and resolves to an
- * exit code; undefined means 0.
+ * A CLI command, such as `ls` in `fleet stack ls`. Each verb has its own file, which is loaded on
+ * demand. `define` adds arguments, flags and examples. `run` receives the flags under their
+ * camel-case names and resolves to an exit code; undefined means 0.
  */
 export interface Verb<Options extends object = Record<never, never>> {
   define(command: FleetCommand): void;
   run(context: VerbContext, args: readonly string[], options: Options): Promise<number | void>;
 }
 
-/** An entry of the command table: a verb, or a noun with verbs of its own. */
+/** An entry in the command table: a verb, or a group of verbs such as `stack`. */
 export interface Entry {
   readonly summary: string;
   readonly aliases?: readonly string[];

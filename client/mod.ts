@@ -15,7 +15,7 @@ export const DEFAULT_HOST = "unix:///run/fleet/fleet.sock";
 export interface FleetClientOptions {
   /** `unix:///path` or `tcp://address:port`; by default {@link DEFAULT_HOST}. */
   readonly host?: string;
-  /** PEM texts, for an agent on TCP with TLS. */
+  /** PEM-encoded certificates and key, for connecting to an agent over TCP with TLS. */
   readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
 }
 
@@ -26,7 +26,7 @@ export interface RequestOptions {
   readonly signal?: AbortSignal;
 }
 
-/** An answer of the API with a status other than 2xx. */
+/** Thrown when the API responds with a status other than 2xx. */
 export class FleetApiError extends Error {
   override readonly name = "FleetApiError";
   readonly status: number;
@@ -36,7 +36,7 @@ export class FleetApiError extends Error {
   }
 }
 
-/** A client of one agent. There is nothing to close. */
+/** A client for one agent. It does not need to be closed. */
 export class FleetClient {
   readonly #target: { readonly socketPath: string } | {
     readonly host: string;
@@ -54,7 +54,10 @@ export class FleetClient {
     this.#tls = options.tls;
   }
 
-  /** Facts about the agent's node and its cluster, such as how many managers may fail. */
+  /**
+   * Information about the agent's node and cluster, such as how many manager failures the cluster
+   * can tolerate.
+   */
   info(): Promise<FleetInfo> {
     return this.request("GET", "/fleet/info");
   }
@@ -122,7 +125,7 @@ export class FleetClient {
     }
   }
 
-  /** Calls any route of the API and returns its JSON answer. @throws FleetApiError */
+  /** Calls any API route and returns the parsed JSON response. @throws FleetApiError */
   async request<T>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
     const text = await textOf(await this.#send(method, path, options));
     return (text === "" ? undefined : JSON.parse(text)) as T;

@@ -1,4 +1,4 @@
-/** The objects as the API delivers them; the names are those of Docker's Engine API. */
+/** Types of the objects that the API returns. The names match Docker's Engine API. */
 
 export interface Version {
   readonly Index: number;
@@ -83,7 +83,7 @@ export interface Event {
   readonly timeNano?: number;
 }
 
-/** The answer of `GET /fleet/info`. */
+/** The response to `GET /fleet/info`. */
 export interface FleetInfo {
   readonly Version: string;
   readonly LocalNodeState: string;
@@ -95,7 +95,7 @@ export interface FleetInfo {
   /** Number of voting managers: those that have caught up with the log. Older agents omit it. */
   readonly Voters?: number;
   readonly ManagersReachable?: number;
-  /** One sentence: how many managers may fail. */
+  /** A sentence that says how many manager failures the cluster can tolerate. */
   readonly Tolerance?: string;
 }
 

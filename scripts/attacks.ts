@@ -1,11 +1,11 @@
-/** Tries all attacks that THREATS.md lists: runs each test file that the page names. */
+/** Tests every attack listed in THREATS.md by running each test file that the document names. */
 import { compile } from "./compile.ts";
 import { fromRoot } from "./run.ts";
 import { setup } from "./setup.ts";
 import { close, runSteps } from "./steps.ts";
 import type { Step } from "./steps.ts";
 
-/** Seconds for which a test sends malformed frames; `deno task test` uses 5. */
+/** How many seconds the fuzz test sends malformed frames. `deno task test` uses 5. */
 const FUZZ_SECONDS = "60";
 
 const page = await Deno.readTextFile(fromRoot("THREATS.md"));

@@ -1,5 +1,6 @@
 /**
- * Runs one benchmark. Many also measure a peer, such as Docker Swarm or etcd, in the same run:
+ * Runs one benchmark. Many also measure a comparable system, such as Docker Swarm or etcd, in the
+ * same run:
  *
  *     deno task bench NAME        without NAME, prints all names
  *

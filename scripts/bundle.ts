@@ -14,7 +14,7 @@ import { fromRoot, run } from "./run.ts";
  */
 export const V8_FLAGS =
   "--v8-flags=--max-semi-space-size=16,--initial-old-space-size=64,--expose-gc";
-/** Flags with which Deno runs the bundled program. Deno then downloads nothing. */
+/** Deno flags for running the bundled program. With these flags, Deno downloads nothing. */
 export const RUN_FLAGS: readonly string[] = [
   "run",
   "--no-config",

@@ -65,8 +65,8 @@ interface Entry {
 }
 
 /**
- * Writes all scripts and returns the entry, `main.js`. `deno bundle` puts a hash into the names of
- * chunks only, so the entry gets its hash here.
+ * Writes all scripts and returns the entry point, `main.js`. `deno bundle` adds a content hash only
+ * to the file names of chunks, so this function adds one to the entry point's name.
  */
 async function writeScripts(from: string, write: Write): Promise<Entry> {
   let entry: Entry | undefined;
@@ -79,8 +79,8 @@ async function writeScripts(from: string, write: Write): Promise<Entry> {
     } else await write(name, text);
   }
   if (!entry) throw new Error("the bundle of the dashboard has no main.js");
-  // Refuse a chunk that imports `main.js`: the entry now has another name, so the import would
-  // fail.
+  // Reject any chunk that imports `main.js`. The import would fail, because the entry point has
+  // been renamed to include its hash.
   for await (const { name } of Deno.readDir(from)) {
     if (
       name !== "main.js" && (await Deno.readTextFile(`${from}/${name}`)).includes('"./main.js"')
@@ -101,8 +101,8 @@ async function smaller(script: string): Promise<string> {
 }
 
 /**
- * A preload tag, so that the browser fetches a chunk without first parsing the script that imports
- * it.
+ * Returns a preload tag, which lets the browser fetch a chunk before it has parsed the importing
+ * script.
  */
 function preloadTag(chunk: string): string {
   return `<link rel="modulepreload" href="${chunk}">`;

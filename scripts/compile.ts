@@ -8,9 +8,9 @@
  *     deno task compile --output FILE [--arch x86_64|aarch64]
  *     deno task compile --output FILE --as VERSION
  *
- * `--output` builds the executable of a release, for either architecture, with the pinned runtime
- * of `runtimes.ts`. With `--as`, it builds for this machine, with this Deno and another version
- * number, for testing upgrades.
+ * `--output` builds a release executable for either architecture, using the runtime pinned in
+ * `runtimes.ts`. `--as` is for testing upgrades: it builds for this machine, using the running
+ * Deno, and makes the executable report the given version.
  */
 import { createHash } from "node:crypto";
 import { withFileLock } from "../src/adapters/lab_hosts/lock.ts";
@@ -56,7 +56,7 @@ export async function compileAs(version: string, output: string): Promise<void> 
   await packBundle({ deno: Deno.execPath(), arch: Deno.build.arch, output, version });
 }
 
-/** Builds a release's executable for `arch`, on a machine of either architecture. */
+/** Builds a release executable for `arch`. The build machine can have either architecture. */
 export async function compileFor(arch: Architecture, output: string): Promise<void> {
   await packBundle({ deno: await runtimeFor(arch, `${DIST}/cache`), arch, output });
 }
@@ -138,7 +138,7 @@ async function mayBeOfficial(): Promise<boolean> {
   return await readOr(NO_RUNTIME, "") !== Deno.version.deno;
 }
 
-/** Runs `deno compile`. Resolves to the reason for a failure, or to undefined after a success. */
+/** Runs `deno compile`. Resolves to the reason if it fails, or to undefined if it succeeds. */
 async function compileOfficially(folder: string, asked: boolean): Promise<string | undefined> {
   const child = new Deno.Command(Deno.execPath(), {
     args: [

@@ -17,7 +17,7 @@ let steps = 0;
 
 /**
  * Prints the command that a user would type, runs the step with its checks, and prints the output
- * and the time.
+ * and the elapsed time.
  */
 async function step(command: string, run: () => Promise<string | void>): Promise<void> {
   const at = performance.now();

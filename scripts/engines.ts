@@ -36,8 +36,8 @@ const BEGIN = "<!-- written by deno task engines -->";
 const END = "<!-- end -->";
 
 /**
- * Runs a test file or folder in labs whose hosts use `engines` in turn: the first host the first
- * engine, the second host the second, and so on.
+ * Runs a test file or folder in labs whose hosts are assigned `engines` in order: the first host
+ * uses the first engine, the second host uses the second, and so on.
  */
 async function test(
   path: string,
@@ -58,7 +58,10 @@ async function test(
   });
 }
 
-/** Writes the table into the page, with a row for each capability and a column for each version. */
+/**
+ * Writes the results table into docs/engines.md, with a row for each capability and a column for
+ * each engine version.
+ */
 async function writeTable(results: Record<string, Record<string, boolean>>): Promise<void> {
   const versions = [...new Set(Object.values(results).flatMap((worked) => Object.keys(worked)))]
     .sort((a, b) => a.localeCompare(b, "en", { numeric: true }));

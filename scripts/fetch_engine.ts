@@ -5,8 +5,8 @@
  *     fleet lab up --engine FOLDER
  *
  * The packages come from this machine's apt mirror, and apt verifies them. Only apt is needed. The
- * programs contain the folder's path, where their dynamic loader and libraries are, so the folder
- * cannot be moved.
+ * folder cannot be moved afterwards, because the programs are patched to find their dynamic loader
+ * and libraries at its absolute path.
  */
 import { withFileLock } from "../src/adapters/lab_hosts/lock.ts";
 import { must } from "../src/adapters/lab_hosts/process.ts";
@@ -22,7 +22,7 @@ const PACKAGES = ["docker.io", "patchelf"];
  * `compose` have packages of their own.
  */
 const CLIENT_PACKAGES = ["docker-cli", "docker-buildx", "docker-compose"];
-/** Programs that users, the engine or containerd start; Debian has them in different folders. */
+/** Programs started by users, the engine or containerd. Debian installs them in various folders. */
 const PROGRAMS = [
   ...["dockerd", "docker", "docker-proxy", "docker-init"],
   ...["containerd", "containerd-shim-runc-v2", "runc"],
@@ -42,9 +42,10 @@ const LOCK_TIMEOUT_MS = 6 * 60_000;
 export const engineFolder = (suite: Suite): string => fromRoot(`dist/engines/${suite}`);
 
 /**
- * Fetches the engine unless the folder has it already, and returns its version, such as `28.5.2`.
- * @throws FleetError when apt or another program fails, or another run holds the folder too long;
- * Error when the packages are incomplete
+ * Fetches the engine unless the folder already contains it. Returns the engine's version, such as
+ * `28.5.2`.
+ * @throws FleetError if apt or another program fails, or another run keeps the folder locked for
+ * too long; Error if the packages are incomplete
  */
 export async function fetchEngine(suite: Suite, folder = engineFolder(suite)): Promise<string> {
   await Deno.mkdir(folder, { recursive: true });
@@ -54,7 +55,7 @@ export async function fetchEngine(suite: Suite, folder = engineFolder(suite)): P
     if (known !== undefined) return known;
     const work = `${place}.new`;
     try {
-      // Remove what an interrupted run has left.
+      // Remove any files left by an interrupted run.
       await Deno.remove(work, { recursive: true }).catch(() => {});
       await download(suite, `${work}/apt`);
       await unpack(`${work}/apt/cache/archives`, `${work}/root`);
@@ -76,7 +77,10 @@ export async function fetchEngine(suite: Suite, folder = engineFolder(suite)): P
   });
 }
 
-/** Downloads the packages with their dependencies, with apt's lists and cache in `state`. */
+/**
+ * Downloads the packages and their dependencies. apt keeps its package lists and cache in the
+ * folder `state`.
+ */
 async function download(suite: Suite, state: string): Promise<void> {
   for (const folder of ["lists/partial", "cache/archives/partial"]) {
     await Deno.mkdir(`${state}/${folder}`, { recursive: true });
@@ -114,7 +118,7 @@ async function mirror(): Promise<string> {
   const format = "$(ORIGIN) $(REPO_URI)";
   const targets = await must(["apt-get", "indextargets", "--format", format]);
   const lines = targets.split("\n").filter((line) => line.startsWith("Debian "));
-  // Security updates have their own mirror, which does not contain the releases.
+  // Skip the mirror for security updates, because it does not carry the full releases.
   const found = lines.find((line) => !/security/.test(line))?.split(" ")[1];
   if (!found) {
     throw new Error("apt knows no mirror of Debian: run apt-get update, on a Debian system");
@@ -160,8 +164,8 @@ async function assemble(root: string, target: string, place: string): Promise<vo
     await Deno.copyFile(from, to);
     const isStatic = await patchelf("--print-interpreter", to).then(() => false, () => true);
     if (isStatic) return;
-    // RPATH, unlike RUNPATH, also applies to libraries that other libraries load. RPATH is set
-    // first: in the other order, or in one call, patchelf 0.18 writes Go programs that crash.
+    // Use RPATH because, unlike RUNPATH, it also applies to indirect dependencies. Set it before
+    // the interpreter, in a separate call: otherwise patchelf 0.18 produces Go programs that crash.
     await patchelf("--force-rpath", "--set-rpath", `${place}/lib`, to);
     await patchelf("--set-interpreter", `${place}/lib/${loader}`, to);
   };

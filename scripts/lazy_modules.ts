@@ -1,22 +1,25 @@
 /**
- * Makes a bundle load Node's built-in modules lazily. Loading them eagerly adds a quarter to Deno's
- * own start-up time, or half for `node:process` or `node:module`. Short commands need none of them.
- * Commander imports them for features that fleet does not use, and the bundler imports them for
- * packages that only the agent uses.
+ * Makes a bundle load Node's built-in modules lazily. Loading them eagerly adds 25% to Deno's own
+ * start-up time, or 50% in the case of `node:process` or `node:module`. Short commands need none of
+ * these modules: Commander, the argument parser, imports them for features that fleet does not use,
+ * and the bundler imports them for packages that only the agent uses.
  */
 const LAZY =
   "const fleetLazy=(name)=>new Proxy({},{get:(_,key)=>globalThis.process.getBuiltinModule(name)[key]});\n";
 const DEFAULT_IMPORT = /^import (\w+) from "(node:(?:child_process|fs|path))";$/gm;
 const STRIP_IMPORT = /^import \{ (stripVTControlCharacters)(?: as (\w+))? \} from "node:util";$/gm;
 
-/** Replaces `node:process`. The parser's help only reads `exitCode`, which Deno itself provides. */
+/**
+ * Replaces the import of `node:process`. Commander's help code reads only `exitCode`, which Deno
+ * itself provides.
+ */
 const PROCESS_IMPORT = /^import (\w+) from "node:process";$/gm;
 const PROCESS =
   'new Proxy({},{get:(_,key)=>key==="exitCode"?Deno.exitCode:globalThis.process[key]})';
 
 /**
- * Replaces `EventEmitter`, the base class of the parser's commands, with the methods that the
- * parser uses.
+ * Replaces `EventEmitter`, the base class of Commander's commands, with a small class that has only
+ * the methods that Commander uses.
  */
 const EVENTS_IMPORT = /^import \{ EventEmitter(?: as (\w+))? \} from "node:events";$/gm;
 const EVENTS = `class {

@@ -16,9 +16,9 @@
  *     deno run -A scripts/release.ts --output DIR [--releases URL] [--channel stable]
  *         [--executable ARCH=FILE …] [--key PRIVATE.pem --public-key PUBLIC.pem]
  *
- * Without `--executable`, the script builds the executables for both architectures, on a machine of
- * either. Without `--key`, it signs with dist/release-key.pem, which it creates if necessary.
- * Machines installed from this release then only accept releases with this key.
+ * Without `--executable`, the script builds the executables for both architectures; it can run on
+ * either one. Without `--key`, it signs with dist/release-key.pem, which it creates if necessary.
+ * Machines installed from this release then accept only releases signed with the same key.
  */
 import {
   createHash,
@@ -79,7 +79,7 @@ export async function layOutRelease(release: Release): Promise<void> {
   for (const place of ["", "/channels"]) {
     await Deno.writeTextFile(`${release.output}${place}/install.sh`, script, { mode: 0o755 });
   }
-  // Written last, so that the channel's version is always complete.
+  // Written last, so that the channel never points to an incomplete release.
   await Deno.writeTextFile(
     `${release.output}/channels/${release.channel ?? "stable"}`,
     `${version}\n`,
@@ -121,7 +121,10 @@ async function writeSigned(path: string, text: string, key: string | undefined):
   await Deno.writeFile(`${path}.sig`, signature);
 }
 
-/** The private key for releases without `--key`, in PEM. It is created once and kept in dist. */
+/**
+ * Returns the PEM private key that signs releases when `--key` is not given. The key is created on
+ * first use and kept in dist.
+ */
 async function ownKey(): Promise<string> {
   const path = fromRoot("dist/release-key.pem");
   const known = await Deno.readTextFile(path).catch(() => undefined);

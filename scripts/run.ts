@@ -7,7 +7,7 @@ export function fromRoot(path: string): string {
   return ROOT + path;
 }
 
-/** Runs a program with this process's output; rejects when it fails. */
+/** Runs a program that inherits this process's stdout and stderr. Rejects if the program fails. */
 export async function run(
   argv: readonly string[],
   options: { cwd?: string; env?: Record<string, string>; stdout?: "null" } = {},

@@ -64,7 +64,7 @@ const STEPS: readonly Step[] = [
     tests: true,
     secondChance: true,
     live: true,
-    // One lane for each folder of labs. A third lane would keep two CPUs always busy, and some
+    // One parallel lane for each lab state folder. A third lane would saturate two CPUs, and some
     // tests would time out.
     lanes: LABS.map((folder) => ({ FLEET_LAB_DIR: folder })),
   },

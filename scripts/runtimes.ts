@@ -1,6 +1,7 @@
 /**
- * Deno's executables for both architectures of a release, so that a machine of either architecture
- * can build both. They come from Deno's npm packages, pinned by integrity hash.
+ * Provides Deno's executables for both release architectures, so that a machine of either
+ * architecture can build fleet for both. They come from Deno's npm packages, pinned by integrity
+ * hash.
  */
 import { createHash } from "node:crypto";
 import { run } from "./run.ts";
@@ -28,7 +29,7 @@ const PACKAGES: Readonly<Record<Architecture, { name: string; integrity: string 
 
 /**
  * Returns the path of Deno's executable for `arch`. npm downloads it into `cache` the first time.
- * @throws Error when npm fails, or delivers another package than the pinned one
+ * @throws Error if npm fails, or returns a package that does not match the pinned hash
  */
 export async function runtimeFor(arch: Architecture, cache: string): Promise<string> {
   const { name, integrity } = PACKAGES[arch];

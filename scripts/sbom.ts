@@ -1,4 +1,4 @@
-/** Lists the contents of a release in the CycloneDX 1.5 format, for scanners. */
+/** Generates a release's software bill of materials in CycloneDX 1.5 format, for scanners. */
 
 interface Lock {
   readonly npm?: Readonly<
@@ -38,7 +38,7 @@ export function softwareBillOfMaterials(version: string, lock: Lock, deno: strin
   };
 }
 
-/** The keys of the lock file's packages that the program needs, directly or not, sorted. */
+/** Returns the sorted lock file keys of the program's direct and transitive dependencies. */
 function releasedPackages({ npm = {}, workspace }: Lock): string[] {
   const keys = Object.keys(npm);
   const direct = (workspace?.dependencies ?? []).map((specifier) => specifier.replace("npm:", ""));

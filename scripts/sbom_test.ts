@@ -11,7 +11,7 @@ Deno.test("a release's contents include the libraries of its libraries, and no t
   for (const name of ["deno", "hono", "preact", "@noble/ciphers", "bintrees"]) {
     assert(names.includes(name), name);
   }
-  // `ssh2` belongs to dockerode, and `acorn` to terser.
+  // `ssh2` is a dependency of dockerode, and `acorn` is a dependency of terser.
   for (const name of ["dockerode", "ssh2", "terser", "acorn", "playwright-core", "fast-check"]) {
     assert(!names.includes(name), name);
   }

@@ -13,7 +13,7 @@ export interface Package {
   /** Further flags for every command except `fleet agent`. */
   readonly commandFlags?: readonly string[];
   readonly output: string;
-  /** The folder that keeps the compressed Deno between builds. */
+  /** The folder that caches the compressed Deno executable between builds. */
   readonly cache: string;
 }
 
@@ -26,10 +26,10 @@ const KEPT_DAYS = 14;
 const HASH_CHARACTERS = 16;
 
 /**
- * Writes one executable that consists of a shell header, the bundle and Deno. Once these are
- * unpacked, the header only does a few file tests and an exec for a short command; it starts no
- * other process. The bundle and Deno are cached in separate folders, named by content hash, so a
- * new build of fleet unpacks 2 MB instead of 90.
+ * Writes one executable that consists of a shell header, the bundle and Deno. Once the bundle and
+ * Deno are unpacked, starting a short command takes only a few file tests and an exec; the header
+ * spawns no other process. The bundle and Deno are cached in separate folders, named by content
+ * hash, so a new build of fleet unpacks 2 MB instead of 90.
  */
 export async function packSelfExtracting(options: Package): Promise<void> {
   await Deno.mkdir(options.cache, { recursive: true });
@@ -83,7 +83,7 @@ async function compressedDeno({ deno, cache }: Package): Promise<{ file: string;
 
 interface Header {
   readonly arch: string;
-  /** Functions of install.sh that say why a machine cannot run fleet. */
+  /** Shell functions from install.sh that report why a machine cannot run fleet. */
   readonly machineCheck: string;
   readonly appHash: string;
   readonly denoHash: string;
@@ -208,7 +208,7 @@ exit 126
 `;
 }
 
-/** The part of install.sh that checks the machine, for the header. */
+/** Extracts the machine compatibility checks from install.sh, for use in the header. */
 async function machineCheck(): Promise<string> {
   const script = await Deno.readTextFile(fromRoot("install.sh"));
   const found = /^# >>> machine\n([^]*?)^# <<< machine$/m.exec(script)?.[1];

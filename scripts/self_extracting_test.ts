@@ -116,7 +116,7 @@ Deno.test("another build of the program uses the same Deno folder", async () => 
   });
 });
 
-/** Damage that caches suffer, such as files truncated by a full disk or removed by hand. */
+/** Ways to damage a cached file, such as truncation by a full disk or manual deletion. */
 const DAMAGES: Readonly<Record<string, (file: string) => Promise<void>>> = {
   "truncated": async (file) => {
     await Deno.truncate(file, 3);
@@ -225,7 +225,7 @@ Deno.test("the first run keeps the user's umask, so that its files stay private"
   });
 });
 
-/** Output of `uname -m` and `getconf`, and the error for such a machine. */
+/** Unsupported machines: the output of `uname -m` and `getconf`, and the expected error. */
 const REFUSED: readonly (readonly [string, Readonly<Record<string, string>>, RegExp])[] = [
   ["armv7l", { LONG_BIT: "32" }, /32-bit ARM: .* install the 64-bit Raspberry Pi OS/],
   ["aarch64", { LONG_BIT: "32" }, /32-bit ARM: .* install the 64-bit Raspberry Pi OS/],

@@ -1,6 +1,6 @@
 /**
- * Installs the programs that labs and tests need, as root on Debian. On another system, or without
- * root, names the missing programs and exits. If nothing is missing, only searches the PATH.
+ * Installs the programs that labs and tests need. Installing requires root on Debian; otherwise the
+ * script lists the missing programs and exits. If nothing is missing, it only searches the PATH.
  *
  *     deno run -A scripts/setup.ts [--vm]
  */
@@ -37,7 +37,7 @@ export async function setup(...more: readonly ProgramUser[]): Promise<void> {
 const describe = (programs: readonly Program[]) =>
   programs.map((program) => withPackage(program, machineFamily())).join(", ");
 
-/** The packages of `programs` that exist in this Debian release. */
+/** Returns the packages for `programs` that are available in this Debian release. */
 async function known(programs: readonly Program[]): Promise<string[]> {
   const wanted = [...new Set(programs.flatMap(({ packages }) => packages.debian ?? []))];
   const { stdout } = await new Deno.Command("apt-cache", {

@@ -7,8 +7,8 @@ export interface Step {
   /** Arguments of `deno`. */
   readonly args: readonly string[];
   /**
-   * Runs one process for each list, with the list added to `args`. All processes run at the same
-   * time.
+   * Splits the step into parallel processes, one for each list. Each process gets its list appended
+   * to `args`.
    */
   readonly parts?: readonly (readonly string[])[];
   /**
@@ -23,8 +23,9 @@ export interface Step {
    */
   readonly tests?: boolean;
   /**
-   * Runs the files of failed tests once more, alone, if there are only a few: a test can fail
-   * because of the machine's load. Tests that pass the second time are named at the end of the run.
+   * Retries the files with failed tests once, on their own, because a test can fail under machine
+   * load. Applies only if few files failed. Tests that pass on the retry are listed at the end of
+   * the run.
    */
   readonly secondChance?: boolean;
   /** Shows the output while the step runs, not only after a failure. */
@@ -36,7 +37,8 @@ export interface Step {
    */
   readonly lanes?: readonly Readonly<Record<string, string>>[];
   /**
-   * The time limit for each file of a lane, so that a file that hangs leaves time for the others.
+   * The time limit for each test file in a lane, so that one hanging file cannot use up the time
+   * for the others.
    */
   readonly fileDeadlineSeconds?: number;
 }
@@ -44,15 +46,13 @@ export interface Step {
 export interface Totals {
   readonly passed: number;
   readonly failed: number;
-  /** Failures in a few lines each, to repeat at the end. */
+  /** A short summary of each failure, printed again at the end of the run. */
   readonly failures?: readonly string[];
-  /** Flaky tests, which failed but passed on the retry, in a few lines each. */
+  /** A short summary of each flaky test: a test that failed but passed on the retry. */
   readonly unsteady?: readonly string[];
 }
 
-/**
- * Two halves of the tests that take about the same time.
- */
+/** The test folders, split into two groups that take about the same time to run. */
 const UNIT = [
   ["src"],
   ["cli", "ui", "scripts", "tests/architecture", "tests/scenario", "tests/sim", "tests/vm/support"],
@@ -76,7 +76,7 @@ export const OK_STEPS: readonly Step[] = [
     tests: true,
   },
   {
-    // Runs in its own process, because garbage of other tests would distort the measurement.
+    // Runs in its own process, because collecting other tests' garbage would distort the timing.
     name: "speed of a few hot paths, against fixed work",
     args: [
       ...["test", "-A", "--quiet", "--no-check", "--unstable-http", "--unstable-net"],
@@ -129,8 +129,8 @@ async function runStep(step: Step, env: Readonly<Record<string, string>>): Promi
     ? await runLanes(step, step.lanes, env)
     : await runParts(step, step.parts ?? [[]], env);
   const last = step.args.at(-1)!;
-  // If the step ran a single file, retry that file. The file named in the failure may be a
-  // different one, which only defines the part of the test that failed.
+  // If the step ran a single file, retry that file. The failure report may name a different file,
+  // which only defines the failed part of the test.
   const files = isTestFile(last) && first.failed > 0 ? [last] : first.failedFiles;
   if (
     !step.secondChance || first.cut || files.length === 0 || files.length > MAX_SECOND_CHANCES ||
@@ -178,7 +178,7 @@ async function runJoined(
     const path = `${temporary}/all_test.ts`;
     const imports = files.map((file) => `import ${JSON.stringify(pathToFileURL(file).href)};\n`);
     await Deno.writeTextFile(path, imports.join(""));
-    // Without the flag, Deno would look for the configuration beside the module.
+    // Without `--config`, Deno would look for its configuration next to the generated module.
     const args = [...step.args, "--config", fromRoot("deno.json"), path];
     return await runOnce({ ...step, args }, env);
   } finally {
@@ -261,7 +261,7 @@ async function runOnce(step: Step, env: Readonly<Record<string, string>>): Promi
     stdin: "null",
     stdout: "piped",
     stderr: "piped",
-    // A separate process group, so that everything the step has started can be ended with it.
+    // Use a separate process group, so that one signal ends the step and all processes it started.
     detached: true,
   }).spawn();
   let cut = false;
@@ -307,7 +307,7 @@ async function runOnce(step: Step, env: Readonly<Record<string, string>>): Promi
   }
 }
 
-/** The errors in the output of a test run. If there are none, the whole output. */
+/** Returns the ERRORS section of a test run's output, or the whole output if there is none. */
 function essence(output: string): string {
   const errors = output.indexOf("\n ERRORS ");
   return errors < 0 ? output : output.slice(errors);
@@ -364,7 +364,7 @@ async function endGroup(child: Deno.ChildProcess): Promise<void> {
   signalGroup(child.pid, "SIGKILL");
 }
 
-/** Signals a whole process group, which a negative process id selects (kill(2)). */
+/** Signals a whole process group, by passing the negated process id (see kill(2)). */
 function signalGroup(pid: number, signal: Deno.Signal): void {
   try {
     Deno.kill(-pid, signal);
@@ -393,8 +393,8 @@ async function collect(
 }
 
 /**
- * Prints all failures and the totals, and exits. The code is 1 after a failure or without any
- * passed test.
+ * Prints all failures and the totals, then exits. The exit code is 1 if any test failed or no test
+ * passed.
  */
 export function close({ passed, failed, failures = [], unsteady = [] }: Totals): never {
   if (unsteady.length > 0) {

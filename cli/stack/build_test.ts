@@ -47,7 +47,7 @@ secrets:
     ...["--target", "prod", "--platform", "linux/arm64"],
     ...["--build-arg", "COLOR=red", "--build-arg", "SIZE=2", "--label", "a=b"],
     ...["--build-context", "lib=/lib", "--cache-from", "x/web"],
-    // The oldest supported Docker client accepts `name:address` only.
+    // The oldest supported Docker client accepts only `name:address`, not `name=address`.
     ...["--add-host", "a.lan:10.0.0.1", "--add-host", "b.lan:::1"],
     ...["--secret", "id=token,src=/work/token.txt", "--secret", "id=p,env=PASS", "--pull"],
     "/work/web",

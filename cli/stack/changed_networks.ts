@@ -2,8 +2,8 @@ import type { DesiredStack, NetworkRequest } from "../../src/core/stack/desired.
 import type { ApiNetwork } from "../api_types.ts";
 
 /**
- * A message for each of the stack's networks whose settings differ from the compose file. A
- * deployment cannot change a network while tasks are attached to it.
+ * Returns a message for each of the stack's networks whose settings differ from those in the
+ * compose file. A deployment cannot change a network while tasks are attached to it.
  */
 export function changedNetworks(
   { networks }: DesiredStack,

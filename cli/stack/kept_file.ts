@@ -6,7 +6,7 @@ import { segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
 import { waitForStack } from "./wait.ts";
 
-/** Describes a version of a stack's compose file that the cluster stores. */
+/** Describes one version of a stack's compose file, as stored in the cluster. */
 export interface KeptVersion {
   readonly Version: number;
   readonly Time: string;
@@ -32,7 +32,7 @@ export function addKeptFlags(command: FleetCommand): FleetCommand {
     .flag("-y, --yes", "Do not ask for confirmation");
 }
 
-/** The text of a compose file that the cluster stores. @throws ApiError if there is none */
+/** Fetches the text of a stored compose file. @throws ApiError if there is none */
 export async function keptFile(
   { client }: VerbContext,
   stack: string,
@@ -43,8 +43,8 @@ export async function keptFile(
 }
 
 /**
- * Shows the changes that the compose file `text` would make, and asks for confirmation. Then the
- * managers deploy the file. Without `--detach`, this function waits for the services.
+ * Shows the changes that deploying the compose file `text` would make, asks for confirmation, and
+ * then has the managers deploy the file. Waits for the services unless `--detach` is given.
  */
 export async function deployKept(
   context: VerbContext,

@@ -3,10 +3,10 @@ import { readLogFrames } from "../render/log_frames.ts";
 import { segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
 
-/** Limits the wait for a node that cannot be reached. */
+/** Timeout for the log request, in case the task's node is unreachable. */
 const TIMEOUT_MS = 5_000;
 
-/** The last lines of a task's log, from both streams. */
+/** Fetches the last lines of a task's log, from both stdout and stderr. */
 export async function lastLogLines(
   { client }: Pick<VerbContext, "client">,
   task: Pick<ApiTask, "ID" | "Spec">,
@@ -17,7 +17,7 @@ export async function lastLogLines(
     signal: AbortSignal.timeout(TIMEOUT_MS),
   });
   if (task.Spec.ContainerSpec?.TTY) {
-    // A terminal's log has no frames and ends its lines with CR LF.
+    // With a TTY, the log is plain text without Docker's stream framing, and lines end in CR LF.
     const text = (await response.text()).replace(/\r?\n$/, "");
     return text === "" ? [] : text.split(/\r?\n/).slice(-count);
   }

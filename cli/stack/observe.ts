@@ -19,7 +19,7 @@ export function stackFilter(stack: string): Record<string, readonly string[]> {
 
 /** A secret or config with its data, and its current state in the cluster. */
 export interface PreparedFile extends FileRequest {
-  /** Base64; absent when a driver holds the data. */
+  /** Base64-encoded. Absent when an external driver stores the data. */
   readonly data?: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly step: FileStep;
@@ -38,8 +38,8 @@ export async function requireManager(client: ApiClient): Promise<void> {
 }
 
 /**
- * Reads the cluster state that a deployment of `desired` depends on, and warns about networks with
- * other settings.
+ * Reads the cluster state that a deployment of `desired` depends on. Warns about existing networks
+ * whose settings differ from those in `desired`.
  * @throws FleetError for an external network that the stack cannot use
  */
 export async function observeStack(
@@ -100,7 +100,7 @@ function checkExternalNetworks(desired: DesiredStack, networks: readonly ApiNetw
   }
 }
 
-/** Reads the data of secrets and configs, and compares it with the cluster's. */
+/** Reads the data of secrets and configs, and compares it with the data stored in the cluster. */
 export async function prepareFiles(
   context: VerbContext,
   desired: DesiredStack,

@@ -26,7 +26,7 @@ export function addComposeFlags(command: FleetCommand): FleetCommand {
     .list("--profile <name>", "Include the services of this profile");
 }
 
-/** Names of the default compose file; the first one that exists is used. */
+/** Default compose file names. The first file that exists is used. */
 const DEFAULT_FILES = [
   "compose.yaml",
   "compose.yml",
@@ -35,8 +35,8 @@ const DEFAULT_FILES = [
   "docker-compose.yaml",
 ];
 /**
- * Override files, merged over a default file as in Docker Compose; the first one that exists is
- * used.
+ * Override file names. The first file that exists is merged over the default compose file, as in
+ * Docker Compose.
  */
 const OVERRIDE_FILES = [
   "compose.override.yml",
@@ -102,8 +102,8 @@ function listed(text: string | undefined, separator: string): string[] {
 }
 
 /**
- * The files in COMPOSE_FILE, or the default file with its override. Warns if COMPOSE_FILE or an
- * override is used.
+ * Returns the files listed in COMPOSE_FILE, or else the default compose file and its override file.
+ * Warns if COMPOSE_FILE or an override file is used.
  */
 async function unnamedFiles(context: VerbContext, lookup: Lookup): Promise<string[]> {
   const named = listed(lookup("COMPOSE_FILE"), lookup("COMPOSE_PATH_SEPARATOR") || ":");
@@ -142,7 +142,7 @@ async function firstThere(
 }
 
 /**
- * Rethrows a FleetError of any kind but `not-found`, and ignores other errors.
+ * Rethrows `error` if it is a FleetError other than `not-found`. Ignores all other errors.
  * @throws FleetError
  */
 function throwRefusal(error: unknown): void {

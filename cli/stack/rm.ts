@@ -91,8 +91,8 @@ async function removeStack(context: VerbContext, stack: string): Promise<boolean
 }
 
 /**
- * Waits until the stack's tasks have ended and its networks are gone. Returns false after Ctrl-C,
- * which ends the wait.
+ * Waits until the stack's tasks have ended and its networks are gone. Returns false if the user
+ * interrupts the wait with Ctrl-C.
  * @throws FleetError timeout
  */
 async function waitUntilGone(

@@ -10,9 +10,12 @@ import { lastLogLines } from "./last_lines.ts";
 import { stackFilter } from "./observe.ts";
 
 const POLL_MS = 300;
-/** Failed polls in a row (a leader change, a restarting agent) before the wait gives up. */
+/**
+ * Number of consecutive failed polls before the wait gives up. Polls can fail during a leader
+ * change or an agent restart.
+ */
 const MAX_FAILURES = 60;
-/** Log lines of a failed task to show. */
+/** Number of log lines to show for a failed task. */
 const LOG_LINES = 10;
 
 /**
@@ -140,7 +143,9 @@ function step(
   }
 }
 
-/** The newest task with an error: it failed, or it cannot start. */
+/**
+ * Returns the newest task that has an error, either because it failed or because it cannot start.
+ */
 function newestFailure(tasks: readonly ApiTask[]): ApiTask | undefined {
   return [...tasks].filter((task) => (task.Status.Err ?? "") !== "")
     .sort((a, b) => (a.Status.Timestamp ?? "") < (b.Status.Timestamp ?? "") ? 1 : -1)[0];

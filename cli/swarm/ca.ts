@@ -17,7 +17,7 @@ interface Flags extends SettingsFlags {
   readonly quiet?: boolean;
 }
 
-/** Time between polls of a rotation, as in Docker's client. */
+/** Polling interval during a CA rotation, the same as in Docker's client. */
 const POLL_MS = 200;
 
 export const verb: Verb<Flags> = {
@@ -72,7 +72,10 @@ function checkFlags(flags: Flags): void {
   }
 }
 
-/** The CA settings that start a rotation to the given root, or to a generated one. */
+/**
+ * Returns CA settings that start a rotation to the given root certificate, or to a newly generated
+ * root if none is given.
+ */
 export function rotatedConfig(
   now: ClusterSpec["CAConfig"],
   flags: SettingsFlags,

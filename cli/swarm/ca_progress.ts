@@ -1,7 +1,7 @@
 import type { ApiNode, ApiSwarm } from "../api_types.ts";
 import type { ProgressLine } from "../render/progress_state.ts";
 
-/** Limit for the node names in one line. */
+/** Maximum number of node names shown on one line. */
 const MAX_NAMES = 5;
 
 /** Progress of a root CA rotation, one line per stage, as in Docker's client. */
@@ -28,7 +28,7 @@ export async function rotationLines(
     { id: "desired root digest", text: `sha256:${await sha256(root)}` },
     line("rotated TLS certificates", nodes.length - behind.length),
     line("rotated CA certificates", trusted),
-    // This line is never omitted, because a display that is redrawn in place must keep its height.
+    // Always include this line: the display is redrawn in place, so its height must not change.
     { id: "waiting for", text: behind.length > 0 ? namesOf(behind) : "none" },
   ];
 }

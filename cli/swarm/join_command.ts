@@ -6,7 +6,7 @@ import type { ApiClient } from "../client.ts";
 import { segment } from "../query.ts";
 
 /**
- * This manager's node id, and the `HOST:PORT` at which other nodes join.
+ * Returns this manager's node id and the `HOST:PORT` that other nodes use to join the cluster.
  * @throws FleetError unavailable if the node has no manager address yet
  */
 export async function managerAddress(client: ApiClient): Promise<{ id: string; address: string }> {

@@ -49,8 +49,8 @@ export function addExternalCaFlag(command: FleetCommand): FleetCommand {
 }
 
 /**
- * Parses `protocol=cfssl,url=…[,cacert=FILE][,k=v]`. `CACert` holds the file's path, not yet its
- * content.
+ * Parses `protocol=cfssl,url=…[,cacert=FILE][,k=v]`. In the result, `CACert` holds the file's path;
+ * {@link withCaFiles} later replaces the path with the file's content.
  */
 export function parseExternalCa(text: string): ExternalCA {
   const ca: { Protocol?: string; URL?: string; CACert?: string } = {};
@@ -95,7 +95,7 @@ export function changedSettings(spec: ClusterSpec, flags: SettingsFlags): Cluste
   return { ...spec, ...Object.fromEntries(given) };
 }
 
-/** The flags, with the content of each external CA's certificate file instead of its path. */
+/** Returns the flags with each external CA's certificate path replaced by the file's content. */
 export async function withCaFiles(
   flags: SettingsFlags,
   readFile: (path: string) => Promise<Uint8Array>,

@@ -1,7 +1,7 @@
 /** A request that the fake agent received. */
 export interface SeenRequest {
   readonly method: string;
-  /** Without the API version that Docker's clients put first, such as `/v1.51`. */
+  /** The URL path without the API version prefix that Docker clients add, such as `/v1.51`. */
   readonly path: string;
   readonly query: Readonly<Record<string, string>>;
   readonly headers: Headers;
@@ -21,7 +21,7 @@ export class FakeAgent implements AsyncDisposable {
   readonly #folder: string;
   readonly #server: Deno.HttpServer<Deno.UnixAddr>;
 
-  /** Listens on `socket`, or on a new socket. */
+  /** Listens on the path `socket`, or by default on a socket in a new temporary folder. */
   constructor(answer: Answer, socket?: string) {
     this.#folder = Deno.makeTempDirSync({ prefix: "fleet-cli-" });
     const path = socket ?? `${this.#folder}/agent.sock`;

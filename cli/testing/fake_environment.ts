@@ -16,7 +16,7 @@ export interface FakeEnvironmentOptions {
   readonly stdin?: string;
   readonly isTTY?: boolean;
   readonly columns?: number;
-  /** Output of scripts on other machines; `sshCode` is their exit code. */
+  /** Simulated output of scripts run over SSH; `sshCode` is their exit code. */
   readonly ssh?: string;
   readonly sshCode?: number;
   /** Simulates the user's changes in the editor; by default, the text stays the same. */
@@ -29,7 +29,7 @@ export interface FakeEnvironmentOptions {
 /** 2026-11-20T12:00:00Z */
 export const NOW = Date.UTC(2026, 10, 20, 12);
 
-/** An environment that records all output. Its time passes only during sleeps. */
+/** A fake environment that records all output. Its clock advances only when `sleep` is called. */
 export class FakeEnvironment implements CliEnvironment {
   readonly out = { text: "" };
   readonly err = { text: "" };

@@ -268,7 +268,7 @@ const INFO = {
   },
 };
 
-/** Answers reads with the objects of this cluster, and writes as if they succeeded. */
+/** Answers read requests with this cluster's objects, and reports success for write requests. */
 export const answerFixture: Answer = (request) => {
   if (request.path === "/_ping") {
     return new Response("OK", { headers: { "Api-Version": "1.51", Swarm: "active/manager" } });

@@ -1,8 +1,8 @@
 import { assert } from "../../src/base/assert.ts";
 
 /**
- * Compares `text` with the CLI's golden file `testdata/NAME`. REWRITE=1 writes the file
- * instead; review the difference before committing it.
+ * Compares `text` with the CLI's golden file `testdata/NAME`. With REWRITE=1, overwrites the file
+ * instead; review the diff before committing it.
  */
 export function assertGolden(name: string, text: string): void {
   const path = new URL(`../testdata/${name}`, import.meta.url);

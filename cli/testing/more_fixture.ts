@@ -312,7 +312,7 @@ function ofNode(path: string, query: Readonly<Record<string, string>>): unknown 
   return refusal(503, "no session");
 }
 
-/** One log line on standard output and one on standard error, in Docker's frames. */
+/** One log line on stdout and one on stderr, in Docker's multiplexed stream format. */
 function log(timestamps: boolean): Uint8Array<ArrayBuffer> {
   const details = `com.docker.swarm.node.id=${NODES[1]!.ID},` +
     `com.docker.swarm.service.id=${SERVICES[1]!.ID},com.docker.swarm.task.id=${TASKS[1]!.ID}`;

@@ -1,7 +1,7 @@
 import type { ApiNode } from "../api_types.ts";
 import type { ApiClient, Query } from "../client.ts";
 
-/** A node's report on its own version. */
+/** Version information that a node reports about itself. */
 export interface About {
   readonly Version: string;
   readonly Commit: string;
@@ -10,7 +10,7 @@ export interface About {
   readonly RolledBack: string;
 }
 
-/** Requests to one node. */
+/** The requests that the upgrade sends to one node. */
 export type Ask = {
   about(): Promise<About>;
   upgrade(query: Query): Promise<{ From: string; To: string }>;

@@ -73,7 +73,10 @@ export const verb: Verb<Flags> = {
   },
 };
 
-/** Makes a path absolute, because the agent reads the file and has another working directory. */
+/**
+ * Makes a path absolute, because the file is read by the agent, which has a different working
+ * directory.
+ */
 function absoluteSource(env: CliEnvironment, source: string): string {
   if (/^https?:\/\//.test(source)) return source;
   return absolutePath(source, { folder: env.cwd(), home: env.variable("HOME") ?? "/root" });
@@ -159,10 +162,15 @@ async function upgradeAll(context: VerbContext, flags: Flags, query: Query) {
   print("\nAll done.");
 }
 
-/** Time for a node to answer; enough for a restart, for example after an earlier upgrade. */
+/**
+ * How long to wait for a node to respond. Long enough for the node to restart, for example after an
+ * earlier upgrade.
+ */
 const ANSWER_MS = 30_000;
 
-/** The node's report on itself; undefined when it does not answer in time. */
+/**
+ * Fetches the node's version information. Returns undefined if the node does not respond in time.
+ */
 async function answers(env: CliEnvironment, ask: Ask): Promise<About | undefined> {
   const deadline = env.now() + ANSWER_MS;
   while (true) {
@@ -197,8 +205,8 @@ async function begin(env: CliEnvironment, ask: Ask, query: Query, target: string
 }
 
 /**
- * Ignores errors of the API and the connection: the node, or the leader that forwards the request,
- * may be restarting.
+ * Ignores API and connection errors, which are expected while the node is restarting or while the
+ * leader, which forwards the request, is restarting.
  */
 function noAnswer(error: unknown): undefined {
   if (error instanceof ApiError || error instanceof ConnectError) return undefined;
@@ -209,7 +217,7 @@ const timeoutOf = ({ timeout }: Flags): number =>
   timeout === undefined ? DEFAULT_TIMEOUT_MS : timeout / NS_PER_MS;
 
 /**
- * Waits until the managers other than `node` are a majority, because `node` is about to restart.
+ * Waits until the other reachable managers form a quorum without `node`, which is about to restart.
  */
 async function quorumWithout(
   { client, env }: VerbContext,

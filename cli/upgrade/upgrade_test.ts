@@ -17,7 +17,9 @@ Deno.test("workers are upgraded first, the leader last", () => {
   assert.deepEqual(order.map(hostname), ["b", "d", "c", "a"]);
 });
 
-/** Two workers and a manager on 1.0.0, and a newer target version. */
+/**
+ * A fake cluster of two workers and a manager that run 1.0.0 and can upgrade to a newer version.
+ */
 class Upgradable {
   /** Version of each node. */
   readonly runs: Record<string, string> = { n1: "1.0.0", n2: "1.0.0", n3: "1.0.0" };
@@ -55,7 +57,7 @@ class Upgradable {
 
 Deno.test("an interrupted upgrade continues with the remaining nodes", async () => {
   await using cluster = new Upgradable();
-  // One node is upgraded; one has restarted with the new version and is still on trial.
+  // One node has finished upgrading. Another runs the new version but is still in its trial period.
   cluster.runs["n2"] = cluster.runs["n3"] = "1.1.0";
   cluster.trials.add("n3");
   const { code, out, err } = await cluster.run();

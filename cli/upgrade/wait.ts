@@ -6,9 +6,10 @@ import type { About, Ask } from "./nodes.ts";
 const POLL_MS = 500;
 
 /**
- * Waits until a node runs version `to` and its trial of this version has succeeded. Errors before
- * the deadline are ignored, because the node or the leader may be restarting.
- * @throws NotConvergedError when the node has returned to its old version, or the time is over
+ * Waits until a node runs version `to` and has passed the trial period, during which it can still
+ * roll back. Errors before the deadline are ignored, because the node or the leader may be
+ * restarting.
+ * @throws NotConvergedError if the node rolls back to its old version, or the wait times out
  */
 export async function upgraded(
   env: CliEnvironment,

@@ -9,7 +9,7 @@ import type { VerbContext } from "../verb.ts";
 
 export const userPath = (name: string): string => `/fleet/users/${segment(name)}`;
 
-/** The flags of `user add` and `user set` about an account's rights. */
+/** The flags of `user add` and `user set` that define an account's permissions. */
 export interface RightsFlags {
   readonly role?: Role;
   readonly signOn?: string;

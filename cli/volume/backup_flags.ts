@@ -40,7 +40,8 @@ export function addBackupFlags(command: FleetCommand): FleetCommand {
 }
 
 /**
- * The backup settings that the flags change, as the API takes them; undefined without such flags.
+ * Converts the backup flags to backup settings in the API's format. Returns undefined if no backup
+ * flag is given.
  * @throws FleetError invalid
  */
 export function backupPlan(flags: BackupFlags): Record<string, unknown> | undefined {

@@ -17,7 +17,7 @@ const DONE = {
 };
 const FAILED = "the password of the repository at /mnt/nas is wrong";
 
-/** Commands in sequence; the golden file has their whole output. */
+/** Commands that run in order. The golden file contains their combined output. */
 const CASES: readonly (readonly string[])[] = [
   ["repository"],
   ["repository", "-e", "AWS_ACCESS_KEY_ID", "s3:https://s3.example.com/backup"],

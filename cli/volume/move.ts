@@ -40,7 +40,7 @@ export const verb: Verb<Flags> = {
   },
 };
 
-/** Moves a volume, and waits for the end unless `detach` is set. @throws FleetError */
+/** Moves a volume, and waits for the move to finish unless `detach` is set. @throws FleetError */
 export async function moveTo(
   context: VerbContext,
   { name, to, from, detach }: {

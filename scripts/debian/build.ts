@@ -29,7 +29,7 @@ export interface DebianPackage {
 /** Resolves to the package's file name. */
 export async function packForDebian(options: DebianPackage): Promise<string> {
   const { arch, executable, output } = options;
-  // With a tilde, Debian sorts 0.2.0~rc.1 before 0.2.0.
+  // Use a tilde so that Debian sorts a pre-release such as 0.2.0~rc.1 before 0.2.0.
   const version = options.version.replace("-", "~");
   const name = `fleet_${version}_${DEBIAN_NAMES[arch]}.deb`;
   await Deno.mkdir(output, { recursive: true });

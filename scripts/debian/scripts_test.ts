@@ -3,8 +3,8 @@ import { capture } from "../../src/adapters/lab_hosts/process.ts";
 import { fromRoot } from "../run.ts";
 
 /**
- * Runs scripts of the Debian package with the arguments that dpkg gives them, and with all paths
- * moved into a temporary folder. Returns the scripts' calls of systemctl.
+ * Runs the Debian package's maintainer scripts with the arguments that dpkg would pass, and with
+ * all paths redirected to a temporary folder. Returns the systemctl calls that the scripts made.
  */
 async function callsOf(...runs: readonly (readonly [script: string, ...args: string[]])[]) {
   const folder = await Deno.makeTempDir();

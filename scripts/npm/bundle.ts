@@ -1,5 +1,5 @@
 /**
- * Bundles the program of the npm package into a folder, with the flags for starting Deno.
+ * Bundles fleet into a folder for the npm package, and writes Deno's flags to `flags.json` there.
  *
  *     deno run -A scripts/npm/bundle.ts FOLDER
  */

@@ -45,7 +45,7 @@ Deno.test("a failed first start from npm leaves no copy of the sources in the ca
 });
 
 Deno.test("a first start from npm removes what an interrupted one has left", async () => {
-  // Stands in for Deno: writes the flags file when it is called to bundle, else prints `started`.
+  // A stub for Deno. It writes the flags file when asked to bundle, and otherwise prints `started`.
   const deno = `#!/bin/sh
 for last; do :; done
 case $* in

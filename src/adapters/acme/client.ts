@@ -17,7 +17,7 @@ import type { Answer, Directory } from "./signed_requests.ts";
 
 const LOOK_MS = 1_000;
 const MAX_LOOK_MS = 15_000;
-/** How long an authority may take to check a name or to sign. */
+/** How long a certificate authority may take to validate a host name or to issue a certificate. */
 const PATIENCE_MS = 5 * 60_000;
 
 type Json = Readonly<Record<string, unknown>>;
@@ -45,7 +45,7 @@ export async function register(
 }
 
 /**
- * Replaces or removes the mail address of an account (RFC 8555, 7.3.2).
+ * Replaces or removes an account's contact email address (RFC 8555, 7.3.2).
  * @throws AcmeError, FleetError
  */
 export async function setContact(
@@ -183,9 +183,9 @@ async function prove(
 }
 
 /**
- * Calls `look` until the status of the answer is `wanted`.
- * @throws FleetError conflict with the authority's reason when the status is `invalid`, timeout
- * after {@link PATIENCE_MS}
+ * Polls `look` until the response has the status `wanted`.
+ * @throws FleetError conflict, with the authority's reason, if the status is `invalid`
+ * @throws FleetError timeout after {@link PATIENCE_MS}
  */
 async function untilState(
   look: () => Promise<Answer>,

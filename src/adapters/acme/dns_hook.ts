@@ -4,8 +4,8 @@ const MAX_OUTPUT_CHARS = 300;
 
 /**
  * Runs the user's program that sets or removes a TXT record.
- * @throws FleetError unavailable when the program cannot be started or fails, with the end of the
- * program's output
+ * @throws FleetError unavailable if the program fails or cannot be started. The message includes
+ * the end of the program's output.
  */
 export async function runHook(
   program: string,

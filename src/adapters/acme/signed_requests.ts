@@ -5,18 +5,18 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 
 const TIMEOUT_MS = 30_000;
 /**
- * Attempts for one request. An authority may refuse an old nonce; its answer then contains a new
- * nonce for the next attempt.
+ * Maximum number of attempts per request. An authority may reject a stale nonce; its response then
+ * contains a fresh nonce for the next attempt.
  */
 const MAX_ATTEMPTS = 5;
 const MAX_ANSWER_CHARS = 256 * 1024;
 
-/** The addresses of an authority's services (RFC 8555, 7.1.1). */
+/** The URLs of an authority's endpoints (RFC 8555, 7.1.1). */
 export interface Directory {
   readonly newNonce: string;
   readonly newAccount: string;
   readonly newOrder: string;
-  /** The address that suggests renewal times (RFC 9773); absent at some authorities. */
+  /** The endpoint that suggests renewal times (RFC 9773). Some authorities do not provide it. */
   readonly renewalInfo?: string;
 }
 
@@ -171,7 +171,7 @@ function publicKey(key: KeyObject): JsonWebKey {
   return { crv, kty, x, y } as JsonWebKey;
 }
 
-/** The thumbprint of an account's key (RFC 7638), which is part of the answers to challenges. */
+/** The thumbprint of an account's key (RFC 7638), which is part of every challenge response. */
 export function thumbprintOf(keyPem: string): string {
   const text = JSON.stringify(publicKey(createPrivateKey(keyPem)));
   return createHash("sha256").update(text).digest("base64url");

@@ -8,7 +8,7 @@ import { BoundedBySource } from "../rpc/bounded_by_source.ts";
 import { limitedLogger } from "../rpc/log_limiter.ts";
 import { TlsDuplex } from "./tls_duplex.ts";
 
-/** Time limit from the accepted connection to the end of the TLS handshake. */
+/** Time limit for the TLS handshake, counted from when the connection is accepted. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 /**
  * Connection limits, in total and per source address. They apply separately to connections that are
@@ -25,8 +25,8 @@ const MAX_CONNECTIONS = 4_096;
 /** How long a refused client has to read the reason. */
 const LINGER_MS = 1_000;
 /**
- * Organizational units in node certificates. A node may not use the API, whichever CA signed its
- * certificate.
+ * Organizational units that identify a node certificate. Nodes must not use the API, regardless of
+ * which CA signed their certificates.
  */
 const NODE_UNITS = new Set(["swarm-manager", "swarm-worker"]);
 
@@ -47,14 +47,14 @@ export interface TlsServerOptions {
   readonly files: TlsFiles;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Whether clients without a certificate may show a token instead; by default they may not. */
+  /** Whether clients without a certificate may present a token instead. By default they may not. */
   readonly takesTokens?: () => Promise<boolean>;
 }
 
 export interface TlsClient {
   /** The common name in the client's certificate; undefined without a certificate. */
   readonly name: string | undefined;
-  /** Tells the server that a client without a certificate has shown a valid token. */
+  /** Tells the server that a client without a certificate has presented a valid token. */
   proven(): void;
 }
 
@@ -62,7 +62,7 @@ export interface TlsServer {
   /** The bound address, with the real port. */
   readonly address: string;
   /**
-   * Reads the files again, for new connections.
+   * Reloads the PEM files. Only new connections use the reloaded certificates.
    * @throws FleetError invalid or forbidden for unusable files; the old certificates stay in use
    */
   reload(): void;
@@ -73,8 +73,8 @@ export interface TlsServer {
  * Serves the API over TLS. Clients need a certificate from the given CA, because the API can give
  * root access to every machine in the cluster. If `takesTokens` allows it, clients without a
  * certificate are also accepted, and `serve` must check their token.
- * @throws FleetError invalid or forbidden for unusable files, conflict or unavailable for the
- * address
+ * @throws FleetError invalid or forbidden if the PEM files are unusable; conflict or unavailable if
+ * the server cannot listen on the address
  */
 export function serveTls(
   options: TlsServerOptions,
@@ -207,8 +207,8 @@ function refusalResponse(reason: string): Uint8Array {
 }
 
 /**
- * Loads and validates the PEM files. The runtime would accept any text, and then fail every
- * handshake.
+ * Loads and validates the PEM files. Without this check, the runtime would accept invalid files and
+ * then fail every handshake.
  */
 function tlsSettings(files: TlsFiles): tls.TlsOptions {
   const [ca, cert, key] = [

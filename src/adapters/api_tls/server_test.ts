@@ -23,7 +23,7 @@ interface World extends AsyncDisposable {
   ): Promise<tls.TLSSocket>;
 }
 
-/** A server with a CA of its own, which passes every accepted client to `serve`. */
+/** Starts a server that has its own CA and passes every accepted client to `serve`. */
 async function world(
   serve: (connection: TlsDuplex, client: TlsClient) => Promise<void>,
   takesTokens?: () => Promise<boolean>,

@@ -40,7 +40,8 @@ export class TlsDuplex {
     this.secured = secured.promise;
     this.secured.catch(() => {});
     this.#rejectHandshake = secured.reject;
-    // This server does the handshake on our stream and checks the certificate. It never listens.
+    // This server only performs the handshake on our stream and checks the client's certificate. It
+    // never listens on a port.
     const server = tls.createServer(options);
     server.once("tlsClientError", (error: Error) => {
       secured.reject(error);

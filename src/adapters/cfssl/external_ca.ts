@@ -32,9 +32,9 @@ export interface ClientCredentials {
 }
 
 /**
- * Asks one CA after the other until one signs the request, and resolves to the signed certificate
- * in PEM. The protocol is cfssl's (`POST …/api/v1/cfssl/sign`), with this node's certificate as
- * client certificate.
+ * Tries each CA in turn until one signs the request, and resolves to the signed certificate in PEM.
+ * Uses the cfssl protocol (`POST …/api/v1/cfssl/sign`), with this node's certificate as the client
+ * certificate.
  * @throws FleetError unavailable, naming each CA and why it did not sign
  */
 export async function signExternally(
@@ -141,7 +141,10 @@ async function call<T>(
   }
 }
 
-/** The error of `fetch` itself only says that it failed; the reason is in its cause. */
+/**
+ * Returns the reason for a failed `fetch`. The error's own message is generic; the reason is in its
+ * `cause`.
+ */
 function reasonOf(error: unknown): string {
   const cause = error instanceof Error ? error.cause : undefined;
   return messageOf(cause ?? error);

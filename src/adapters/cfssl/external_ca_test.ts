@@ -8,7 +8,8 @@ import { probe, signExternally } from "./external_ca.ts";
 const NAMES = { organization: "c1", organizationalUnit: "swarm-worker", commonName: "n1" };
 
 /**
- * A root CA, a manager's certificate from the root, and a server that signs with the root's key.
+ * Sets up a root CA, a manager certificate issued by that CA, and a server that signs with the CA's
+ * key.
  */
 async function world() {
   const nowMs = Date.now();

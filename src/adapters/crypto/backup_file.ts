@@ -6,10 +6,10 @@ import { FleetError } from "../../base/errors.ts";
 import { KEY_BYTES, open, seal } from "./sealing.ts";
 
 /**
- * The format of a backup file: `FLEETBK2`, the cost, a salt, and the content, which is compressed
- * and then encrypted with AES-256-GCM. scrypt (RFC 7914) derives the key from the passphrase. Its
- * cost has three bytes: log2(N), r and p. `FLEETBK1` has no cost field and always uses
- * {@link FIRST_COST}.
+ * A backup file consists of `FLEETBK2`, the scrypt cost parameters, a salt, and the content. The
+ * content is compressed and then encrypted with AES-256-GCM, using a key that scrypt (RFC 7914)
+ * derives from the passphrase. The cost parameters take three bytes: log2(N), r and p. The
+ * `FLEETBK1` format has no cost field and always uses {@link FIRST_COST}.
  */
 const MAGIC = "FLEETBK";
 const MAGIC_BYTES = MAGIC.length + 1;
@@ -43,8 +43,9 @@ export async function sealBackup(content: Uint8Array, passphrase: string): Promi
 }
 
 /**
- * @throws FleetError invalid when this is no backup, or its header is damaged or too new;
- * unauthorized when the passphrase is wrong or the rest of the file is damaged
+ * @throws FleetError invalid if the file is not a backup, its header is damaged, or its format is
+ * too new
+ * @throws FleetError unauthorized if the passphrase is wrong or the rest of the file is damaged
  */
 export async function openBackup(file: Uint8Array, passphrase: string): Promise<Uint8Array> {
   const { cost, at } = headOf(file);

@@ -17,7 +17,7 @@ import {
 } from "./x509.ts";
 
 const LABEL = "CERTIFICATE REQUEST";
-/** The largest accepted request; a request with a P-256 key has about 350 bytes. */
+/** Maximum size of a signing request. A request with a P-256 key is about 350 bytes long. */
 const MAX_CSR_LENGTH = 8_192;
 
 /**
@@ -30,7 +30,8 @@ export function createKeyAndCsr(): { keyPem: string; csrPem: string } {
 }
 
 /**
- * Creates a signing request with the subject and key of a CA, for an external CA to cross-sign.
+ * Creates a signing request with a CA's subject and key, so that an external CA can cross-sign that
+ * CA's certificate.
  * @throws FleetError invalid
  */
 export function createCaCsr(caPem: string, caKeyPem: string): string {
