@@ -25,7 +25,7 @@ Deno.test("a machine's own subnets, without fleet's, are told apart from those b
     ])),
     { own: ["172.17.0.0/16", "192.168.1.0/24"], routed: ["10.7.0.0/16", "10.8.0.0/16"] },
   );
-  // iproute2 prints one of these when there are no routes; `{}` is a row that it left out.
+  // iproute2 prints one of these when there are no routes. `{}` stands for a filtered-out row.
   for (const nothing of ["", "\n", "[]", "[{},{}]"]) {
     deepStrictEqual(parseRoutes(nothing), { own: [], routed: [] });
   }

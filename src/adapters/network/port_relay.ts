@@ -6,8 +6,8 @@ import { relayedKey } from "../../core/network/relay/relayed_ports.ts";
 import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
 
 /**
- * Limit of relayed connections, each with one socket to the client and one to the task. Further
- * clients are disconnected at once.
+ * Maximum number of relayed connections. Each uses one socket to the client and one to the task.
+ * Further clients are disconnected at once.
  */
 const MAX_CONNECTIONS = 8_192;
 /** How long a task may take to accept a connection before the next task is tried. */
@@ -17,7 +17,7 @@ const MAX_TRIES = 3;
 
 export interface PortRelayOptions {
   readonly logger: Logger;
-  /** The address to listen at; by default all IPv6 and IPv4 addresses of the machine. */
+  /** The address to listen on; by default all IPv6 and IPv4 addresses of the machine. */
   readonly hostname?: string;
 }
 
@@ -40,7 +40,7 @@ export class PortRelay {
   }
 
   /**
-   * Listens at these ports and no others; existing connections stay open. Returns an error message
+   * Listens on these ports and no others; existing connections stay open. Returns an error message
    * for each port that cannot be served, keyed by `tcp/port`.
    */
   serve(ports: readonly RelayedPort[]): ReadonlyMap<string, string> {
@@ -83,7 +83,7 @@ export class PortRelay {
     try {
       listener = open(hostname);
     } catch (error) {
-      // The kernel probably has no IPv6, so listen at the IPv4 addresses only.
+      // The kernel probably has no IPv6 support, so listen on the IPv4 addresses only.
       if (hostname !== "::" || error instanceof Deno.errors.AddrInUse) throw error;
       listener = open("0.0.0.0");
     }
@@ -104,7 +104,7 @@ export class PortRelay {
         client = await listening.listener.accept();
       } catch (error) {
         if (this.#listening.get(listening.port.published) !== listening) return;
-        // The client has gone already, or there are no file descriptors for the moment.
+        // The client has already disconnected, or file descriptors have temporarily run out.
         this.#options.logger.log("debug", "a connection was not accepted", {
           port: listening.port.published,
           error: messageOf(error),

@@ -103,7 +103,7 @@ Deno.test("relay: a header names the client's address and the address that it as
 });
 
 Deno.test("relay: a client is passed on to the next task when one does not answer", async () => {
-  // Nothing listens at the first address.
+  // Nothing is listening on the first address.
   await withRelay({ reals: ["127.0.0.2", LOCAL] }, async (relay, port) => {
     relay.serve([port]);
     for (let i = 0; i < 4; i++) {

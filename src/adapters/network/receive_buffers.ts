@@ -4,9 +4,9 @@ const BUFFER = 65_536;
 const SLAB = 64;
 
 /**
- * Receive buffers for datagrams, allocated many at a time to save memory. In a large allocation,
- * only written pages take memory, and a usual datagram fills one or two. A buffer that is allocated
- * alone is zeroed, and so takes all of its 64 KiB.
+ * Receive buffers for datagrams, allocated many at a time to save memory. In a large allocation, a
+ * page uses memory only once it is written to, and a typical datagram fills one or two pages. A
+ * separately allocated buffer is zeroed, so it uses its full 64 KiB.
  */
 export class ReceiveBuffers {
   readonly #free: Uint8Array<ArrayBuffer>[] = [];

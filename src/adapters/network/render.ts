@@ -8,7 +8,7 @@ export interface BatchLine {
   readonly operation: Operation;
 }
 
-/** An operation's lines for iproute2; none for operations of the engine. */
+/** The iproute2 batch lines for an operation; empty for operations on the engine's networks. */
 export function batchLines(operation: Operation): BatchLine[] {
   const ip = (line: string): BatchLine => ({ tool: "ip", line, operation });
   const bridge = (line: string): BatchLine => ({ tool: "bridge", line, operation });
@@ -21,8 +21,8 @@ export function batchLines(operation: Operation): BatchLine[] {
       const { vxlan, vni, port, local, mtu, bridge: master, gateway } = operation.spec;
       return [
         // `proxy` answers ARP requests for known addresses, so that nothing has to be flooded. The
-        // MAC address is set here because udev replaces a random one (MACAddressPolicy), and the
-        // kernel then drops the neighbour entries.
+        // MAC address is set explicitly because udev would replace a random address
+        // (MACAddressPolicy), and that change makes the kernel drop the neighbour entries.
         ip(
           `link add ${vxlan} address ${
             vxlanMac(gateway)
@@ -71,7 +71,7 @@ export function batchLines(operation: Operation): BatchLine[] {
   }
 }
 
-/** Failures by line number (from 1), as the tools report them with `-force`. */
+/** Parses the errors that `ip` and `bridge` print with `-force`, keyed by 1-based batch line. */
 export function batchFailures(stderr: string): Map<number, string> {
   const failures = new Map<number, string>();
   let said: string[] = [];
@@ -85,7 +85,7 @@ export function batchFailures(stderr: string): Map<number, string> {
   return failures;
 }
 
-/** Whether a failure only means that the change was made already. */
+/** Whether a failure only means that the change had already been made. */
 export function isDoneAlready(operation: Operation, reason: string): boolean {
   if (operation.op === "remove-link") return /Cannot find device/.test(reason);
   if (operation.op === "remove-address") {
@@ -97,7 +97,7 @@ export function isDoneAlready(operation: Operation, reason: string): boolean {
   return false;
 }
 
-/** Explains the kernel's message about a network, and names the fix if there is one. */
+/** Explains the kernel's error for a network operation, and suggests a fix if there is one. */
 export function explain(operation: Operation, reason: string): string {
   if (operation.op === "add-vxlan" || operation.op === "set-link") {
     if (/Address already in use/.test(reason)) {
@@ -115,7 +115,8 @@ export function explain(operation: Operation, reason: string): string {
 }
 
 /**
- * The MAC address of a VXLAN device starts with `06`; all others on the network start with `02`.
+ * A VXLAN device's MAC address starts with `06`. All other MAC addresses on the network start with
+ * `02`.
  */
 const vxlanMac = (gateway: string) => macOf(gateway).replace(/^02/, "06");
 

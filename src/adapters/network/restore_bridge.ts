@@ -6,8 +6,8 @@ import { runTool } from "./run_tool.ts";
 
 /**
  * Recreates the deleted bridge of an engine network and attaches the containers' devices to it. The
- * engine itself only does this when it starts. After a failure the bridge is deleted again, so that
- * the next check finds it missing and starts over.
+ * engine itself only does this at startup. If a step fails, the new bridge is deleted, so that the
+ * next check finds it missing and starts over.
  */
 export async function restoreBridge(
   engine: EngineApi,

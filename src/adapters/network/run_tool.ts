@@ -2,7 +2,7 @@ import { FleetError } from "../../base/errors.ts";
 import { machineFamily } from "../../base/installed.ts";
 import { missingSentence } from "../../base/programs.ts";
 
-/** A tool that runs longer than this is ended. */
+/** A tool that runs longer than this is killed. */
 const TOOL_TIMEOUT_MS = 20_000;
 
 export interface ToolOutput {
@@ -12,9 +12,9 @@ export interface ToolOutput {
 }
 
 /**
- * Runs an installed program, with `stdin` if given. A program that takes too long is ended, and the
- * output's `stderr` says so at its end.
- * @throws FleetError unavailable when it is not installed
+ * Runs an installed program, with `stdin` if given. A program that times out is killed, and a note
+ * about the timeout is appended to the returned `stderr`.
+ * @throws FleetError unavailable when the program is not installed
  */
 export async function runTool(
   argv: readonly string[],

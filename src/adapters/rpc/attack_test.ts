@@ -35,7 +35,7 @@ function table(): Routes {
   return routes;
 }
 
-/** A TLS client that can send any bytes, also ones that the protocol forbids. */
+/** A TLS client that can send arbitrary bytes, including ones that the protocol forbids. */
 async function rawTls(address: string, own?: Partial<TlsCredentials>): Promise<tls.TLSSocket> {
   const { host, port } = parseAddress(address);
   const socket = tls.connect({

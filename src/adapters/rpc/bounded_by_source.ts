@@ -13,7 +13,7 @@ export class BoundedBySource<T> {
     return this.#sources.size;
   }
 
-  /** Adds `item` and returns the item that it replaces, if any. */
+  /** Adds `item` and returns the item that was evicted to make room, if any. */
   add(item: T, source: string): T | undefined {
     const own = this.#bySource.get(source) ?? new Set<T>();
     this.#bySource.set(source, own.add(item));

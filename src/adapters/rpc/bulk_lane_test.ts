@@ -7,8 +7,8 @@ import { Routes } from "./routes.ts";
 import { eventually, fixtures, startLab } from "./test_support.ts";
 
 /**
- * Routes with a stream that answers once, then stays open until the caller leaves, like a followed
- * log.
+ * Routes with a stream that answers once and then stays open until the caller closes it, as when
+ * following a log.
  */
 function followable(): Routes {
   const routes = new Routes();

@@ -1,4 +1,4 @@
-/** The calling side: connecting, checking the server, calls and streams. */
+/** The RPC client: connects, verifies the server, makes calls and opens streams. */
 import * as tls from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
@@ -48,8 +48,9 @@ export function rpcDialer(options: DialerOptions): RpcDialer {
 export interface AnonymousDialOptions {
   readonly clock: Clock;
   /**
-   * The root to verify the server with. `unverified` is only for fetching the root itself: the
-   * caller then checks its digest, and must not trust anything else from such a connection.
+   * The root certificate to verify the server against. `unverified` is only for fetching the root
+   * itself: the caller then checks the root's digest, and must not trust anything else from such a
+   * connection.
    */
   readonly caPem: string | "unverified";
   readonly signal?: AbortSignal;
@@ -77,8 +78,8 @@ interface ConnectOptions {
   readonly tls: { ca?: string; cert?: string; key?: string; rejectUnauthorized?: boolean };
   readonly protocols: readonly string[];
   /**
-   * Returns a reason to refuse the server. `peer` is its identity, or a sentence that says why it
-   * has none.
+   * Returns a reason to refuse the server, if any. `peer` is the server's identity, or an error
+   * message if the server could not be identified.
    */
   readonly check: (peer: Peer | string, certPem: string) => string | undefined;
 }
@@ -98,8 +99,8 @@ async function connect(address: string, options: ConnectOptions): Promise<RpcCal
   let step = "no TCP connection";
   socket.once("connect", () => step = "TCP connected, the TLS handshake did not finish");
   let connection: Connection | undefined;
-  // Rejects with the first failure while connecting. The connection handles later errors of the
-  // socket.
+  // Rejects with the first failure while connecting. Later socket errors are handled by the
+  // `Connection`.
   const failed = Promise.withResolvers<never>();
   failed.promise.catch(() => {});
   const onSocketError = (error: Error) => failed.reject(dialError(address, error));
@@ -216,7 +217,7 @@ class RpcClient implements RpcCaller {
     const onAbort = () => stream.cancel(...cancelWords(options.signal));
     options.signal?.addEventListener("abort", onAbort, { once: true });
     try {
-      // If sending fails, the answer fails with the same error.
+      // If sending fails, fail the stream, so that reading the answer throws the same error.
       if (body !== undefined) stream.send(body).catch((error) => failStream(stream, error));
       stream.end().catch(() => {});
       const answer = await stream.next();

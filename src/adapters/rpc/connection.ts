@@ -28,7 +28,7 @@ export interface Channel {
 export interface ChannelEvents {
   onData(chunk: Uint8Array): void;
   onDrain(): void;
-  /** Called once; `error` is set unless the connection ended properly. */
+  /** Called once; `error` is set unless the connection ended cleanly. */
   onClose(error: Error | undefined): void;
 }
 
@@ -106,7 +106,7 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
     return this.#streams.size;
   }
 
-  /** Number of running handlers for the peer, including those whose streams have ended already. */
+  /** Number of running handlers for the peer's streams, including streams that have ended. */
   get serving(): number {
     return this.#serving;
   }
@@ -129,8 +129,8 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
   }
 
   /**
-   * Returns an unused id for a new stream. Ids wrap around after days of thousands of calls per
-   * second, and skip 0, which stands for the connection itself.
+   * Returns an unused id for a new stream. At thousands of calls per second, ids wrap around after
+   * some days. Id 0 is skipped, because it stands for the connection itself.
    */
   #takeId(): number {
     while (this.#streams.has(this.#nextId)) this.#nextId = (this.#nextId + 2) >>> 0 || 2;
@@ -156,7 +156,7 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
     });
   }
 
-  /** Sends the peer the reason, fails all streams at once, and closes the connection after that. */
+  /** Sends the reason to the peer, fails all streams at once, and then closes the connection. */
   close(kind: ErrorKind, message: string): void {
     if (this.#overReason()) return;
     const error = new FleetError(kind, message);
@@ -388,7 +388,7 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
   #tick(): void {
     const now = this.#clock.monotonic();
     // A late tick means that this process was blocked. The peer's data may still be unread, so
-    // check the time limits at the next tick.
+    // postpone the timeout checks until the next tick.
     const late = now - this.#tickedAt >= 2 * bound.CONNECTION_TICK_MS;
     this.#tickedAt = now;
     if (late) return this.write(FrameKind.Ping, 0, PING_PAYLOAD);

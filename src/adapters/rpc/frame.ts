@@ -10,8 +10,8 @@ export const MAX_FRAME_BYTES = 4 * 1024 * 1024;
 export const FRAGMENT_BYTES = 64 * 1024;
 const FRAME_HEADER_BYTES = 9;
 /**
- * A decoder reuses a buffer of up to this size. The buffer grows by doubling, so it can be twice as
- * large as a frame with a full fragment.
+ * The largest buffer that a decoder keeps for reuse. The buffer grows by doubling, so it can reach
+ * twice the size of a frame that carries a full fragment.
  */
 const KEPT_BYTES = 2 * (FRAME_HEADER_BYTES + FRAGMENT_BYTES);
 
@@ -26,20 +26,20 @@ export const FrameKind = {
   JsonMore: 5,
   /** No more messages from the sender of this frame. */
   End: 6,
-  /** Like End, and the sender does not read any more either. */
+  /** Like End, but the sender of this frame also stops reading. */
   Close: 7,
   /**
-   * JSON `{k: kind, m: sentence}`: the stream failed or was cancelled, and both directions have
+   * JSON `{k: kind, m: message}`: the stream failed or was cancelled, and both directions have
    * ended.
    */
   Error: 8,
   /** u32: the number of additional bytes that may be sent on the stream. */
   Window: 9,
-  /** 8 bytes, which a Pong returns. Stream id 0. */
+  /** 8 bytes, which the peer echoes in a Pong. Stream id 0. */
   Ping: 10,
   Pong: 11,
   /**
-   * JSON `{k: kind, m: sentence}`: the sender closes the connection for this reason. Stream id 0.
+   * JSON `{k: kind, m: message}`: the sender closes the connection for this reason. Stream id 0.
    */
   GoAway: 12,
 } as const;
@@ -121,7 +121,7 @@ export class FrameDecoder {
 
   constructor(readonly maxPayloadBytes: number = MAX_FRAME_BYTES) {}
 
-  /** Whether an incomplete frame has begun. */
+  /** Whether part of a frame has arrived and the rest is still missing. */
   get midFrame(): boolean {
     return this.#partial.length > 0;
   }
@@ -157,8 +157,8 @@ export class FrameDecoder {
   }
 
   /**
-   * Adds bytes to the incomplete frame, up to the end of its header or, after that, of its payload.
-   * Returns the number of bytes that it used.
+   * Adds bytes to the incomplete frame: up to the end of the header or, if the header is complete,
+   * up to the end of the payload. Returns the number of bytes consumed.
    */
   #fillPartial(rest: Uint8Array): number {
     const have = this.#partial.length;

@@ -1,7 +1,7 @@
 /**
  * Collects bytes until they are taken. Small pieces are copied into one buffer, which starts at
- * `initialCapacity` and grows by doubling. A peer that sends single bytes therefore uses at most
- * twice as much memory as it sent, or the initial capacity.
+ * `initialCapacity` and grows by doubling. Even if a peer sends one byte at a time, the buffer
+ * never exceeds twice the size of the data or the initial capacity, whichever is larger.
  */
 export class GrowBuffer {
   #bytes: Uint8Array<ArrayBuffer>;
@@ -38,7 +38,7 @@ export class GrowBuffer {
     return this.#bytes;
   }
 
-  /** Returns the collected bytes; the buffer continues empty, with new memory. */
+  /** Returns the collected bytes, and empties the buffer. Later appends use new memory. */
   take(): Uint8Array<ArrayBuffer> {
     const taken = this.#bytes.subarray(0, this.#length);
     this.#bytes = new Uint8Array(0);

@@ -16,7 +16,7 @@ export const BULK_PROTOCOL = "fleet/1+bulk";
  */
 export const MANAGER_SERVER_NAME = "swarm-manager";
 
-/** Bytes that a stream can send before the receiver has granted more. */
+/** Bytes that a new stream can send before the receiver grants more flow-control credit. */
 export const INITIAL_WINDOW_BYTES = 64 * 1024;
 /**
  * Overhead charged against the flow-control window for each fragment of a message, on top of its
@@ -30,7 +30,7 @@ export const FRAME_COST_BYTES = 128;
 export const MIN_FRAGMENT_BYTES = 4096;
 /** Above this many unsent bytes, messages wait; control frames such as pings are still sent. */
 export const OUT_HIGH_WATER_BYTES = 512 * 1024;
-/** Above this many unsent bytes, the peer counts as not reading, and the connection is closed. */
+/** Above this many unsent bytes, the peer is assumed not to read, and the connection is closed. */
 export const OUT_LIMIT_BYTES = 16 * 1024 * 1024;
 /** Maximum number of queued messages per stream, for callers that do not await `send`. */
 export const MAX_PENDING_SENDS = 1024;
@@ -38,26 +38,27 @@ export const MAX_ROUTE_CHARS = 128;
 
 export const CONNECT_TIMEOUT_MS = 5_000;
 export const CALL_TIMEOUT_MS = 10_000;
-/** From the accepted TCP connection to the end of the TLS handshake. */
+/** Time allowed from accepting a TCP connection to the end of the TLS handshake. */
 export const HANDSHAKE_TIMEOUT_MS = 5_000;
-/** From the handshake to the first frame. */
+/** Time allowed from the handshake to the first frame. */
 export const FIRST_FRAME_TIMEOUT_MS = 10_000;
 /**
- * From the first to the last byte of a frame, and from a call's Open frame to the end of its body.
+ * Time allowed from the first to the last byte of a frame, and from a call's Open frame to the end
+ * of the call's body.
  */
 export const FRAME_TIMEOUT_MS = 30_000;
 /** How often a connection checks its time limits. */
 export const CONNECTION_TICK_MS = 2_500;
-/** Silence after which a ping is sent. */
+/** A ping is sent after this much silence. */
 export const PING_AFTER_MS = 5_000;
-/** After this much silence, the peer counts as gone. */
+/** After this much silence, the peer is considered dead. */
 export const IDLE_TIMEOUT_MS = 15_000;
 /**
  * Connections without a certificate are closed after this time. They are only used to join a
  * cluster, which takes less time.
  */
 export const ANONYMOUS_LIFETIME_MS = 120_000;
-/** How long a closing connection has to send its last frames. */
+/** Time allowed for a closing connection to send its last frames. */
 export const LINGER_MS = 1_000;
 
 export const MAX_HALF_OPEN = 512;

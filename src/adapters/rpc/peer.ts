@@ -1,9 +1,9 @@
-/** The identity in a verified certificate. */
+/** Reads a peer's identity from its verified certificate. */
 import { Buffer } from "node:buffer";
 import type { PeerCertificate } from "node:tls";
 import type { Peer } from "../../model/rpc.ts";
 
-/** Ids are used in logs and look-ups, so they cannot contain paths or line breaks. */
+/** Ids are used in logs and look-ups, so they must not contain paths or line breaks. */
 const ID = /^[0-9A-Za-z_-]{1,64}$/;
 
 const ROLES: Readonly<Record<string, "manager" | "worker">> = {
@@ -14,8 +14,8 @@ const ROLES: Readonly<Record<string, "manager" | "worker">> = {
 export type Identified = Exclude<Peer, { role: "anonymous" }>;
 
 /**
- * The peer's identity, or a sentence that says why the certificate is not acceptable. The
- * certificate chain and the key are checked by TLS, not here.
+ * The peer's identity, or an error message if the certificate is not acceptable. The certificate
+ * chain and the key are checked by TLS, not here.
  */
 export function identify(
   certificate: Pick<PeerCertificate, "subject" | "valid_from" | "valid_to">,
@@ -29,7 +29,7 @@ export function identify(
   if (typeof clusterId !== "string" || !ID.test(clusterId)) {
     return `the certificate of ${nodeId} names no cluster`;
   }
-  // TLS checks the period of validity, too, but with its own clock, and not for a resumed session.
+  // TLS also checks the validity period, but it uses its own clock and skips resumed sessions.
   const end = Date.parse(certificate.valid_to);
   if (!(nowMs <= end)) return `the certificate of ${nodeId} expired on ${certificate.valid_to}`;
   if (!(nowMs >= Date.parse(certificate.valid_from))) {

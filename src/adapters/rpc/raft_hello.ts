@@ -1,4 +1,4 @@
-/** The hello that two members exchange before the first raft message, on the same stream. */
+/** The hello message that two members exchange on their raft stream before any raft message. */
 import { FleetError } from "../../base/errors.ts";
 
 /**

@@ -1,4 +1,4 @@
-/** The connection that this node opens to one member, and opens again whenever it ends. */
+/** This node's outgoing connection to one member. Reconnects whenever the connection ends. */
 import { type Clock, sleep } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
@@ -13,11 +13,11 @@ export const MESSAGES_ROUTE = "raft.messages";
 const DIAL_TIMEOUT_MS = 2_000;
 const FIRST_RETRY_MS = 50;
 /**
- * The longest wait between attempts. A member that comes back also connects to this node, which
- * ends the wait at once.
+ * The longest wait between connection attempts. The wait ends early when the member comes back and
+ * connects to this node.
  */
 const MAX_RETRY_MS = 2_000;
-/** After a connection that lasted this long, the next retry is quick again. */
+/** The retry backoff is reset after a connection that lasted this long. */
 const STABLE_MS = 5_000;
 
 export interface RaftPeerOptions {
@@ -37,8 +37,8 @@ export interface RaftPeerEvents {
   /** Called with the member's hello. @throws FleetError when its messages must be refused */
   admit(hello: unknown): void;
   /**
-   * The member refused this node, because this node's data is an outdated copy, or a copy that
-   * another process uses.
+   * The member refused this node, because this node's data is an outdated copy, or because another
+   * process with the same id is running on a copy of the data.
    */
   refused(error: FleetError): void;
   /**
@@ -177,8 +177,8 @@ export class RaftPeer {
           onAdmitted();
           if (this.#snapshot) this.#startSnapshot(caller, this.#snapshot);
         } else if (said instanceof Uint8Array) events.receive(said);
-        // Any other message asks whether this process is still running. The member sends it when a
-        // second process connects with the same id.
+        // Any other message is a liveness check. The member sends one when a second process
+        // connects with this node's id.
         else await stream.send("yes");
       }
     } catch (error) {
@@ -198,7 +198,7 @@ export class RaftPeer {
     }
   }
 
-  /** Checks the member's hello, and sends the member the reason for a refusal. */
+  /** Checks the member's hello. If the hello is refused, sends the reason to the member. */
   #admit(hello: unknown, stream: RpcStream): void {
     try {
       this.#options.events.admit(hello);

@@ -8,14 +8,14 @@ import type { RaftId } from "../../core/raft/types.ts";
 import { BatchEncoder, type BatchMessage } from "../../core/raft/message_codec.ts";
 import type { RpcStream } from "../../model/rpc.ts";
 
-/** Above this, appends are dropped. The loss is reported to raft, which sends them again. */
+/** Above this queue size, appends are dropped. Raft is told of the loss and resends them. */
 const MAX_QUEUED_APPEND_BYTES = 16 * 1024 * 1024;
 /**
  * Above this, all messages are dropped. The margin over the limit for appends leaves room for
  * votes, heartbeats and replies, which are small.
  */
 const MAX_QUEUED_BYTES = MAX_QUEUED_APPEND_BYTES + 1024 * 1024;
-/** A batch ends at this size; smaller messages from the same turn share one write. */
+/** A batch ends at this size; smaller messages from the same event loop turn share one write. */
 const BATCH_BYTES = 256 * 1024;
 
 export class RaftSendQueue {

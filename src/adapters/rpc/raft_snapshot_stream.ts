@@ -1,6 +1,6 @@
 /**
- * Snapshots between managers: a header, then chunks at the receiver's pace, then the receiver's
- * confirmation.
+ * Transfers snapshots between managers. The sender sends a header, then chunks as fast as the
+ * receiver reads them. The receiver confirms the complete snapshot.
  */
 import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";

@@ -19,8 +19,8 @@ const MESSAGE: InstallSnapshot = {
 const HEAD = snapshotHead(MESSAGE);
 
 /**
- * A stream with a peer's messages. After `"hangs"`, the peer sends nothing more and does not end
- * the stream.
+ * A fake stream that yields `chunks` as the peer's messages. At the chunk `"hangs"`, the peer stops
+ * sending but does not end the stream.
  */
 function stream(meta: unknown, chunks: readonly unknown[]): RpcStream {
   let cancel: (error: Error) => void = () => {};

@@ -1,7 +1,7 @@
 /**
- * Raft messages between managers. Every manager connects to every other one, and sends on the
- * connections that it opened. While it cannot connect to a member, it answers on the connection
- * that the member opened. Lost messages are reported to raft, which decides what to send again.
+ * Carries raft messages between managers. Every manager connects to every other manager, and sends
+ * on its outgoing connections. While a manager cannot connect to a member, it replies on that
+ * member's incoming connection. Lost messages are reported to raft, which decides what to resend.
  */
 import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
@@ -36,16 +36,18 @@ export interface RaftInbox {
    * removal
    */
   receive(message: Message): void;
-  /** A connection with this member ended; if it is the leader, an election can start early. */
+  /**
+   * A connection with this member ended. If the member is the leader, an election can start early.
+   */
   peerClosed(nodeId: RaftId): void;
   /** Messages to this member were dropped, or a connection to it failed or ended. */
   unreachable(nodeId: RaftId): void;
   /** Called once per snapshot message: whether the member has received it completely. */
   snapshotSent(nodeId: RaftId, ok: boolean): void;
   /**
-   * Checks that a node that has connected is a member, and asks other members if the local log does
-   * not say so. Called before `admit`.
-   * @throws FleetError forbidden when it is not a member
+   * Checks that a newly connected node is a member. If the local log does not list the node as a
+   * member, asks the other members. Called before `admit`.
+   * @throws FleetError forbidden when the node is not a member
    */
   enquire(nodeId: RaftId, run: Run): Promise<void>;
   /**
@@ -55,8 +57,9 @@ export interface RaftInbox {
    */
   admit(nodeId: RaftId, run: Run): void;
   /**
-   * Another member refused this node, because this node's data is an outdated copy, or a copy that
-   * another process uses. The error has the kind `corrupt`.
+   * Another member refused this node, because this node's data is an outdated copy, or because
+   * another process with the same id is running on a copy of the data. The error has the kind
+   * `corrupt`.
    */
   refused(error: FleetError): void;
 }
@@ -78,8 +81,8 @@ export interface RaftEndpointOptions {
 }
 
 /**
- * Raft's routes and its transport. The routes live as long as the listener does. The transport
- * exists only while this node is a manager.
+ * Raft's RPC routes and its transport. The routes exist for the lifetime of the listener. The
+ * transport exists only while this node is a manager.
  */
 export class RaftEndpoint {
   readonly #options: RaftEndpointOptions;
@@ -131,8 +134,8 @@ interface Incoming {
   readonly run: Run;
   readonly remoteAddress: string;
   /**
-   * Callbacks for the member's reply to a liveness check. Each process that waits to connect with
-   * the same id adds one.
+   * Callbacks for the member's reply to a liveness check. There is one callback for each other
+   * process that is waiting to connect with the member's id.
    */
   readonly onAlive: Set<() => void>;
   /**
@@ -157,8 +160,8 @@ class Transport implements RaftTransport {
   readonly #leaving = new Map<RaftId, RaftPeer>();
   readonly #incoming = new Map<RaftId, Incoming>();
   /**
-   * Connected members. A member can have two connections, one from each side. When the first of the
-   * two ends, the member is removed here, so that raft gets only one event.
+   * Connected members. A member can have two connections, one from each side. The member is removed
+   * from this set as soon as either connection ends, so that raft gets only one `peerClosed` event.
    */
   readonly #alive = new Set<RaftId>();
   readonly #incomingSnapshots = new Map<RaftId, RpcStream>();
@@ -212,7 +215,8 @@ class Transport implements RaftTransport {
   }
 
   /**
-   * Keeps the connection to a removed member for its last messages, but stops receiving from it.
+   * Keeps the connection to a removed member open briefly, so that the member gets its last
+   * messages. Messages from the member are no longer accepted.
    */
   #bidFarewell(id: RaftId, peer: RaftPeer): void {
     this.#dropIncoming(id);
@@ -319,8 +323,8 @@ class Transport implements RaftTransport {
   }
 
   /**
-   * Refuses a second process with a member's id while the first is still running. After a restart,
-   * the old connection gives no answer, so the new process is accepted.
+   * Refuses a second process with a member's id while the first is still running. If the member has
+   * merely restarted, its old connection fails the liveness check, so the new process is accepted.
    * @throws FleetError corrupt
    */
   async #refuseSecond(id: RaftId, run: Run): Promise<void> {

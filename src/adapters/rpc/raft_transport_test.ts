@@ -26,7 +26,7 @@ class Member implements AsyncDisposable {
   readonly unreachable: string[] = [];
   readonly snapshots: [string, boolean][] = [];
   readonly blocked = new Set<string>();
-  /** Errors with which this member refuses others, by `id/name` of their process. */
+  /** The errors that this member throws to refuse other processes, keyed by their `id/name`. */
   readonly outdated = new Map<string, FleetError>();
   readonly refused: string[] = [];
   run: Run = { joinedIndex: 0, starts: 1, name: "first" };
@@ -178,7 +178,8 @@ Deno.test("a manager cannot send messages in another one's name", async () => {
     const [from, to, words] of [["mgrx", "mgrb", "another node"], ["mgra", "mgrx", "for mgrx"]]
   ) {
     const caller = await dialer.connect(b.listener.address);
-    // Reuse the connected process's hello, so that the hello passes and the messages are refused.
+    // Reuse the connected process's hello, so that the refusal is due to the messages, not the
+    // hello.
     const stream = caller.open("raft.messages", { hello: a.run });
     const batch = new BatchEncoder(from!, to!);
     batch.add(heartbeat(from!, to!, 2));
@@ -219,7 +220,7 @@ Deno.test("a peer that does not read fills a bounded queue, and raft is told of 
   await using _a = a, _b = b;
   a.transport.send([heartbeat("mgra", "mgrb", 1)]);
   await eventually("connected", () => b.received.length === 1);
-  // Within one turn, only as much is sent as window and socket accept; the rest is queued.
+  // In one event loop turn, only what the window and the socket accept is sent; the rest is queued.
   const big = append("mgra", "mgrb", 1, 1024 * 1024);
   for (let i = 0; i < 40; i++) a.transport.send([big]);
   a.transport.send([heartbeat("mgra", "mgrb", 2)]);
@@ -372,7 +373,7 @@ Deno.test("while a member is running, two processes with its id that connect tog
     },
   });
   const refused: string[] = [];
-  /** Connects a process, which answers every question at once. */
+  /** Connects a fake process that answers every liveness check at once. */
   const connect = async (name: string) => {
     const { readable, writable } = new TransformStream<unknown, unknown>();
     const answers = writable.getWriter();

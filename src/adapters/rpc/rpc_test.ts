@@ -196,7 +196,7 @@ Deno.test("a slow reader makes the writer wait, so memory is bounded", async () 
     for (; sent < total; sent++) await stream.send(piece);
     await stream.end();
   })();
-  // The window is 256 KiB, and it does not affect other streams of the same connection.
+  // The window is 256 KiB. Filling it does not block other streams on the same connection.
   await eventually("window used", () => sent >= 15);
   for (let i = 0; i < 20; i++) assert.equal(await client.call("ping", i), "pong");
   assert(sent <= 16, `${sent} pieces were sent into a window of 16`);

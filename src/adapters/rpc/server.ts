@@ -33,7 +33,7 @@ export interface RpcServerOptions {
    * or its role has changed. Called at the handshake, with the certificate, and for every stream.
    */
   readonly refuse?: (peer: Peer, certPem?: string) => string | undefined;
-  /** False in tests that imitate a manager without support for lanes. */
+  /** False in tests that imitate a manager without support for the bulk lane. */
   readonly lanes?: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -65,8 +65,8 @@ class RpcServer implements RpcListener {
     bound.MAX_HALF_OPEN_PER_SOURCE,
   );
   /**
-   * Half-open sockets by remote address and port, the only properties that a TLS socket shares with
-   * its raw socket.
+   * Sockets that are still in the TLS handshake, keyed by remote address and port. These are the
+   * only properties that a TLS socket shares with its raw socket.
    */
   readonly #bySocketName = new Map<string, { raw: Socket; cancelTimer: () => void }>();
   readonly #anonymous = new BoundedBySource<Connection>(
@@ -94,8 +94,8 @@ class RpcServer implements RpcListener {
         ? [bound.PROTOCOL]
         : [bound.BULK_PROTOCOL, bound.PROTOCOL],
       minVersion: "TLSv1.3",
-      // The runtime keeps a TLS socket until this timer ends, even if its connection is gone. The
-      // default is two minutes, in which a flood of connections would use much memory.
+      // The runtime keeps a TLS socket until this timeout, even if the connection is gone. With the
+      // default of two minutes, a flood of connections would use a lot of memory.
       handshakeTimeout: bound.HANDSHAKE_TIMEOUT_MS,
     });
     this.#server.on("connection", (raw: Socket) => this.#onRaw(raw));
@@ -207,7 +207,7 @@ class RpcServer implements RpcListener {
     const name = socketName(socket);
     const entry = this.#bySocketName.get(name);
     if (!entry || socket.destroyed) {
-      // The connection was dropped while the handshake finished.
+      // The connection was dropped just as the handshake finished.
       socket.on("error", () => {});
       socket.destroy();
       return;
@@ -223,7 +223,7 @@ class RpcServer implements RpcListener {
     if (laneOf(socket) === undefined) {
       return `it does not speak ${bound.PROTOCOL} (another version?)`;
     }
-    // A resumed session would skip the verification with the current roots.
+    // A resumed session would skip verification against the current root certificates.
     if (socket.isSessionReused()) return "TLS session resumption is not served";
     const certificate = socket.getPeerCertificate();
     if (certificate?.subject === undefined) return { role: "anonymous" };

@@ -1,4 +1,7 @@
-/** One stream of a connection: ordered messages in both directions, each with its own window. */
+/**
+ * One stream of a connection: ordered messages in both directions, with a flow-control window for
+ * each direction.
+ */
 import { type ErrorKind, FleetError, messageOf } from "../../base/errors.ts";
 import { parseJson } from "../../base/parse_json.ts";
 import type { Peer, RpcStream } from "../../model/rpc.ts";
@@ -23,7 +26,7 @@ export interface StreamHost {
   write(kind: FrameKind, streamId: number, payload: Uint8Array): void;
   writeWindow(streamId: number, grant: number): void;
   writeError(streamId: number, error: FleetError): void;
-  /** Writes the frames of this turn to the socket now. */
+  /** Writes the frames queued in this event loop turn to the socket now. */
   flush(): void;
   /**
    * Changes the connection's count of unread bytes; returns false when it would exceed the limit.
@@ -168,7 +171,7 @@ export class MuxStream implements RpcStream {
     return undefined;
   }
 
-  /** Sends as much as window and socket allow. */
+  /** Sends as much as the flow-control window and the socket allow. */
   resume(): void {
     for (let item = this.#outgoing[0]; item; item = this.#outgoing[0]) {
       if (this.#failure) return;
@@ -244,7 +247,7 @@ export class MuxStream implements RpcStream {
     this.resume();
   }
 
-  /** Receives a piece of a message; returns a sentence when the peer violated the protocol. */
+  /** Receives a piece of a message; returns an error message if the peer violated the protocol. */
   onPiece(kind: FrameKind, payload: Uint8Array): string | undefined {
     if (this.#remoteEnded) return this.#localEnded ? undefined : "data after the end of a stream";
     const cost = payload.length + FRAME_COST_BYTES;

@@ -84,7 +84,8 @@ export class OpenIdProvider {
       await oauth.validateApplicationLevelSignature(server, response, options);
       const claims = oauth.getValidatedIdTokenClaims(result)!;
       if (server.userinfo_endpoint === undefined) return claims;
-      // Some providers leave the e-mail address and the groups out of the token: ask for them.
+      // Some providers omit the e-mail address and groups from the token, so ask the UserInfo
+      // endpoint.
       const asked = await oauth.userInfoRequest(server, client, result.access_token, options);
       return {
         ...await oauth.processUserInfoResponse(server, client, claims.sub, asked),
@@ -142,7 +143,7 @@ const isSame = (text: string, { href }: URL): boolean =>
 
 function requestOptions({ Issuer }: SignOn) {
   return {
-    // Allow http: for providers on this machine. All other issuers have https.
+    // Allow http: for providers on this machine. All other issuers use https.
     [oauth.allowInsecureRequests]: Issuer.startsWith("http:"),
     signal: () => AbortSignal.timeout(TIMEOUT_MS),
   };
@@ -158,7 +159,7 @@ function authOf(
   return isPost ? oauth.ClientSecretPost(secret) : oauth.ClientSecretBasic(secret);
 }
 
-/** Returns the provider's description or code of the error; for other errors, their message. */
+/** The provider's error description or error code; for any other error, its message. */
 function reasonOf(error: unknown): string {
   if (
     error instanceof oauth.AuthorizationResponseError || error instanceof oauth.ResponseBodyError

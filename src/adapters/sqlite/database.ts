@@ -57,9 +57,9 @@ export class Database<S> {
 
   /**
    * Opens an existing file, checks it and updates its schema. From then on, each commit is on disk
-   * when its call returns, and no other process can open the file.
+   * by the time it returns, and no other process can open the file.
    * @throws FleetError corrupt (missing, empty, damaged, another kind of file, or from a newer
-   * fleet), conflict (in use), unavailable (disk full)
+   * version of fleet), conflict (in use), unavailable (disk full)
    */
   static open<S>(path: string, format: FileFormat): Database<S> {
     const size = sizeOf(path);
@@ -69,8 +69,8 @@ export class Database<S> {
     return guarded(path, () => {
       const raw = new DatabaseSync(path);
       try {
-        // Set exclusive mode before WAL mode: SQLite then needs no shared-memory file, which would
-        // not fit on a full disk.
+        // Set exclusive mode before WAL mode, so that SQLite needs no shared-memory file. Creating
+        // that file would fail on a full disk.
         raw.exec(
           "PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL",
         );

@@ -24,7 +24,7 @@ const READ_ROWS = 64;
 /** Old entries are removed in transactions of this size, so that heartbeats are not delayed. */
 const COMPACT_ROWS = 1_000;
 
-/** After a key change, entries are encrypted again in transactions of this size (some ms each). */
+/** After a key change, entries are re-encrypted in transactions of this size (a few ms each). */
 const RESEAL_ROWS = 200;
 
 const NO_CONF: ConfState = { voters: [], learners: [] };
@@ -39,9 +39,10 @@ export interface LogBatch {
 }
 
 /**
- * The raft log, hard state and newest snapshot on disk. Every record is encrypted, and can only be
- * decrypted in its own row. An `append` needs at most one transaction and one sync. Reads are
- * synchronous, because raft's core needs them at once. Recent entries come from memory.
+ * Stores the raft log, hard state and newest snapshot on disk. Every record is encrypted and bound
+ * to its row: a record moved to another row cannot be decrypted. An `append` needs at most one
+ * transaction and one sync. Reads are synchronous, because raft's core needs the results at once.
+ * Recent entries are served from memory.
  */
 export class RaftLogStore implements RaftLogStorage {
   readonly #path: string;
@@ -57,7 +58,7 @@ export class RaftLogStore implements RaftLogStorage {
   #unsaved = false;
   #saving = false;
   #memory: unknown;
-  /** Whether the next write must save `#memory`, the record about the other members. */
+  /** Whether the next write must save `#memory`, this node's record of the other members. */
   #memoryWaits = false;
   #closed = false;
 
@@ -290,8 +291,8 @@ export class RaftLogStore implements RaftLogStorage {
 
   /**
    * Stores a snapshot of the applied state. Then removes the entries before `keepFrom` that the
-   * snapshot covers. A large snapshot is written in parts, so that the log can be written in
-   * between. The previous snapshot stays valid until the last part is written. Calls must not
+   * snapshot covers. A large snapshot is written in parts, so that other log writes can run between
+   * the parts. The previous snapshot stays valid until the last part is written. Calls must not
    * overlap.
    * @throws FleetError unavailable (disk full)
    */
@@ -338,16 +339,14 @@ export class RaftLogStore implements RaftLogStorage {
     }
   }
 
-  /**
-   * The record about the other members; undefined if none was ever saved with {@link keepMemory}.
-   */
+  /** This node's record of the other members; undefined if {@link keepMemory} never saved one. */
   memory<T>(): T | undefined {
     return this.#memory as T | undefined;
   }
 
   /**
-   * Replaces the record about the other members, which must be JSON data. It is written with the
-   * log's next write, or at once if `now` is set.
+   * Replaces this node's record of the other members. The record must be JSON data. It is saved
+   * with the log's next write, or at once if `now` is set.
    * @throws FleetError as {@link append}, if `now` is set
    */
   keepMemory(record: unknown, now: boolean): void {
@@ -374,8 +373,8 @@ export class RaftLogStore implements RaftLogStorage {
   }
 
   /**
-   * Encrypts every record with the current key, in small steps, so that the log can be written in
-   * between. Returns false if the log was closed before the last step.
+   * Re-encrypts every record with the current key. Works in small steps, so that other log writes
+   * can run between them. Returns false if the log was closed before the last step.
    * @throws FleetError as {@link append}; the records of finished steps keep the new key
    */
   async reseal(): Promise<boolean> {
@@ -410,8 +409,8 @@ export class RaftLogStore implements RaftLogStorage {
   close(): void {
     if (this.#closed) return;
     try {
-      // Save what is only in memory. Without the commit index, the next start would have to learn
-      // it from the other members.
+      // Save any state that is only in memory. Otherwise this node would have to learn the commit
+      // index from the other members after its next start.
       if (this.#unsaved || this.#memoryWaits) this.#write(this.#state, () => {});
     } catch {
       // The disk may be full. Nothing is lost, because confirmed writes are on disk already.

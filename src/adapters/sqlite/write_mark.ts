@@ -57,7 +57,7 @@ export class WriteMark {
       this.#file.seekSync(0, Deno.SeekMode.Start);
       this.#file.writeSync(this.#bytes);
     } catch {
-      // The old mark stays. It is too low, so missing transactions may go unnoticed.
+      // The old mark stays. Its count is too low, so missing transactions may go unnoticed.
     }
   }
 

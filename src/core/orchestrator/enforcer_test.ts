@@ -23,7 +23,7 @@ Deno.test("a node's change does not reject a successor that waits for its predec
   cluster.updateNode("n1", (node) => ({ ...node, Spec: { ...node.Spec, Labels: { a: "b" } } }));
   cluster.settle();
   assert.deepEqual(states(), ["running", "assigned"]);
-  // A task that needs more than the node still has is rejected.
+  // When the node's resources shrink below what a task needs, the task is rejected.
   cluster.updateNode("n1", (node) => ({
     ...node,
     Description: { ...node.Description, Resources: { NanoCPUs: 2e9 } },

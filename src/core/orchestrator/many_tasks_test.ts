@@ -5,7 +5,7 @@ import type { ServiceSpec } from "../../model/service_spec.ts";
 import { orchestrate } from "./orchestrate.ts";
 
 const REPLICAS = 7_000;
-/** The most changes that one pass may plan, so that the leader can send its heartbeats. */
+/** Maximum changes per pass. A larger pass could keep the leader from sending its heartbeats. */
 const MOST_CHANGES = 2_100;
 
 function spec(replicas: number, image = "app:1"): ServiceSpec {

@@ -88,11 +88,11 @@ function mayForget({ view }: Situation, service: Service | undefined, task: Task
   return isTerminal(task.Status.State) || isGone(view.get("node", task.NodeID));
 }
 
-/** Whether a task only matters as history. */
+/** Whether a task is kept only as history, so that the history limit may delete it. */
 function isHistory(service: Service | undefined, task: Task): boolean {
   const { State } = task.Status;
   if (service && isJobMode(modeOf(service.Spec)) && isTerminal(State)) {
-    // Tasks of older runs are history, although completed ones still count as wanted.
+    // Tasks of older runs are history, even completed tasks for which `isWanted` is still true.
     if (!isOfKeptRun(service, task)) return true;
     if (State === "complete") return false;
   }

@@ -5,7 +5,7 @@ import type { Change, View } from "../../model/view.ts";
 import type { Draft } from "./draft.ts";
 import { isLive } from "./slots.ts";
 
-/** Default number of moves per minute; each one stops a healthy task. */
+/** Default limit on moves per minute. Moves are limited because each one stops a healthy task. */
 export const DEFAULT_MOVES_PER_MINUTE = 10;
 const MINUTE_MS = 60_000;
 
@@ -17,9 +17,11 @@ export interface Relocation {
 
 /**
  * Marks tasks for moving, at most `movesPerMinute` within a minute. The orchestrator then starts
- * each successor before it stops the task. Call it again at `wakeAtMs`, with a fresh plan or with
- * `remaining`. Skips tasks that are gone or already moving. Also skips a task that is waiting for
- * its predecessor to stop, because the moved task would start while the predecessor still runs.
+ * each marked task's successor before stopping the task. Call this function again at `wakeAtMs`,
+ * with a fresh plan or with `remaining`.
+ *
+ * Skips tasks that are gone or already moving. Also skips a task that is waiting for its
+ * predecessor to stop, because the moved task would start while the predecessor still runs.
  */
 export function relocate(
   view: View,

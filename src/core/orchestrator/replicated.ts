@@ -17,9 +17,9 @@ export function reconcileReplicated(draft: Draft): void {
   const { service } = draft;
   const { view } = draft.situation;
   const nodeOf = (task: Task) => view.get("node", task.NodeID ?? "");
-  // With the restart condition "none", a task must not be rerun elsewhere. A drain therefore treats
-  // it as lost: it is stopped and not replaced. With other conditions, `planUpdate` moves tasks off
-  // drained nodes.
+  // With the restart condition "none", a task must not be rerun elsewhere. A task on a drained node
+  // therefore counts as lost: it is stopped and not replaced. With other conditions, `planUpdate`
+  // moves tasks off drained nodes.
   const leaves = mayMove(service) ? isGone : isVacated;
   const isLost = (task: Task) => task.NodeID !== undefined && leaves(nodeOf(task));
   const slots = slotsOf(draft.tasks(), slotKey)
@@ -49,8 +49,8 @@ export function reconcileReplicated(draft: Draft): void {
 }
 
 /**
- * Creates missing tasks in the lowest free slots. Returns the reused slots, which had earlier
- * tasks.
+ * Creates missing tasks in the lowest free slots. Returns the slots that were reused, that is,
+ * those that already had tasks in the past.
  */
 function fillUp(
   draft: Draft,

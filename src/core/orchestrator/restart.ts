@@ -8,12 +8,13 @@ import type { Task } from "../../model/task.ts";
 const BACKOFF_FACTOR = 2;
 const BACKOFF_LIMIT_MS = 5 * 60_000;
 /**
- * The number of consecutive restarts before the backoff starts. Most failures are not crash loops.
+ * The number of consecutive restarts before the backoff starts. The backoff is held back because
+ * most failures are not crash loops.
  */
 const BACKOFF_FREE_RESTARTS = 5;
 /** The backoff grows from this delay if the policy's own delay is shorter. */
 const BACKOFF_BASE_MS = 1_000;
-/** The most restart attempts within a window, even if the policy allows more. */
+/** Maximum restart attempts within the policy's `Window`, even if `MaxAttempts` allows more. */
 const MAX_ATTEMPT_TIMES = 200;
 /**
  * A task that ran this long was not in a crash loop; the engine uses the same limit for its
@@ -24,14 +25,15 @@ const BACKOFF_RESET_MS = 10_000;
 const OLD_TASK_TIMEOUT_MS = 60_000;
 
 /**
- * When a task reached its current state, by the leader's clock if known. Milliseconds since 1970.
+ * When a task reached its current state, in milliseconds since 1970. Uses the leader's timestamp if
+ * there is one.
  */
 export function stateSinceMs(task: Task): number {
   return timeMs(task.Status.AppliedAt ?? task.Status.Timestamp);
 }
 
 /**
- * Whether the service's restart policy allows a successor for a task that ended by itself. Earlier
+ * Whether the service's restart policy allows a successor for a task that ended on its own. Earlier
  * attempts are counted in the task's own fields, because the history limit may have removed the
  * earlier tasks.
  */
@@ -94,8 +96,8 @@ function ranLong(task: Task): boolean {
 }
 
 /**
- * Delay before the n-th restart in a row, in milliseconds. `Backoff: false` in the spec keeps it
- * constant.
+ * Delay before the n-th restart in a row, in milliseconds. With `Backoff: false` in the spec, the
+ * delay is constant.
  */
 export function restartDelayMs(service: Service, inARow: number): number {
   const base = restartPolicyOf(service.Spec).Delay / NS_PER_MS;
@@ -105,7 +107,7 @@ export function restartDelayMs(service: Service, inARow: number): number {
   return Math.max(base, Math.min(delay, BACKOFF_LIMIT_MS));
 }
 
-/** Until when to wait for a task that was told to stop. Milliseconds since 1970. */
+/** The deadline for a task that was told to stop, in milliseconds since 1970. */
 export function stopDeadlineMs(task: Task): number {
   const graceNs = task.Spec.ContainerSpec?.StopGracePeriod ?? DEFAULT_STOP_GRACE_NS;
   return timeMs(task.UpdatedAt) + graceNs / NS_PER_MS + OLD_TASK_TIMEOUT_MS;

@@ -12,7 +12,7 @@ const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: timeT
 Deno.test("an automatic rollback keeps the published port that was assigned automatically", () => {
   const spec = (Image: string) => ({
     Name: "web",
-    // No proxy runs, so the rollback must not give the service this domain.
+    // No proxy is running, so the rollback must not give the service this domain.
     Labels: { "traefik.http.routers.a.rule": "Host(`a.lan`)" },
     TaskTemplate: { ContainerSpec: { Image } },
     Mode: { Replicated: { Replicas: 1 } },

@@ -9,7 +9,7 @@ import { isOfVersion, mayRestart, moveFields, restartFields, stateSinceMs } from
 import { createWaiting, workingState } from "./supervise.ts";
 import type { SlotState } from "./supervise.ts";
 
-/** The state of one slot's rollout, from which the next step follows. */
+/** The state of one slot's rollout, which determines the slot's next step. */
 export interface Stage {
   readonly slot: SlotState;
   /** Live tasks that must be replaced: they have an old spec, or must leave their node. */
@@ -21,8 +21,8 @@ export interface Stage {
   /** A stale task must leave its node, whatever its spec. */
   readonly misplaced: boolean;
   /**
-   * The slot's newest first attempt at the current spec (see `isFirstAttempt`). Restarts and
-   * retries are not first attempts. The task may have ended.
+   * The newest task in the slot that is a first attempt at the current spec (see `isFirstAttempt`).
+   * Restarts and retries are not first attempts. The task may have ended.
    */
   readonly attempt: Task | undefined;
 }
@@ -72,15 +72,15 @@ function keepFirst(a: Task, b: Task): number {
 
 /**
  * Whether the task is a replacement rather than a restart. Only restarts have `NotBefore`.
- * `RestartCount` cannot tell them apart, because a moved task inherits it from its predecessor.
+ * `RestartCount` cannot tell the two apart, because a moved task inherits its predecessor's count.
  */
 function isReplacement(task: Task): boolean {
   return task.Replaces !== undefined && task.NotBefore === undefined;
 }
 
 /**
- * Whether the slot has a replacement that does not run yet. Such a slot counts towards the update's
- * parallelism.
+ * Whether the slot has a replacement that is not running yet. Such a slot counts towards the
+ * update's parallelism.
  */
 export function isUnderWay({ fresh }: Stage): boolean {
   return fresh.some((task) =>
@@ -99,10 +99,10 @@ function isSecondTry(draft: Draft, task: Task): boolean {
 }
 
 /**
- * Whether a retry currently counts towards the update's parallelism. It starts to count when it is
- * started beside the old task, or when the old task is stopped for it. It stops counting once it
- * runs. Preparation is not counted, because an image that cannot be pulled would then block the
- * rollout.
+ * Whether a retry currently counts towards the update's parallelism. A retry counts from when it is
+ * told to start alongside the old task, or the old task is stopped to make way for it, until it is
+ * running. The time spent preparing does not count, because an image that cannot be pulled would
+ * then block the rollout.
  */
 function hasSecondTurn(draft: Draft, { fresh, stale }: Stage): boolean {
   return fresh.some((task) =>
@@ -128,7 +128,7 @@ export function attemptedAtMs({ attempt }: Stage): number {
   return isTerminal(attempt.Status.State) ? stateSinceMs(attempt) : 0;
 }
 
-/** Whether an outdated slot is left as it is: its replacement failed and may not be restarted. */
+/** Whether the rollout has given up on a slot: its replacement failed and may not be restarted. */
 function isGivenUp(draft: Draft, { slot, fresh, attempt }: Stage): boolean {
   const last = slot.tasks[0];
   return fresh.length === 0 && attempt !== undefined && last !== undefined &&
@@ -145,7 +145,7 @@ export function isAhead(draft: Draft, stage: Stage): boolean {
 export interface Pace {
   /** Slots that may be replaced at the same time; `Infinity` for all. */
   readonly parallelism: number;
-  /** The pause between one slot's replacement running and the next slot's turn, in milliseconds. */
+  /** Milliseconds to wait after a slot's replacement is running before updating the next slot. */
   readonly delayMs: number;
   readonly startFirst: boolean;
 }
@@ -182,7 +182,8 @@ export function advance(
     if (proceed(draft, stage, pace, placeOfSlot(stage)) && needsTurn) taken++;
   }
   const ahead = stages.filter((stage) => isAhead(draft, stage));
-  // Update slots that are not serving first, because they have nothing to lose. Retries come last.
+  // Slots without a running task go first, because updating them interrupts nothing. Retries go
+  // last.
   const serving = (stage: Stage) => stage.stale.some(({ Status }) => Status.State === "running");
   const rank = (stage: Stage) => isRetry(draft, stage) ? 2 : Number(serving(stage));
   ahead.sort((a, b) => rank(a) - rank(b));
@@ -196,7 +197,7 @@ export function advance(
   }
 }
 
-/** Whether the slot's last replacement ended by itself, so that the next one is a retry. */
+/** Whether the slot's last replacement ended on its own, which makes the next one a retry. */
 function isRetry(draft: Draft, { slot, attempt }: Stage): boolean {
   const last = slot.tasks[0];
   return attempt !== undefined && last !== undefined && isTerminal(last.Status.State) &&
@@ -239,7 +240,7 @@ function startsFirst(draft: Draft, { stale, outdated }: Stage, pace: Pace): bool
   return pace.startFirst || (!outdated && stale.some((task) => isRelocating(draft, task)));
 }
 
-/** Creates a task that starts at once, beside the serving one. */
+/** Creates a task that starts at once, alongside the old task that is still serving. */
 function createNow(draft: Draft, slot: SlotState, place: Place, fields: Partial<Task>): void {
   const task = createWaiting(draft, slot, place, fields);
   draft.raise(task, workingState(draft.service));
@@ -255,9 +256,9 @@ function preference(draft: Draft, old: Task): Partial<Task> {
 }
 
 /**
- * Handles a slot that has a new task: keeps one new task, and stops the old ones when the order
- * allows it. Returns true when a waiting task gets its turn: it starts, or the old tasks stop for
- * it.
+ * Handles a slot that has a new task: keeps one new task, and stops the old ones when the update
+ * order allows it. Returns true when a waiting task goes ahead: either it is started, or the old
+ * tasks are stopped to make way for it.
  */
 function proceed(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean {
   const { fresh, stale } = stage;
@@ -279,9 +280,9 @@ function proceed(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean 
 }
 
 /**
- * Handles a new task that does not fit beside the old task: replaces it with a waiting task, which
- * may reuse the old task's resources. This happens when the order changes to stop-first during an
- * update.
+ * Handles a new task for which there is no room while the old task runs: replaces the new task with
+ * a waiting task, which may reuse the old task's resources. This happens when the update order
+ * changes to stop-first during an update.
  */
 function waitInstead(draft: Draft, { slot, stale }: Stage, kept: Task, place: Place): void {
   if (!stale.some(({ Status }) => Status.State === "running")) return;
@@ -294,9 +295,9 @@ function findsNoRoom({ Status }: Task): boolean {
 }
 
 /**
- * Starts a waiting task while the old tasks still serve. The scheduler may have placed the waiting
- * task on the assumption that it inherits an old task's resources on the same node. In that case it
- * is replaced by a new task, which is scheduled where both fit.
+ * Starts a waiting task while the old tasks are still serving. The scheduler may have placed the
+ * waiting task on the assumption that it inherits an old task's resources on the same node. In that
+ * case the waiting task is replaced by a new task, which is scheduled without that assumption.
  */
 function startBeside(draft: Draft, { slot, stale }: Stage, kept: Task, place: Place): void {
   const shares = slot.tasks.some((task) =>
@@ -329,8 +330,8 @@ function isPrepared(task: Task): boolean {
 }
 
 /**
- * Whether the old tasks can stop before the new one is prepared: none of them runs, or one must
- * leave its node and the new task finds no room.
+ * Whether the old tasks can stop before the new one is prepared. They can if none of them is
+ * running, or if one must leave its node and no node has room for the new task.
  */
 function mayStopEarly({ stale, misplaced }: Stage, kept: Task): boolean {
   if (!stale.some(({ Status }) => Status.State === "running")) return true;

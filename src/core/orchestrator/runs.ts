@@ -11,7 +11,10 @@ export function iterationOf({ JobStatus }: Pick<Service, "JobStatus">): number {
   return JobStatus?.JobIteration.Index ?? 0;
 }
 
-/** The runs whose tasks should run: for a job without a schedule, always the current run. */
+/**
+ * The numbers of the open runs, whose tasks should be running. For a job without a schedule, this
+ * is always the current run.
+ */
 export function openIterations(service: Service): readonly number[] {
   if (!service.Schedule) return [iterationOf(service)];
   return service.Schedule.Runs.flatMap(({ State, Index }) =>

@@ -9,7 +9,7 @@ const TOLERANCE = 0.1;
 /** The minimum interval between writes of `Scaling` that change only its reason. */
 const REFRESH_MS = 60_000;
 
-/** One task's resource usage: in units of 10⁻⁹ CPUs, bytes, and requests per second. */
+/** One task's usage: CPU in units of 10⁻⁹ CPUs, memory in bytes, and requests per second. */
 export interface TaskUse {
   readonly cpus: number;
   readonly memory: number;
@@ -26,7 +26,7 @@ export interface Load {
   readonly problem?: string | undefined;
   /** Why the number of requests to the service is unknown; undefined if it is known. */
   readonly unrequested?: string | undefined;
-  /** Numbers of replicas that earlier decisions asked for, oldest first. */
+  /** The replica counts that earlier decisions asked for, oldest first. */
   readonly wishes: readonly Wish[];
   /** The most replicas that the nodes can run, up to the wanted number. */
   readonly capacity: (wanted: number) => number;
@@ -45,8 +45,8 @@ export interface ScaleDecision {
 
 /**
  * Decides how many replicas a service needs for its load, and explains the decision. Replicas are
- * added at once, and removed only when the load was lower for the whole cool-down. In both cases,
- * there is at most one change per cool-down.
+ * added at once, but removed only after the load has stayed low for a whole cool-down period. In
+ * both cases, there is at most one change per cool-down period.
  */
 export function decideScale(
   service: Service,
@@ -92,8 +92,8 @@ export function decideScale(
     if (isRollingOut(service)) {
       return decide(say("waiting", `${why}; an update is in progress`), wish);
     }
-    // Scale down only to the highest number that the load asked for during the cool-down, so that a
-    // short lull removes nothing.
+    // Scale down only to the highest replica count that was needed during the cool-down, so that a
+    // short lull removes no replicas.
     const seen = load.wishes.filter(({ atMs }) => atMs >= nowMs - scaling.cooldownMs);
     const highest = Math.max(allowed, ...seen.map(({ replicas }) => replicas));
     const lasted = load.wishes.some(({ atMs }) => atMs <= nowMs - scaling.cooldownMs);

@@ -30,7 +30,10 @@ function service(Replicas: number, more: Partial<Service> = {}, labels = {}): Se
   };
 }
 
-/** Decides for tasks that use these shares of a CPU. Returns the replicas, state and reason. */
+/**
+ * Makes a scaling decision for tasks that use these fractions of a CPU. Returns the replica count,
+ * state and reason.
+ */
 function decide(of: Service, shares: readonly number[], load: Partial<Load> = {}, nowMs = NOW) {
   const uses = shares.map((share) => ({ cpus: share * 1e9, memory: 0, requests: 0 }));
   const decision = decideScale(of, scalingOf(of.Spec)!, {

@@ -13,17 +13,18 @@ import { restartedOnSchedule } from "./scheduled_restart.ts";
 /** Missed runs are counted up to this number. */
 const MAX_MISSED = 1_000;
 /**
- * A run that starts this soon after its due time is not late: the leader needs a moment to decide.
+ * A run that starts within this time after it is due does not count as late, because the leader
+ * needs a moment to decide.
  */
 const PUNCTUAL_MS = 5_000;
-/** The most open runs per job. A limit is needed because runs are stored in the service object. */
+/** Maximum unfinished runs per job. The limit exists because runs are stored in the service. */
 const MAX_OPEN = 50;
 
 /**
- * Starts the due run of a scheduled service, and notes runs that were missed or skipped.
+ * Starts the due run of a scheduled service, and records runs that were missed or skipped.
  *
- * `After` in the stored status is the last due time that was handled. It is stored in one change
- * with the run for that time, or with the note that there was none. So each due time is handled
+ * `After` in the stored status is the last due time that was handled. It is written atomically with
+ * the run for that time, or with the record that no run started. So each due time is handled
  * exactly once, even when the leader changes.
  */
 export function keepSchedule(draft: Draft): void {
@@ -43,8 +44,8 @@ export function keepSchedule(draft: Draft): void {
 }
 
 /**
- * Removes the status after its schedule was removed. A job keeps the record of its runs: without
- * it, the job would run at once, as a new job does.
+ * Removes a service's schedule status after the schedule was removed. A job keeps the record of its
+ * runs: without that record, the job would look new and run at once.
  */
 function forget(draft: Draft): void {
   const { Schedule: status, ...rest } = draft.service;
@@ -58,8 +59,8 @@ function forget(draft: Draft): void {
 }
 
 /**
- * The schedule that fleet itself must run. If swarm-cronjob is deployed in the cluster, schedules
- * in its labels are left to it.
+ * The schedule that fleet itself must run. If swarm-cronjob is deployed in the cluster, fleet
+ * ignores schedules defined by swarm-cronjob labels, because swarm-cronjob runs those.
  */
 function ownSchedule(view: View, service: Service): Schedule | undefined {
   const schedule = workingSchedule(service.Spec);
@@ -75,13 +76,13 @@ function hasSwarmCronjob(view: View): boolean {
 }
 
 /**
- * The stored status, or a new one if the schedule is new. A new status begins at the service's last
- * change, so that no run is lost if the leader only gets to the service later.
+ * The stored status, or a new one if the schedule is new. A new status counts due times from the
+ * service's last change, so that no run is lost if the leader processes the service late.
  */
 function statusOf(draft: Draft, schedule: Schedule): ScheduleStatus {
   const { Schedule: stored, UpdatedAt, Spec } = draft.service;
-  // swarm-cronjob may have run the schedule since the service's last change, so fleet counts from
-  // now.
+  // swarm-cronjob may have run the schedule since the service's last change, so for a schedule in
+  // swarm-cronjob labels, count due times from now.
   const from = isCronjob(Spec) ? timeText(draft.nowMs) : UpdatedAt;
   const status = stored?.Rule === schedule.text
     ? stored
@@ -113,7 +114,7 @@ function withUnplannedRun(
 
 /**
  * The latest due time after `afterMs` that is not in the future. Uses a binary search, because a
- * cluster that was off for a month may have missed a run each second.
+ * cluster that was down for a month may have missed one run per second.
  */
 function latestDue({ rule }: Schedule, afterMs: number, nowMs: number): number | undefined {
   const isDue = (ms: number) => (rule.next(ms) ?? Infinity) <= nowMs;
