@@ -11,9 +11,9 @@ import { isLive, nodeKey, slotKey, slotsOf } from "./slots.ts";
 import type { Slot } from "./slots.ts";
 
 /**
- * Starts a run of a service that is not a job: all of its tasks are replaced, as after a forced
- * update. `index` is the new spec version. An existing rollback target stays, because a rollback to
- * the same spec would not help.
+ * Starts a scheduled run of a service that is not a job. All of its tasks are replaced, as in a
+ * forced update. The returned `index` is the new spec version. An existing `PreviousSpec` is kept:
+ * the restart reuses the current spec, so that spec would be useless as a rollback target.
  */
 export function restartedOnSchedule(
   service: Service,
@@ -53,8 +53,8 @@ export function isScheduledRestart({ Schedule, SpecVersion }: Service): boolean 
 }
 
 /**
- * Records the result of a scheduled restart. If the service's tasks are meant to run for ever, the
- * run is complete once the new tasks run. Otherwise the new tasks have to end first.
+ * Records the result of a scheduled restart. For a long-running service, the run is complete once
+ * the new tasks are running. For other services, the run ends when the new tasks have exited.
  */
 export function judgeRestart(draft: Draft): void {
   const { service } = draft;
@@ -97,10 +97,10 @@ export function lastBeforeRestart(service: Service, tasks: readonly Task[]): Tas
 }
 
 /**
- * Whether this run had to stop running tasks, which shows that the service is long-running. (With
- * the overlap policy "skip", a run is skipped while tasks that exit on their own are still
- * running.) Such a run is complete as soon as its new tasks are running. Waiting for them to exit
- * would block all later runs.
+ * Whether this run had to stop running tasks, which shows that the service is long-running. Such a
+ * run is complete as soon as its new tasks are running, because waiting for them to exit would
+ * block all later runs. This only applies to the overlap policy "skip", which never interrupts
+ * tasks that exit on their own: the run is skipped instead.
  *
  * Always false for the restart condition "none": those tasks are expected to exit, so the run waits
  * for them. Only the first run after the service's creation can stop such a task.

@@ -9,7 +9,7 @@ export interface Slot {
   /** Slot number, or node id for global services. */
   readonly key: string;
   readonly tasks: readonly Task[];
-  /** Tasks of a job's older iterations, which only matter while they stop. */
+  /** Tasks from a job's earlier iterations. They only matter until they have stopped. */
   readonly older?: readonly Task[];
 }
 
@@ -28,7 +28,7 @@ export function isLive(task: Task): boolean {
   return isWanted(task) && !isTerminal(task.Status.State);
 }
 
-/** Whether the task is no longer wanted, but its node may still run it. */
+/** Whether the task is no longer wanted but may still be running on its node. */
 export function isStopping(view: View, task: Task): boolean {
   return !isWanted(task) && isOnNode(task.Status.State) &&
     !isGone(view.get("node", task.NodeID ?? ""));
@@ -55,13 +55,13 @@ export function slotsOf(tasks: Iterable<Task>, keyOf: (task: Task) => string): S
     key,
     tasks: held.length === 1 ? held : held.sort(newestFirst),
   }));
-  // Tasks usually come from the store in this order. The check is one pass over up to 50,000 keys,
-  // and saves the sort.
+  // Tasks usually come from the store already sorted by key. Checking the order takes one pass over
+  // up to 50,000 keys and avoids the sort.
   const inOrder = slots.every(({ key }, i) => i === 0 || compareKeys(slots[i - 1]!.key, key) <= 0);
   return inOrder ? slots : slots.sort((a, b) => compareKeys(a.key, b.key));
 }
 
-/** Compares times as text, which works because they all have the same format. */
+/** Compares timestamps as strings, which works because they all have the same format. */
 function newestFirst(a: Task, b: Task): number {
   if (a.CreatedAt !== b.CreatedAt) return a.CreatedAt < b.CreatedAt ? 1 : -1;
   return b.Version.Index - a.Version.Index || (a.ID < b.ID ? 1 : -1);

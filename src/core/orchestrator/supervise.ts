@@ -40,15 +40,14 @@ export function isInUse(state: SlotState): boolean {
   return state.live.length > 0 || state.idle !== undefined;
 }
 
-/** The desired state of a task that is meant to do its work. */
+/** The desired state of an active task: "complete" for jobs, "running" for other services. */
 export function workingState(service: Service): TaskState {
   return isJobMode(modeOf(service.Spec)) ? "complete" : "running";
 }
 
 /**
- * The restart supervisor of one slot. It marks tasks that ended or lost their node for shutdown,
- * creates one successor for them if the policy allows it, and starts a waiting task when its time
- * has come.
+ * The restart supervisor of one slot. Shuts down tasks that have ended or lost their node, creates
+ * a single successor if the restart policy allows it, and starts a waiting task once it is due.
  */
 export function superviseSlot(
   draft: Draft,
@@ -63,8 +62,8 @@ export function superviseSlot(
     readonly isLost?: (task: Task) => boolean;
   },
 ): SlotState {
-  // Defer this slot to the next pass. Report it as occupied, so that nothing else is planned for
-  // it.
+  // The draft has no room for more changes, so defer this slot to the next pass. Report the slot as
+  // occupied, so that nothing else is planned for it.
   if (draft.isFull) return { key: slot.key, tasks: slot.tasks, live: [], idle: "until restart" };
   const { view } = draft.situation;
   const isLost = options.isLost ??
@@ -93,9 +92,9 @@ export function superviseSlot(
 }
 
 /**
- * Whether the successor must wait because the last task failed before its `NotBefore` time. The
- * wait lasts until that time. Without it, a task that cannot be prepared would be recreated in a
- * tight loop.
+ * Whether the last task failed before its `NotBefore` time, in which case its successor must wait
+ * until that time. Without this delay, a task that cannot be prepared would be recreated in a tight
+ * loop.
  */
 function restsUntilDue(draft: Draft, last: Task): boolean {
   const dueMs = timeMs(last.NotBefore);
@@ -106,7 +105,7 @@ function restsUntilDue(draft: Draft, last: Task): boolean {
 }
 
 /**
- * Whether a rollout is replacing the task because of its old spec. The task's failures then say
+ * Whether the task has an outdated spec and a rollout is in progress. Failures of such a task say
  * nothing about the new spec.
  */
 function isSuperseded(draft: Draft, task: Task): boolean {
@@ -148,9 +147,9 @@ export function createWaiting(
 }
 
 /**
- * Starts the slot's waiting task once its delay is over and the slot's old tasks have stopped, or
- * have missed their stop deadline. While another task of the slot serves, the rollout decides when
- * the waiting task starts.
+ * Starts the slot's waiting task once its delay is over and the slot's old tasks have stopped or
+ * missed their stop deadline. If the slot still has an active task, the rollout decides instead
+ * when the waiting task starts.
  */
 function letGo(draft: Draft, slot: Slot, live: Task[]): void {
   if (live.length === 0 || live.some((task) => task.DesiredState !== "ready")) return;
@@ -161,7 +160,9 @@ function letGo(draft: Draft, slot: Slot, live: Task[]): void {
   else draft.wakeAt(atMs);
 }
 
-/** Until when the slot's next task waits for tasks that are stopping; 0 when there are none. */
+/**
+ * The deadline until which the slot's next task waits for stopping tasks; 0 if no task is stopping.
+ */
 function stoppedByMs(draft: Draft, slot: Slot): number {
   const stopping = occupantsOf(slot).map((task) => draft.current(task))
     .filter((task) => isStopping(draft.situation.view, task));
@@ -172,7 +173,7 @@ function stoppedByMs(draft: Draft, slot: Slot): number {
 function endedForGood(service: Service, slot: Slot): boolean {
   const newest = slot.tasks[0];
   if (!newest || newest.DesiredState === "remove") return false;
-  // A rollback gives every slot one new task, even if its last task ended for good.
+  // A rollback gives every slot one new task, even if the restart policy allows no more restarts.
   if (service.UpdateStatus?.State === "rollback_started" && !isOfVersion(service, newest)) {
     return false;
   }

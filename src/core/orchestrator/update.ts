@@ -22,15 +22,15 @@ import { isScheduledRestart } from "./scheduled_restart.ts";
 type Config = Required<UpdateConfig>;
 
 /**
- * The monitoring period must outlast the update delay, or a failure between two slots would be
- * missed. A period that is too short is extended to the delay plus this margin.
+ * The monitoring period must be longer than the update delay, or a failure during the pause between
+ * two slots would be missed. A shorter period is extended to the delay plus this margin.
  */
 const MONITOR_BEYOND_DELAY_MS = 1_000;
 
 /**
- * Rolls a changed spec out to the slots in use, and moves tasks that must leave their nodes, both
- * at the pace of the update settings. All state is in the tasks and in UpdateStatus, so that a new
- * leader can continue.
+ * Rolls out a changed spec to the slots in use, and moves tasks that must leave their nodes. Both
+ * follow the parallelism and delay of the update config. All state is stored in the tasks and in
+ * UpdateStatus, so that a new leader can continue the update.
  */
 export function planUpdate(
   draft: Draft,
@@ -67,7 +67,7 @@ export function planUpdate(
   if (active && !draft.isFull) maybeComplete(draft, stages, config);
 }
 
-/** Whether the slot still has to replace a task with an old spec. */
+/** Whether the slot has an outdated task that still needs to be replaced. */
 function isOpen(draft: Draft, stage: Stage): boolean {
   return stage.outdated && (stage.fresh.length > 0 || isAhead(draft, stage));
 }
@@ -86,8 +86,9 @@ function monitorMs(config: Config): number {
 }
 
 /**
- * Keeps one task in a slot while the update is paused: the new task if it runs, otherwise the old
- * task if that runs. There can be two new tasks after a node was drained and became active again.
+ * Reduces a slot to one task while the update is paused. Keeps the new task if it is running,
+ * otherwise the old task if it is running. A slot can have two new tasks after a node was drained
+ * and became active again; the extra task is shut down.
  */
 function withdraw(draft: Draft, { stale, fresh, misplaced }: Stage): void {
   if (misplaced) return;
@@ -114,8 +115,8 @@ function failedTask(draft: Draft, stages: readonly Stage[], config: Config): Tas
 }
 
 /**
- * Whether a task failed before it ran, or less than `withinMs` after it began to run. Completion
- * counts as a failure if the restart policy restarts completed tasks.
+ * Whether a task failed before it started running, or less than `withinMs` afterwards. A successful
+ * exit also counts as a failure if the restart condition is "any".
  */
 function isFailure(service: Service, task: Task, withinMs: number): boolean {
   const { State } = task.Status;
@@ -126,8 +127,8 @@ function isFailure(service: Service, task: Task, withinMs: number): boolean {
 }
 
 /**
- * Whether the task is the rollout's first try in its slot. The reaper keeps these tasks during a
- * rollout, because their failures count towards the update's failure limit.
+ * Whether the task is the rollout's first attempt in its slot. The reaper keeps these tasks during
+ * a rollout, because their failures count towards the update's failure limit.
  */
 export function countsAsFailure(service: Service, task: Task): boolean {
   return isRollingOut(service) && task.Replaces !== undefined && !task.RestartCount &&
@@ -167,7 +168,8 @@ function rollBack(draft: Draft, spec: Service["Spec"], message: string): void {
   draft.changeService({
     ...rest,
     Spec: keepScaled(spec, rest.Spec),
-    // A new version, so that the rollback's failures do not mix with older ones of the same spec.
+    // Use a new version, so that failures during the rollback are counted separately from earlier
+    // failures of the same spec.
     SpecVersion: { Index: Math.max(rest.SpecVersion?.Index ?? 0, previous?.Index ?? 0) + 1 },
     Endpoint: {
       ...rest.Endpoint,

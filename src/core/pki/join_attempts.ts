@@ -1,11 +1,13 @@
-/** Credit that a source starts with, and credit that it regains per second. */
+/**
+ * Token bucket of each source address: its initial credit, and the credit it regains per second.
+ */
 const CAPACITY = 3_200;
 const REFILL_PER_SECOND = 5;
-/** An admitted node costs little: a whole rack behind one address may join at once. */
+/** A successful join is cheap, because a whole rack behind one address may join at once. */
 const COST_ADMITTED = 1;
 /**
- * A refused attempt is expensive: a source can try a burst of 64 wrong tokens (its connection
- * limit), then one every ten seconds.
+ * A refused attempt is expensive: a source can try 64 wrong tokens in a burst (64 is also its
+ * connection limit), and then one every ten seconds.
  */
 const COST_REFUSED = 50;
 /** The maximum number of tracked sources. A source with full credit need not be remembered. */
@@ -15,19 +17,19 @@ interface Account {
   credit: number;
   /** When `credit` was last updated, in monotonic milliseconds. */
   atMs: number;
-  /** Whether the source was refused for lack of credit since it last had enough. */
+  /** Whether the source's latest attempt was already refused for lack of credit. */
   warned: boolean;
 }
 
 export type Verdict =
   | { readonly allowed: true }
-  /** `first` marks the first refusal in a series, which is worth a log line. */
+  /** `first` marks the first of consecutive refusals, so that the caller logs only once. */
   | { readonly allowed: false; readonly waitMs: number; readonly first: boolean };
 
 /**
- * Limits how often one source may try to join. Each attempt is charged as a refusal before it is
- * checked, so that parallel attempts cannot spend the same credit. An admitted node gets the
- * difference back.
+ * Rate-limits join attempts per source address. Each attempt is charged the cost of a refusal up
+ * front, so that parallel attempts cannot spend the same credit. If the node is admitted, the
+ * difference is refunded.
  */
 export class JoinAttempts {
   /** Least recently used first. */
@@ -85,8 +87,8 @@ function creditOf({ credit, atMs }: Account, nowMs: number): number {
 }
 
 /**
- * The source that an address belongs to. A machine has one IPv4 address, but a whole /64 of IPv6
- * addresses.
+ * The rate-limiting key for an address: an IPv4 address itself, or the /64 prefix of an IPv6
+ * address, because one machine can use a whole /64.
  */
 export function sourceOf(address: string): string {
   const mapped = /^(?:::ffff:)?(\d{1,3}(?:\.\d{1,3}){3})$/i.exec(address)?.[1];

@@ -1,7 +1,7 @@
 import type { Cluster, StoredNetworkKey } from "../../model/cluster.ts";
 import { timeText } from "../../model/meta.ts";
 
-/** Age of the newest key at which the next rotation is due, as in Swarm. */
+/** The next rotation is due when the newest key reaches this age, as in Swarm. */
 export const ROTATE_EVERY_MS = 12 * 3600_000;
 /**
  * A manual rotation must wait this long after the last rotation, so that every node has received
@@ -36,8 +36,8 @@ export function rotateNetworkKeys(
 }
 
 /**
- * When the next rotation is due, in milliseconds since 1970. Keys from the far future are replaced
- * at once: the clock of the leader that made them was wrong.
+ * When the next rotation is due, in milliseconds since 1970. Keys dated far in the future are
+ * replaced at once, because the leader that created them had a wrong clock.
  */
 export function nextRotationMs(
   { NetworkKeys = [] }: Pick<Cluster, "NetworkKeys">,

@@ -1,7 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import type { Role } from "../../model/node.ts";
 
-/** The root's common name, and one of the names under which managers answer. */
+/** The root CA's common name. It is also one of the DNS names in a manager's certificate. */
 export const CA_NAME = "swarm-ca";
 
 /** 90 days, as in Docker Swarm. */
@@ -18,8 +18,8 @@ export const BACKDATE_MS = 3_600_000;
 const UNITS = { manager: "swarm-manager", worker: "swarm-worker" } as const;
 
 /**
- * Ids become names in certificates, logs and look-ups, so they must not contain a path or a line
- * break.
+ * Ids are used as names in certificates, logs and lookups, so they must not contain path separators
+ * or line breaks.
  */
 const ID = /^[0-9A-Za-z_-]{1,64}$/;
 
@@ -54,9 +54,9 @@ export function roleOfUnit(unit: string | undefined): Role | undefined {
 }
 
 /**
- * The content of a node's certificate, by SwarmKit's rules: CN is the node, OU its role, O the
- * cluster. A validity below {@link MIN_VALIDITY_MS} becomes the default, and no certificate
- * outlives the CA that signs it.
+ * The content of a node's certificate, following SwarmKit: CN is the node id, OU the role, and O
+ * the cluster id. A validity below {@link MIN_VALIDITY_MS} is replaced by the default. No
+ * certificate outlives the CA that signs it.
  * @throws FleetError invalid for a malformed id, or when the CA has expired
  */
 export function nodeCertificatePolicy(options: {

@@ -10,13 +10,14 @@ const LAST_RETRY_MS = 3_600_000;
 const MAX_DOUBLINGS = 12;
 
 const DAY_MS = 24 * 3_600_000;
-/** Once a renewal is overdue, a warning is due when this many days are left. */
+/** If a renewal is overdue, a warning is issued at each of these numbers of days before expiry. */
 const WARNING_DAYS = [30, 7, 1] as const;
 
 /**
  * How long after its certificate has expired a node can still renew it, provided the cluster knows
- * the node's key. This lets a machine that was off for weeks rejoin by itself. It adds no risk if a
- * key is stolen, because the thief could have renewed the certificate before it expired anyway.
+ * the node's key. This lets a machine that was off for weeks rejoin by itself. The grace period
+ * adds no risk if a key is stolen: the thief could have renewed the certificate before expiry
+ * anyway.
  */
 export const RENEWAL_GRACE_MS = 90 * DAY_MS;
 
@@ -48,8 +49,8 @@ export function daysLeft(notAfterMs: number, nowMs: number): number {
 }
 
 /**
- * The threshold of {@link WARNING_DAYS} that was crossed last, or undefined. The caller keeps the
- * value and warns when it changes.
+ * The most recently crossed threshold in {@link WARNING_DAYS}, or undefined. The caller remembers
+ * the result and warns whenever it changes.
  *
  * There is no warning until the renewal window has passed, because until then nothing is wrong.
  */

@@ -7,7 +7,7 @@ import type { RootTools } from "./roots.ts";
 
 type CAConfig = NonNullable<ClusterSpec["CAConfig"]>;
 
-/** The change of the root that a spec asks for, by SwarmKit's rules. */
+/** The root CA change that a cluster spec requests, following SwarmKit's rules. */
 export type RootChange =
   | { readonly kind: "keep" }
   /**
@@ -18,9 +18,9 @@ export type RootChange =
   | { readonly kind: "take"; readonly certPem: string; readonly keyPem?: string };
 
 /**
- * Finds the change of the root that a spec asks for. A higher ForceRotate asks for a new root, and
- * a SigningCACert asks for that certificate as the root. Any other spec leaves the root unchanged,
- * because clients resend the whole spec to change unrelated settings.
+ * Determines which root CA change a spec requests. A higher ForceRotate requests a newly generated
+ * root, and a SigningCACert requests that certificate as the root. Any other spec leaves the root
+ * unchanged, because clients resend the whole spec to change unrelated settings.
  * @throws FleetError invalid
  */
 export function askedRootChange(root: RootCA, config: CAConfig): RootChange {
@@ -52,8 +52,8 @@ export function askedRootChange(root: RootCA, config: CAConfig): RootChange {
 }
 
 /**
- * A new root with its cross-signed certificate, made before the transaction because an external CA
- * signs it.
+ * A new root with its cross-signed certificate. It is prepared before the transaction, because
+ * cross-signing needs a call to an external CA.
  */
 export interface PreparedRoot {
   readonly certPem: string;
@@ -70,7 +70,7 @@ export function needsExternalCrossSignature(root: RootCA, change: RootChange): b
 }
 
 /**
- * The trust root after the change that a spec asks for. The join tokens stay as they are until a
+ * Returns the root CA after applying the requested change. The join tokens do not change until the
  * rotation ends.
  * @throws FleetError invalid, naming what is missing
  */

@@ -9,7 +9,7 @@ const pem = (name: string) =>
   `-----BEGIN CERTIFICATE-----\n${name}AAA\n-----END CERTIFICATE-----\n`;
 const nameIn = (text: string) => /\n(\w)AAA/.exec(text)![1]!;
 
-/** Roots are letters: the certificate of `b` has the key `key-b`. */
+/** Fake root tools. Each root is named by a letter, and root `b` has the key `key-b`. */
 function tools(): RootTools {
   let next = "n";
   return {

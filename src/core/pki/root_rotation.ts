@@ -6,18 +6,18 @@ import type { Change, View } from "../../model/view.ts";
 import { formatJoinToken } from "./join_token.ts";
 import { signingRoot } from "./roots.ts";
 
-/** The most nodes that renew their certificates at the same time, as in SwarmKit. */
+/** Maximum number of nodes that renew their certificates at the same time, as in SwarmKit. */
 export const RENEWALS_AT_ONCE = 30;
 /**
  * The leader asks a node to renew again if it does not report its new certificate within this time.
  */
 const REPORT_TIMEOUT_MS = 10_000;
 
-/** A node's progress towards the wanted root. */
+/** A node's progress in switching to a certificate from the target root CA. */
 export type NodeRootState =
   /**
-   * The node reports a certificate from the wanted root, and has not been issued another root's
-   * since.
+   * The node reports a certificate from the target root, and no other root has issued it a
+   * certificate since.
    */
   | "done"
   /** The node was asked to renew, or has not reported its new certificate yet. */
@@ -56,7 +56,7 @@ function reportDue(node: Node): number {
 
 export interface RotationTools {
   caDigest(caPem: string): string;
-  /** The issuer in certificates that this root signs. */
+  /** The issuer that appears in certificates signed by this root. */
   issuerOf(caPem: string): Issuer;
   randomBytes(n: number): Uint8Array;
 }
@@ -84,8 +84,8 @@ export function rotateRoot(
     const state = nodeRootState(node, wanted, nowMs);
     // A node that left gets the new root when it joins again.
     if (state === "done" || hasLeft(node)) continue;
-    // Without a rotation, a node that has not reported its certificate yet need not renew: its
-    // first session will report the certificate.
+    // Outside a rotation, do not ask a node to renew just because its certificate is still unknown.
+    // The node reports the certificate in its first session.
     if (!cluster.RootCA.Rotation && node.Description?.TLSInfo === undefined) continue;
     open++;
     if (state === "waiting") waiting.push(node);
@@ -117,8 +117,8 @@ function noted(cluster: Cluster, tools: RotationTools): Change {
 }
 
 /**
- * Ends the rotation: the new root replaces the old one. The join tokens are new, because they
- * contain the root's digest.
+ * Ends the rotation: the new root replaces the old one. The join tokens are regenerated, because
+ * they contain the root's digest.
  */
 function finished(cluster: Cluster, tools: RotationTools): Change {
   const { Rotation, CAKey: _oldKey, Issuer: _oldIssuer, ...rest } = cluster.RootCA;

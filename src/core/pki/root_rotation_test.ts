@@ -52,7 +52,7 @@ function node(ID: string, more: Partial<Node> & { told?: typeof A } = {}): Node 
   };
 }
 
-/** A cluster with nodes. `step` makes one step of the rotation and applies its changes. */
+/** A cluster with nodes. `step` runs one step of the rotation and applies its changes. */
 function world(rotating: boolean, nodes: readonly Node[]) {
   let current = cluster(rotating);
   const byId = new Map(nodes.map((each) => [each.ID, each]));
@@ -129,7 +129,8 @@ Deno.test("a rotation does not wait for a node that left, but for one that is on
     assert.equal(here.cluster().RootCA.CACert, "a");
   };
   waitsFor({ Status: { State: "ready" } });
-  // After a recovery from one manager's data, a worker returns with its old certificate.
+  // After the cluster is recovered from one manager's data, a worker can return with its old
+  // certificate.
   waitsFor({ Status: { State: "down" }, MayReturn: true });
 });
 

@@ -8,18 +8,18 @@ import { normalizePem } from "./pem_text.ts";
 export interface RootTools {
   createRootCa(nowMs: number): { certPem: string; keyPem: string };
   /**
-   * Checks a root that a user provides.
-   * @throws FleetError invalid, naming the rule that it breaks
+   * Validates a user-provided root certificate.
+   * @throws FleetError invalid, naming the rule that the certificate violates
    */
   checkRootCa(certPem: string, keyPem: string | undefined, nowMs: number): RootFacts;
   /** Returns a certificate with the new root's subject and key, signed by the old root. */
   crossSign(options: { newRootPem: string; oldRootPem: string; oldKeyPem: string }): string;
   /**
-   * Checks a domain's certificate that a user provides, with its key.
+   * Validates a user-provided certificate and key for a domain.
    * @throws FleetError invalid
    */
   checkHostChain(chain: string, key: string, host: string): { readonly untilMs: number };
-  /** The digest of the root that join tokens contain. */
+  /** The root certificate's digest, as it appears in join tokens. */
   caDigest(caPem: string): string;
 }
 
@@ -39,14 +39,14 @@ export interface SigningRoot {
   /** Undefined when only an external CA has the key. */
   readonly keyPem: string | undefined;
   /**
-   * The new root signed by the old one, during a rotation. It is sent with every certificate, for
-   * nodes that only trust the old root.
+   * During a rotation: the new root, cross-signed by the old root. It is sent with every
+   * certificate, so that nodes that only trust the old root can verify the certificate.
    */
   readonly chainPem: string | undefined;
   readonly issuer: Issuer | undefined;
 }
 
-/** The root that signs now; during a rotation, that is already the new one. */
+/** The root that signs new certificates. During a rotation, this is the new root. */
 export function signingRoot({ CACert, CAKey, Issuer, Rotation }: RootCA): SigningRoot {
   return Rotation
     ? {
@@ -64,8 +64,8 @@ export function trustBundle({ CACert, Rotation }: RootCA): string {
 }
 
 /**
- * The external CAs that sign for `rootPem`. An external CA without a certificate of its own signs
- * for the current root.
+ * The external CAs that sign for `rootPem`. An external CA configured without `CACert` signs for
+ * the current root.
  */
 export function externalCasFor<T extends { readonly CACert?: string }>(
   externals: readonly T[] | undefined,

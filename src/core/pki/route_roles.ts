@@ -1,4 +1,4 @@
-/** The peer of a connection on port 2377, according to its certificate. */
+/** The role of a peer on port 2377, according to its certificate. */
 type Caller = "anonymous" | "worker" | "manager";
 
 /**
@@ -10,12 +10,12 @@ const NODES: readonly Caller[] = ["worker", "manager"];
 const MANAGERS: readonly Caller[] = ["manager"];
 
 /**
- * Every route of port 2377, with the peers that may call it. A route that is missing here does not
- * exist; a test compares this table with the routes that a manager registers.
+ * Every route on port 2377, with the roles that may call it. The table is complete: a test compares
+ * it with the routes that a manager registers.
  *
- * A route that acts for a node takes the id from the peer's certificate, not from the call. There
- * are two exceptions: a caller of `ca.renew` proves that it holds the node's key, and a manager
- * passes on a node's request by `ca.issueFor`.
+ * A route that acts on behalf of a node takes the node id from the peer's certificate, not from the
+ * request. There are two exceptions: a caller of `ca.renew` proves that it holds the node's key,
+ * and a manager forwards a node's request through `ca.issueFor`.
  */
 export const ROUTE_ROLES = {
   "accounts.find": NODES,

@@ -8,10 +8,7 @@ export function formatUnlockKey(key: Uint8Array): string {
   return PREFIX + btoa(String.fromCharCode(...key)).replace(/=+$/, "");
 }
 
-/**
- * @throws FleetError invalid. The message omits the text, which may be a real key with a typing
- * error.
- */
+/** @throws FleetError invalid. The message omits the input, which may be a real key with a typo. */
 export function parseUnlockKey(text: string): Uint8Array {
   const body = text.trim();
   // 32 bytes are 43 characters of unpadded base64.

@@ -1,11 +1,12 @@
-/** Where relative paths and `~` start. Both are absolute, without a slash at the end. */
+/** Base folders for relative paths and for `~`. Both are absolute, without a trailing slash. */
 export interface Places {
   readonly folder: string;
   readonly home: string;
 }
 
 /**
- * Resolves `path` from the file's folder, without `.` and `..`. Windows paths (`.\data`) work, too.
+ * Resolves `path` against the compose file's folder, and normalizes `.` and `..` segments. Also
+ * accepts Windows paths such as `.\data`.
  */
 export function absolutePath(path: string, { folder, home }: Places): string {
   const given = withSlashes(path);
@@ -18,7 +19,7 @@ export function folderOf(path: string): string {
   return at <= 0 ? "/" : path.slice(0, at);
 }
 
-/** `C:/…`, which only clients on Windows have. */
+/** Matches a drive prefix such as `C:/`, which only occurs on Windows clients. */
 export const DRIVE = /^[a-zA-Z]:\//;
 
 /**

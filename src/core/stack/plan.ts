@@ -17,14 +17,14 @@ export interface ObservedService {
   readonly tasks: number;
 }
 
-/** The cluster's objects that concern the stack. */
+/** The objects in the cluster that are relevant to the stack. */
 export interface ObservedStack {
   readonly services: readonly ObservedService[];
   /** Names of all cluster networks. */
   readonly networks: ReadonlySet<string>;
   /** Names of all networks by id, because specs in the cluster refer to ids. */
   readonly networkNames: ReadonlyMap<string, string>;
-  /** The step for each secret and config, by `secret NAME` or `config NAME`. */
+  /** The planned action for each secret and config, keyed by `secret NAME` or `config NAME`. */
   readonly files: ReadonlyMap<string, FileStep>;
   /**
    * Ids of the current secrets and configs, by `secret NAME` or `config NAME`. After a rollback, a
@@ -47,8 +47,8 @@ export interface ServicePlan {
   /** Whether the registry is asked for the image's digest. */
   readonly resolveImage: boolean;
   /**
-   * Fallback for when no registry answers: the new spec, but with the currently running image.
-   * Undefined if the file names another image.
+   * Fallback if the registry does not answer: the new spec, but with the currently running image.
+   * Undefined if the file specifies a different image.
    */
   readonly asItRuns?: ServiceSpec;
 }
@@ -93,8 +93,8 @@ export function planStack(
 }
 
 /**
- * Why --prune may not remove the services in `gone`; undefined if it may. A file without services
- * is more often a mistake than a wish to remove the whole stack.
+ * Why --prune must not remove the services in `gone`; undefined if pruning is allowed. A file
+ * without services is more likely a mistake than a request to remove the whole stack.
  */
 export function pruneProblem(stack: string, { services, gone }: StackPlan): string | undefined {
   if (services.length > 0 || gone.length === 0) return undefined;
@@ -118,7 +118,7 @@ function planService(
       resolveImage: resolveImage !== "never",
     };
   }
-  // An image that was changed by hand is no longer the file's, whatever the label says.
+  // The label alone is not enough: after a manual image change, it still names the file's image.
   const sameImage = current.Spec.Labels?.[IMAGE_LABEL] === wanted.Labels?.[IMAGE_LABEL] &&
     runsLabelledImage(current.Spec);
   const keepImage = sameImage && resolveImage !== "always";
@@ -135,7 +135,7 @@ function planService(
 }
 
 /**
- * Completes the plan after the registry was asked. If the registry has answered, `spec` has the
+ * Completes the plan after the registry lookup. If the lookup succeeded, `spec` contains the
  * image's digest. Otherwise, the running image is kept unless the file changed it, so that a
  * registry outage does not replace any tasks.
  */
@@ -165,9 +165,9 @@ function compared(plan: ServicePlan, observed: ObservedStack): ServicePlan {
 }
 
 /**
- * The running spec for the comparison with `next`. If swarm-cronjob's labels schedule the service,
- * the number of replicas is that of `next`: the current number comes from the last run, not from a
- * user.
+ * The running spec, adjusted for comparison with `next`. For a service scheduled by swarm-cronjob
+ * labels, the replica count is taken from `next`, so that it is not reported as a change: the
+ * current count was set by the last run, not by a user.
  */
 const betweenRuns = (current: ServiceSpec, next: ServiceSpec): ServiceSpec =>
   isCronjob(current) && isCronjob(next) && current.Mode?.Replicated && next.Mode?.Replicated
@@ -198,8 +198,8 @@ function continued(file: ServiceSpec, current: ServiceSpec, keepImage: boolean):
 }
 
 /**
- * The spec with networks by name, and with secrets and configs by name and version instead of by
- * id.
+ * Returns the spec with ids replaced: networks are identified by name, and secrets and configs by
+ * name and version.
  */
 function byName(spec: ServiceSpec, { networkNames, fileIds }: ObservedStack): ServiceSpec {
   const versioned = (kind: string, name = "", id = "") => {

@@ -2,8 +2,8 @@ import type { FieldChange } from "./differences.ts";
 import type { ServicePlan, StackPlan } from "./plan.ts";
 
 /**
- * Describes a deployment: a line for each service, for each other object that changes, and for each
- * field that differs.
+ * Describes a deployment plan, with one line per service, per other changed object, and per changed
+ * field.
  */
 export function planLines(plan: StackPlan, prune: boolean): string[] {
   const lines: string[] = [];

@@ -9,9 +9,9 @@ interface Planned {
 }
 
 /**
- * Sorts services so that a published port or a domain can move from one to another: the service
- * that gives it up comes before the one that takes it. All others keep their order, including
- * services that exchange their ports.
+ * Orders services so that a published port or a domain can move between them: the service that
+ * releases it comes before the service that claims it. All other services keep their order,
+ * including services that swap ports with each other.
  */
 export function inPortOrder<T extends Planned>(services: readonly T[]): T[] {
   const gives = new Map(services.map((service) => {
@@ -24,7 +24,7 @@ export function inPortOrder<T extends Planned>(services: readonly T[]): T[] {
     if (seen.has(service)) return;
     seen.add(service);
     const wanted = claimsOf(service.spec);
-    // The first domain starts the proxy, which needs the ports of HTTP and HTTPS.
+    // The cluster's first domain starts the proxy, which needs the HTTP and HTTPS ports.
     if (domainsOf(service.spec).length > 0) wanted.push(...WEB_PORTS.map((port) => `${port}/tcp`));
     for (const other of services) {
       if (other !== service && gives.get(other)!.some((claim) => wanted.includes(claim))) {

@@ -36,12 +36,12 @@ const KEYS = {
   ],
 };
 
-/** Addresses of sources that the builder fetches itself. */
+/** Matches remote build contexts (URLs and Git addresses), which the builder fetches itself. */
 const REMOTE = /^(?:[a-z][a-z0-9+.-]*:\/\/|git@|github\.com\/)/;
 
 /**
- * Reads how a service's image is built: the folder of its sources, or a mapping. An empty context
- * means the project's folder, unless another file names one.
+ * Reads a service's `build`, which is either the context folder or a mapping. An empty context
+ * means the project folder, unless another compose file sets the context.
  */
 export function readBuild(at: Cursor, places: Places): Build {
   if (!at.isMap) return { context: sources(at.text(), places) };

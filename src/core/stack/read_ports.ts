@@ -4,15 +4,16 @@ import type { Port } from "./stack_file.ts";
 
 const MAX_PORT = 65535;
 /**
- * Matches `[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]`, also with ranges of ports. The address may be
- * empty, as from `"${BIND:-}:8443:443"`.
+ * Matches `[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]`, including port ranges. The address may be
+ * empty, for example when BIND is unset in `"${BIND:-}:8443:443"`.
  */
 const SHORT =
   /^(?:(?:\[[0-9a-fA-F:]*\]|\d+(?:\.\d+){3}|(?=:[^:]*:)):)?(?:(\d+)?(?:-(\d+))?:)?(\d+)(?:-(\d+))?(?:\/([a-zA-Z]+))?$/;
 
 /**
- * Reads `ports`: short entries become long ones, and ranges become single ports. @throws FleetError
- * invalid
+ * Reads `ports`, converting the short syntax to the long syntax and expanding ranges into single
+ * ports.
+ * @throws FleetError invalid
  */
 export function readPorts(at: Cursor): Port[] {
   return at.items().flatMap((item) => item.isMap ? [readLong(item)] : readShort(item));
@@ -29,7 +30,8 @@ function readLong(at: Cursor): Port {
   ) {
     if (key === "target") port.target = portNumber(value, value.integer(1));
     else if (key === "published") {
-      // An empty text, as from `"${PORT:-}"`, means no published port, as in the short form.
+      // An empty string (for example from `"${PORT:-}"`) means no published port, as in the short
+      // form.
       if (value.value !== "") published = portNumber(value, value.integer(0));
     } else if (key === "protocol") port.protocol = protocol(value, value.text());
     else if (key === "name") port.name = value.text();
@@ -37,7 +39,7 @@ function readLong(at: Cursor): Port {
   }
   const { name, mode, target, protocol: kind } = port;
   if (target === 0) at.fail("needs a target: the port inside the container");
-  // The keys have the order of the short form, so that both forms print the same.
+  // Use the same key order as the short form, so that both forms print identically.
   return {
     ...(name === undefined ? {} : { name }),
     mode,

@@ -21,8 +21,8 @@ export function readService(at: Cursor, places: Places): ServiceEntry {
     if (key === "platform") platform = value;
     else readKey(out, key as keyof ServiceEntry | "extends" | "scale", value, places);
   }
-  // As in Compose, `platform` sets the platform for which an image is built. For other images it
-  // has no effect: the image itself decides which nodes can run it.
+  // As in Compose, `platform` sets the platform for which an image is built. Without `build` it has
+  // no effect: the image itself determines which nodes can run it.
   if (platform && !out.build) platform.unsupported();
   else if (platform && platform.text() !== "") out.build!.platforms ??= [platform.text()];
   return out;
@@ -136,7 +136,7 @@ function readKey(
   }
 }
 
-/** Splits a text as a shell does, without running one. */
+/** Reads a command. A string is split into words by shell rules, without running a shell. */
 function readCommand(at: Cursor): string[] {
   if (at.isList) return at.strings();
   try {

@@ -1,6 +1,8 @@
 import type { Cursor } from "./cursor.ts";
 
-/** Reads a mapping of texts, or a list of `name=value`; a missing value becomes an empty text. */
+/**
+ * Reads a mapping of strings or a list of `name=value`. A missing value becomes an empty string.
+ */
 export function readTexts(at: Cursor): Record<string, string> {
   return Object.fromEntries(readPairs(at).map(([name, value]) => [name, value ?? ""]));
 }

@@ -31,8 +31,8 @@ export function readNetwork(at: Cursor): NetworkEntry {
 }
 
 /**
- * The entry of an `external` object, which exists already: only its name is used, as in Docker's
- * clients.
+ * The entry for an `external` object. The object already exists, so only its name is used, as in
+ * Docker's clients.
  */
 function existing(
   kind: "network" | "secret" | "config",

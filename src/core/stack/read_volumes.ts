@@ -85,7 +85,7 @@ function readOptions(use: VolumeUse, kind: string, at: Cursor): void {
 
 /**
  * Matches Windows paths: `C:\data:/data`, `C:/data:/data`, `data:C:\data`, `\\server\share:/data`.
- * In `c:/data`, c is a volume.
+ * Does not match `c:/data`, where `c` is a volume name.
  */
 const WINDOWS = /(^|:)[a-zA-Z]:\\|^[a-zA-Z]:\/[^:]*:\/|^\\\\/;
 

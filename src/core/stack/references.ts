@@ -4,7 +4,7 @@ import type { ServiceSpec } from "../../model/service_spec.ts";
 /** Ids by name, from the cluster. */
 export type Ids = Readonly<Record<string, string>>;
 
-/** Names to look up in the cluster before a spec is complete. */
+/** Names that must be resolved to ids in the cluster to complete a spec. */
 export interface References {
   readonly networks: readonly string[];
   readonly secrets: readonly string[];

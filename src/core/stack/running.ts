@@ -18,7 +18,10 @@ export interface ShownNetwork {
   readonly Options?: Readonly<Record<string, string>> | null;
 }
 
-/** The compose file of a running stack, from its services and configs and all networks. */
+/**
+ * Reconstructs the compose file of a running stack from its services, its configs and the cluster's
+ * networks.
+ */
 export function runningFile(
   stack: string,
   { services, networks, configs }: {

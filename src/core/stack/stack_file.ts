@@ -2,8 +2,7 @@ import type { Condition } from "../../model/dependencies.ts";
 
 /**
  * A compose file, or several merged ones, in the long form: short syntaxes are expanded, durations
- * are in nanoseconds, sizes in bytes, and CPUs in billionths. The names are those of the file
- * format.
+ * are in nanoseconds, sizes in bytes, and CPUs in billionths. Field names match the compose format.
  */
 export interface StackFile {
   readonly version?: string;
@@ -27,7 +26,7 @@ export interface Build {
   dockerfile?: string;
   dockerfile_inline?: string;
   target?: string;
-  /** null stands for the value of the variable with the same name. */
+  /** If a value is null, it is taken from the variable with the same name. */
   args?: Record<string, string | null>;
   secrets?: { source: string; target?: string }[];
   platforms?: string[];
@@ -88,14 +87,14 @@ export interface ServiceEntry {
   user?: string;
   volumes?: VolumeUse[];
   working_dir?: string;
-  /** fleet's addition: the names under which browsers reach the service. */
+  /** A fleet extension: the domain names at which browsers reach the service. */
   "x-domains"?: string[];
 }
 
 export interface EnvFile {
   path: string;
   required: boolean;
-  /** The file has `format: raw`: its values contain quotes on purpose. */
+  /** Set by `format: raw`: quotes and other special characters in the values are intentional. */
   raw?: true;
 }
 

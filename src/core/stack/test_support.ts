@@ -30,5 +30,8 @@ export async function load(
   );
 }
 
-/** A file with the service `web`. `lines` follow its image, and may continue at the top level. */
+/**
+ * A compose file with the service `web`. `lines` are appended after its `image` line, and may also
+ * add top-level keys.
+ */
 export const web = (lines: string): string => `services:\n  web:\n    image: x\n${lines}`;

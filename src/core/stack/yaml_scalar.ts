@@ -13,7 +13,8 @@ const FLOAT = /^[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?$/;
 const MAX_DIGITS = 20;
 
 /**
- * The value of an unquoted scalar: `0440` is octal, `yes` and `on` are texts, `1_000` is a number.
+ * The value of an unquoted scalar: `0440` is octal, `yes` and `on` are strings, `1_000` is a
+ * number.
  */
 export function scalarValue(text: string): null | boolean | number | bigint | string {
   if (NULLS.has(text)) return null;

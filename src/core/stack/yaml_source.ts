@@ -11,7 +11,7 @@ export interface Values {
 
 export type Path = readonly (string | number)[];
 
-/** A parsed file that knows the place of every value. */
+/** A parsed file that records the source position of every value. */
 export interface Source {
   readonly name: string;
   readonly root: Values;
@@ -21,7 +21,8 @@ export interface Source {
    */
   readonly cleared: readonly Path[];
   /**
-   * The cleared paths that still have a value, because a merge key of the same mapping provides it.
+   * The paths in `cleared` that still have a value, because a merge key (`<<`) in the same mapping
+   * provides one.
    */
   readonly kept: readonly Path[];
   /** `name:line:column` of the deepest part of `path` that the file contains. */
@@ -38,14 +39,16 @@ const MAX_VALUES = 100_000;
 const MAX_DEPTH = 64;
 const TOO_DEEP = `nested too deeply (at most ${MAX_DEPTH} levels)`;
 const SEVERAL = "more than one document (---) in a file: use separate files, each with its own -c";
-/** Tags of the compose specification: they remove earlier values, or replace them as a whole. */
+/**
+ * Compose specification tags: `!reset` removes an earlier value, `!override` replaces it entirely.
+ */
 const RESET = "!reset";
 const OVERRIDE = "!override";
 
 /**
- * Parses one YAML file, and expands anchors, aliases and merge keys. An alias inside its own
- * anchor, and a file that grows beyond the limits, are refused. @throws FleetError invalid,
- * beginning with `name:line:column`
+ * Parses one YAML file, and expands anchors, aliases and merge keys. Rejects recursive aliases and
+ * files that exceed the limits when expanded.
+ * @throws FleetError invalid, with a message that begins with `name:line:column`
  */
 export function parseYaml(name: string, text: string): Source {
   if (text.length > MAX_BYTES) {
@@ -54,8 +57,8 @@ export function parseYaml(name: string, text: string): Source {
   const lineCounter = new LineCounter();
   let document: Document.Parsed;
   try {
-    // Every scalar stays text, because `yaml_scalar.ts` decides what `0440` or `yes` mean, as
-    // Docker's parser does. A single carriage return ends a line, too, and becomes a line feed.
+    // Parse every scalar as a string: `yaml_scalar.ts` then interprets `0440` or `yes` as Docker's
+    // parser does. A lone carriage return also ends a line, so convert it to a line feed.
     document = parseDocument(text.replaceAll(/\r(?!\n)/g, "\n"), {
       schema: "failsafe",
       lineCounter,
@@ -215,7 +218,7 @@ class Reader {
   }
 }
 
-/** Sets a key, even one such as `__proto__`, which an assignment would lose. */
+/** Sets an own property. Unlike a plain assignment, this also works for the key `__proto__`. */
 function define(target: Values, name: string, value: Value): void {
   Object.defineProperty(target, name, {
     value,

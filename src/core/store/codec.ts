@@ -42,7 +42,7 @@ export function decodeChanges(bytes: Uint8Array): Change[] {
   return JSON.parse(unframed(bytes, "log entry")) as Change[];
 }
 
-/** Objects to encode before the event loop gets a turn. */
+/** Number of objects to encode before yielding to the event loop. */
 const SNAPSHOT_CHUNK = 250;
 
 /** Encodes captured tables. It awaits `pause` between chunks, so that heartbeats can be sent. */

@@ -31,7 +31,10 @@ export function uniqueName(table: TableName, object: Objects[TableName]): string
 export const isWaiting = ({ Status }: Task) => compareStates(Status.State, "assigned") < 0;
 export const isAttached = ({ NetworksAttachments }: Task) => NetworksAttachments !== undefined;
 
-/** The names by which users can refer to a node, in lower case: its own name and its host name. */
+/**
+ * The names by which users can refer to a node, in lower case: its configured name and its host
+ * name.
+ */
 export function namesOfNode({ Spec, Description }: Node): string[] {
   const names = [Spec.Name, Description?.Hostname].flatMap((name) => name?.toLowerCase() ?? []);
   return names[0] === names[1] ? names.slice(1) : names;
@@ -163,7 +166,8 @@ export class MemoryStore implements View {
   }
 
   /**
-   * Removes `object` from its table and the indexes. Entries that `successor` will overwrite stay.
+   * Removes `object` from its table and the indexes, except for entries that `successor` is about
+   * to overwrite.
    */
   #unlink(table: TableName, object: Objects[TableName], successor?: Objects[TableName]): void {
     if (!successor) this.#tables[table].delete(object.ID);
@@ -191,7 +195,8 @@ export class MemoryStore implements View {
   }
 
   /**
-   * Calls `listener` after every applied entry and every restore. The returned function removes it.
+   * Calls `listener` after every applied entry and every restore. Returns a function that
+   * unsubscribes the listener.
    */
   onApply(listener: (changes: readonly Applied[], index: number) => void): () => void {
     this.#listeners.add(listener);
@@ -207,9 +212,9 @@ export class MemoryStore implements View {
   }
 
   /**
-   * Replaces all tables with a captured state, for example when this manager has missed entries of
-   * the log. Listeners only get the differences, so they do not see a removal of objects that still
-   * exist.
+   * Replaces all tables with a snapshot, for example when this manager has missed log entries.
+   * Listeners only receive the differences, so an object that still exists is never reported as
+   * removed.
    */
   restore(index: number, tables: { [T in TableName]: readonly Objects[T][] }): void {
     const applied: Applied[] = [];

@@ -9,7 +9,7 @@ import { isAttached, isWaiting, namesOfNode, uniqueName } from "./memory_store.t
 
 /**
  * A View with uncommitted changes, which only this transaction sees. Each change is checked: the
- * object exists, its name is unique, and an update was made from the newest version.
+ * object must exist, its name must be unique, and an update must be based on the newest version.
  *
  * Transactions nest: a batch is a transaction over the store, and each writer in the batch has a
  * transaction over the batch. So a writer that fails leaves no changes behind.
@@ -21,8 +21,8 @@ export class Transaction implements View {
   /** The changed objects of each table by id; undefined for removed ones. */
   readonly #touched = new Map<TableName, Map<string, Objects[TableName] | undefined>>();
   /**
-   * By table and name: id of the object that last got this name in this transaction. The object may
-   * have been renamed since.
+   * Maps a table and a name to the id of the object that was last given that name in this
+   * transaction. The object may have been renamed since.
    */
   readonly #named = new Map<string, string>();
 

@@ -14,13 +14,15 @@ export interface Exit {
   readonly interrupted?: true;
 }
 
-/** The error message for an unsuccessful end. Exit codes are reported in Swarm's words. */
+/**
+ * The error message for a task that did not succeed. Exit codes are reported in Swarm's wording.
+ */
 export function exitSentence({ code, reason, interrupted }: Exit): string {
   if (code === 0 && interrupted) return "task: the container was stopped, not by its own program";
   return `task: non-zero exit (${code})${reason === undefined ? "" : `: ${reason}`}`;
 }
 
-/** What a task's status says about its container, from the state `starting` on. */
+/** Container details in a task's status. Available once the task has reached `starting`. */
 export interface TaskFacts {
   readonly container?: ContainerStatus;
   readonly ports?: readonly PortConfig[];
@@ -33,23 +35,23 @@ export interface TaskFacts {
  */
 export interface Controller {
   /**
-   * Prepares image, files and container, without starting anything. If this takes long, `report`
-   * gets a sentence about the progress from time to time.
+   * Prepares the image, files and container, without starting anything. During a slow preparation,
+   * `report` is called periodically with a progress message.
    */
   prepare(signal: AbortSignal, report?: (sentence: string) => void): Promise<void>;
   /**
    * Starts the program and, if it has a health check, waits until it is healthy. That wait can take
-   * minutes, so `runs` is called with the container's facts before it begins.
+   * minutes, so `runs` is called with the container's details before the wait begins.
    */
   start(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void>;
   /**
    * Resolves when the program has ended, for any reason. `runs` is called with the container's
-   * facts at the start, and again when `docker restart` changes them.
+   * details when the wait begins, and again when `docker restart` changes them.
    */
   wait(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<Exit>;
   /**
-   * Asks the program to end, and kills it after its grace period. Does nothing if the program does
-   * not run.
+   * Asks the program to stop, and kills it after its grace period. Does nothing if the program is
+   * not running.
    */
   shutdown(signal: AbortSignal): Promise<void>;
   /** Removes everything that the task left on the node, if anything. */
@@ -57,15 +59,15 @@ export interface Controller {
   facts(): Promise<TaskFacts>;
 }
 
-/** The node's side of running tasks: describes the node and creates controllers. */
+/** Runs tasks on a node: describes the node and creates a controller for each task. */
 export interface Executor {
   describe(signal: AbortSignal): Promise<NodeDescription>;
   controller(task: Task): Controller;
-  /** Ids of all tasks of this cluster that left anything on this node. */
+  /** Ids of this cluster's tasks that still have any resources on this node. */
   taskIds(signal: AbortSignal): Promise<string[]>;
   /**
-   * Ids of tasks of this cluster whose container runs. Not implemented by executors whose
-   * containers only fleet can start.
+   * Ids of this cluster's tasks that have a running container. An executor omits this method if
+   * nothing but fleet can start its containers.
    */
   runningTaskIds?(signal: AbortSignal): Promise<string[]>;
   /**
@@ -73,7 +75,7 @@ export interface Executor {
    * that ends the watch.
    */
   watchStarts?(wake: () => void): () => void;
-  /** Removes the remains of a task that the cluster no longer has. */
+  /** Removes the leftover resources of a task that no longer exists in the cluster. */
   removeUnknown(taskId: string, signal: AbortSignal): Promise<void>;
 }
 

@@ -7,12 +7,12 @@ import type { Controller, TaskFacts } from "./controller.ts";
 import { exitSentence, TemporaryError } from "./controller.ts";
 
 /**
- * Does exactly one step of a task's life and returns its new status, or `undefined` when there is
- * nothing to do until the task changes. States and messages are SwarmKit's, except for
+ * Advances a task by exactly one lifecycle step and returns its new status, or `undefined` when
+ * there is nothing to do until the task changes. States and messages match SwarmKit's, except for
  * {@link INTERRUPTED}.
  *
- * @throws TemporaryError when the step must be tried again; the reason of `signal` when it was
- * aborted
+ * @throws TemporaryError when the step must be retried
+ * @throws `signal.reason` when the step is aborted
  */
 export async function step(
   task: Task,
@@ -21,11 +21,11 @@ export async function step(
   options: {
     readonly now: () => number;
     readonly signal: AbortSignal;
-    /** Called from time to time with the progress of a task's preparation, as a sentence. */
+    /** Called periodically with a progress message while the task is being prepared. */
     readonly report?: (sentence: string) => void;
     /**
-     * Called after each start of the container, also by `docker restart`, with a status that
-     * contains the container's facts.
+     * Called each time the container starts, including after `docker restart`, with a status that
+     * contains the container's details.
      */
     readonly runs?: (status: TaskStatus) => void;
     /** Called before a running task is stopped; resolves once no more traffic is sent to it. */

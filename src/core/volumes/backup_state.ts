@@ -37,7 +37,7 @@ export function backupTrouble(volume: Volume, nowMs: number): string | undefined
   return `a backup is overdue since ${since} UTC`;
 }
 
-/** Whether a backup or restore of the volume keeps the task stopped now. */
+/** Whether the task must stay stopped because the volume is being backed up or restored. */
 export function isStopped(volume: Volume, task: Task): boolean {
   const { Job } = volume;
   if (Job?.Phase !== "stop") return false;
@@ -66,9 +66,9 @@ export function restoredSlots({ Places }: Pick<Volume, "Places">, nodeId: string
 }
 
 /**
- * Given one task's volumes, finds a volume that is still being restored after another has finished.
- * The task must wait for both restores: running with only part of its data restored could damage
- * the rest.
+ * Given one task's volumes, finds a volume that is still being restored while the restore of
+ * another volume has already finished. The task must wait for both restores: running with only part
+ * of its data restored could damage the rest.
  */
 export function restoredNext(volumes: readonly Volume[]): Volume | undefined {
   return volumes.find(({ ID, Job }) =>

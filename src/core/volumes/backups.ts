@@ -15,9 +15,9 @@ import { nameOfNode } from "./reasons.ts";
 const RETRY_MS = 60 * 60_000;
 
 /**
- * The nodes on which tasks use the volume, each with data of its own. A global service, for
- * example, has several. Tasks that are about to start count, too, so that a node stays in the list
- * while its task restarts.
+ * The nodes on which tasks use the volume. Each node has its own data; a global service, for
+ * example, uses several nodes. Tasks that are about to start also count, so that a node stays in
+ * the list while its task restarts.
  */
 export function nodesInUse(view: View, { ID: name, Places }: Volume): string[] {
   const isUsed = (nodeId: string) =>
@@ -29,15 +29,16 @@ export function nodesInUse(view: View, { ID: name, Places }: Volume): string[] {
 }
 
 /**
- * Whether tasks use the volume on several nodes. Each of these nodes then has a history of backups
- * of its own.
+ * Whether tasks use the volume on several nodes. Each of these nodes then has its own backup
+ * history.
  */
 export const hasOwnHistories = (view: View, volume: Volume): boolean =>
   nodesInUse(view, volume).length > 1;
 
 /**
- * Whether retention rules apply to each node's snapshots separately, as they do when nodes hold
- * different data for the volume. This includes nodes that are down, whose snapshots matter most.
+ * Whether retention rules apply to each node's snapshots separately. They do when nodes hold
+ * different data for the volume. Nodes that are down count too, because their snapshots matter
+ * most.
  */
 export function isCountedApart(view: View, { ID: name, Places }: Volume): boolean {
   const known = Places.filter(({ NodeID }) => view.get("node", NodeID) !== undefined);
@@ -48,8 +49,9 @@ export function isCountedApart(view: View, { ID: name, Places }: Volume): boolea
 }
 
 /**
- * The next node to back up in a round of scheduled backups that has begun: a node without a backup
- * in this round, or one whose backup failed at least an hour ago.
+ * The next node to back up in the current round (a scheduled pass over all nodes that use the
+ * volume): a node not yet backed up in this round, or a node whose backup failed at least an hour
+ * ago.
  */
 export function nextInRound(view: View, volume: Volume, nowMs: number): string | undefined {
   const nodes = nodesInUse(view, volume);
@@ -80,9 +82,10 @@ export function dueBackups(view: View, nowMs: number): string[] {
 }
 
 /**
- * The node to back up: `nodeId` if given, otherwise the node whose tasks use the volume, or used it
- * last.
- * @throws FleetError invalid if tasks use it on several nodes, not-found
+ * The node to back up: `nodeId` if given, otherwise the node on which tasks use the volume or last
+ * used it.
+ * @throws FleetError invalid if tasks use the volume on several nodes
+ * @throws FleetError not-found if the given node, or every node, lacks the volume
  */
 export function backupNode(view: View, volume: Volume, nodeId?: string): string {
   const places = volume.Places.filter(({ NodeID }) => view.get("node", NodeID) !== undefined)
@@ -105,9 +108,9 @@ export function backupNode(view: View, volume: Volume, nodeId?: string): string 
 }
 
 /**
- * The node that gets restored data: the node of the tasks that use the volume, otherwise the node
- * whose data was used last, otherwise the only node that can restore.
- * @throws FleetError invalid if several nodes or none are possible
+ * The node to restore to. In order of preference: the node on which tasks use the volume, the node
+ * whose data was used last, or the only node that is able to restore.
+ * @throws FleetError invalid if there are several candidates or none
  */
 export function restoreNode(view: View, name: string): string {
   const isReady = (id: string) => view.get("node", id)?.Status.State === "ready";

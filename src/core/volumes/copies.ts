@@ -12,15 +12,17 @@ export interface DueCopy {
   readonly to: string;
 }
 
-/** The source for copies: the place (a node's data of the volume) that tasks used most recently. */
+/**
+ * The source for copies: the most recently used place. A place is the volume's data on one node.
+ */
 function mainPlace(volume: Volume) {
   return volume.Places.toSorted((a, b) => (a.UsedAt ?? "") > (b.UsedAt ?? "") ? -1 : 1)[0];
 }
 
 /**
- * The copies that are due. They go first to nodes that can run the volume's tasks, then to nodes
- * with copies of these tasks' other volumes, then to nodes that already have a copy, then to those
- * with the fewest copies.
+ * The copies that are due. Target nodes are ranked by these criteria, in order: the node can run
+ * the volume's tasks, has copies of those tasks' other volumes, already has a copy of this volume,
+ * and holds the fewest copies overall.
  */
 export function dueCopies(view: View, nowMs: number): DueCopy[] {
   const load = new Map<string, number>();
@@ -35,7 +37,7 @@ export function dueCopies(view: View, nowMs: number): DueCopy[] {
     if (!plan || !source || Move || Job || !canCopy(source)) continue;
     const mayFollow = (to: Node) =>
       forbiddenOn(view, volume.ID, { from: source.ID, to }) === undefined;
-    // Tasks can only start from copies on a node that has copies of all their volumes.
+    // A task can only fail over to a node that has copies of all its volumes.
     const companionIds = companions(view, volume.ID, source.ID).filter((name) =>
       name !== volume.ID
     );
@@ -65,7 +67,7 @@ const hasCopy = (copies: readonly VolumeCopy[], id: string) =>
   copies.some(({ NodeID }) => NodeID === id);
 
 /**
- * Copies beyond the wanted number, which can be deleted. None while a node with the volume's data
+ * Surplus copies, which can be deleted. A volume has no surplus copies while any node with its data
  * is not ready, because a copy may then be all that is left of the data.
  */
 export function unwantedCopies(view: View): { volume: string; nodeId: string }[] {
@@ -86,8 +88,8 @@ const canCopy = ({ Status, Description }: Node) =>
   Description.Volumes.Problem === undefined;
 
 /**
- * Volumes that must now fail over to a copy because their data has been unavailable for too long,
- * each with the node of that copy.
+ * Volumes that must now fail over to a copy because their data has been unavailable for too long.
+ * Each result names the node that holds the chosen copy.
  */
 export function dueTakeOvers(view: View, nowMs: number): { volume: string; nodeId: string }[] {
   const due = [];
@@ -96,9 +98,9 @@ export function dueTakeOvers(view: View, nowMs: number): { volume: string; nodeI
     const main = mainPlace(volume);
     const lost = view.get("node", main?.NodeID ?? "");
     if (Move || !plan || (!main && !isOnlyCopied(volume))) continue;
-    // If the node was removed, or the data is gone, a copy takes over at once. Otherwise, the node
-    // may return: wait until it has been down for `TakeOverMs`. With 0, only a user's request makes
-    // a copy take over.
+    // If the node was removed or the data is gone, fail over at once. Otherwise the node may
+    // return, so wait until it has been down for `TakeOverMs`. If `TakeOverMs` is 0, failover only
+    // happens at a user's request.
     if (lost && (plan.TakeOverMs === 0 || lost.Status.State !== "down")) continue;
     if (lost && nowMs - timeMs(lost.DownSince) < plan.TakeOverMs) continue;
     const copy = usableCopy(view, volume);
@@ -108,12 +110,13 @@ export function dueTakeOvers(view: View, nowMs: number): { volume: string; nodeI
 }
 
 /**
- * The best copy of the data that tasks used last. Its node must be ready, and must have the other
- * volumes of these tasks, too. Nodes where more of the tasks may run come first, then nodes where
- * more of the volumes are in use, then nodes with newer copies.
+ * The best copy of the volume's most recently used data. The copy's node must be ready, and must
+ * also have the other volumes that the same tasks use. Candidates are ranked by how many of the
+ * tasks may run on the node, then by how many of the other volumes are already in use there, then
+ * by how recent the copies are.
  *
- * All volumes of a service choose the same node this way. If they were split between nodes, the
- * service could not start, not even after the lost node's return.
+ * This ranking picks the same node for all volumes of a service. If the volumes were split between
+ * nodes, the service could not start, even after the lost node returned.
  */
 export function usableCopy(view: View, volume: Volume): VolumeCopy | undefined {
   const main = mainPlace(volume);
@@ -154,7 +157,7 @@ function usersFor(view: View, name: string, from: string, to: string): number {
     .length;
 }
 
-/** Other volumes that were used by the same slots as this volume's data in `main`. */
+/** The other volumes used by any slot that has used `main`, this volume's most recent data. */
 function boundWith(view: View, volume: Volume, main: VolumePlace): Volume[] {
   const slots = new Set((main.Users ?? []).map(({ Slot }) => Slot));
   return [...view.all("volume")].filter((other) =>

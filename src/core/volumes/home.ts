@@ -20,13 +20,13 @@ export interface Home {
 
 /**
  * Whether a task may only start on the node that has its data. The service's label decides. Without
- * a label, the cluster's policy applies, except that a task whose volume has copies always stays: a
- * user who set up copies never wants a start without the data.
+ * a label, the cluster's policy applies, except that a task whose volume has copies always stays
+ * with its data: a user who set up copies never wants the task to start without the data.
  */
 export function staysWithData(view: View, task: Task): boolean {
   const label = view.get("service", task.ServiceID ?? "")?.Spec.Labels?.[VOLUMES_LABEL];
-  // A misspelt value counts as `stay`, so that the task waits, with a reason that users see.
-  // Otherwise it could start without its data, and nobody would notice.
+  // A misspelt value counts as `stay`, so that the task waits and its status shows why. Otherwise
+  // the task could start without its data, and nobody would notice.
   if (label) return label !== "anywhere";
   return clusterOf(view)?.Policy?.Volumes === "stay" ||
     localVolumes(task).some((name) => view.get("volume", name)?.CopyPlan !== undefined);
@@ -74,16 +74,16 @@ export function homeIn(view: View, volume: Volume, slot: string): Home | undefin
 }
 
 /**
- * Whether there is a copy of a node's data. The cluster then keeps the record of this data, even if
- * the node was removed.
+ * Whether a copy of the node's data exists. If so, the cluster keeps its record of that data even
+ * after the node is removed.
  */
 export const hasCopyOf = ({ Copies = [] }: Volume, nodeId: string): boolean =>
   Copies.some(({ From }) => From === nodeId);
 
 /**
- * Whether the original data is lost and only copies remain, so that a copy takes over at once.
- * Copies of lost data have an empty `From`. If a user discarded the data with a reset instead, the
- * copies keep their `From` and do not take over.
+ * Whether the original data is lost and only copies remain, in which case the volume fails over to
+ * a copy at once. Copies of lost data have an empty `From`. If a user discarded the data with a
+ * reset instead, the copies keep their `From` and there is no failover.
  */
 export const isOnlyCopied = (volume: Volume | undefined): boolean =>
   volume?.CopyPlan !== undefined && volume.Places.length === 0 && hasCopyOf(volume, "");
@@ -100,8 +100,8 @@ export function switching(view: View, task: Task): Volume | undefined {
 }
 
 /**
- * Whether the task must wait while the volume moves. Replicas on other nodes keep their own data
- * and continue.
+ * Whether the task must wait while the volume moves. Replicas on nodes not involved in the move
+ * have their own data and keep running.
  */
 function isMoving(view: View, volume: Volume, task: Task): boolean {
   if (volume.Move?.Phase !== "switch") return false;
@@ -149,9 +149,9 @@ export function usersOn(view: View, name: string, nodeId: string): Task[] {
 }
 
 /**
- * The constraint that keeps a task off a node, in a sentence. Uses the service's current
- * constraints, since the task's copy may be stale: a constraint change does not always replace the
- * task, and tasks on a lost node keep their old spec.
+ * A message naming the placement constraint that keeps a task off a node, if any. Uses the
+ * service's current constraints, since those in the task's spec may be stale: a constraint change
+ * does not always replace the task, and tasks on a lost node keep their old spec.
  */
 export function obstacle(view: View, task: Task, to: Node): string | undefined {
   const service = view.get("service", task.ServiceID ?? "");

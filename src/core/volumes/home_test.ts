@@ -52,7 +52,9 @@ class World {
     return result as ReturnType<typeof perform<M>>;
   }
 
-  /** Creates a task that mounts a volume, and returns its node, or why it waits. */
+  /**
+   * Creates a task that mounts a volume. Returns the task's node, or the reason why it is pending.
+   */
   start(name: string, slot = 1, source = "data"): string {
     const [service, id] = [`service-of-${name}`, `${name}${slot}-${++this.#ids}`];
     const { NodeID: _, ...task } = makeTask(id, {
@@ -342,7 +344,7 @@ Deno.test("a task whose volume has copies starts from a copy, never with an empt
   world.stopAll();
   assert.match(world.start("db"), /waits for volume data .*: fleet volume use-copy data;/);
   world.stay();
-  // A removed node does not return, so a copy takes over without a user's request.
+  // A removed node cannot return, so the volume fails over to a copy without a user's request.
   world.call("node.remove", { id: home, force: true });
   assert.deepEqual(dueTakeOvers(world.store, world.nowMs), [{ volume: "data", nodeId: due!.to }]);
   assert.deepEqual(unwantedCopies(world.store), []);

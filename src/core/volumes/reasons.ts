@@ -9,7 +9,7 @@ import type { Home } from "./home.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
 
-/** Formats a time as `14:02 UTC`, after the date if the time is at least a day ago. */
+/** Formats a time as `14:02 UTC`, preceded by the date if the time is at least a day ago. */
 function clockText(time: string, nowMs: number): string {
   const [date = "", clock = ""] = time.split("T");
   const minute = `${clock.slice(0, 5)} UTC`;
@@ -50,7 +50,7 @@ export function waitsForData(
   return `${waits}: ${refusal}`;
 }
 
-/** Why a task with volumes on different nodes waits. */
+/** Explains why a task is waiting when its volumes are on different nodes. */
 export function apart(view: View, [home, other]: readonly [Home, Home], nowMs: number): string {
   const lost = [other, home].find(({ nodeId }) =>
     view.get("node", nodeId)?.Status.State !== "ready"

@@ -13,7 +13,7 @@ export interface CertificatePlan {
   readonly order: readonly string[];
   /**
    * Hosts whose certificate can be removed: it has expired, and no service uses the host. A valid
-   * certificate is kept in case the service returns. A user's own certificate is always kept.
+   * certificate is kept in case the service returns. A user-provided certificate is always kept.
    */
   readonly gone: readonly string[];
   /** When the next renewal is due, in milliseconds since 1970; `Infinity` if none is planned. */
@@ -56,8 +56,8 @@ const FIRST_RETRY_MS = 15 * 60_000;
 const LAST_RETRY_MS = 24 * 60 * 60_000;
 
 /**
- * How long to wait after a failed order. The delays stay within the authorities' limit of five
- * failures an hour for each name.
+ * How long to wait after a failed certificate order. The delays keep retries within the certificate
+ * authorities' rate limit of five failures per hour for each host name.
  */
 export const retryDelayMs = ({ Failures = 0 }: Pick<Certificate, "Failures">): number =>
   Math.min(FIRST_RETRY_MS * 2 ** Failures, LAST_RETRY_MS);
