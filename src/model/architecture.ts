@@ -10,8 +10,8 @@ const USUAL: Readonly<Record<string, string>> = {
 const ALSO_RUNS: Readonly<Record<string, string>> = { amd64: "386", arm64: "arm" };
 
 /**
- * Translates an architecture's name to the one that images use: `x86_64`, as kernels and engines
- * call it, becomes `amd64`.
+ * Translates an architecture's name to the name that images use. For example, kernels and engines
+ * report `x86_64`, which images call `amd64`.
  */
 export function usualArchitecture(name: string | undefined): string {
   return USUAL[name ?? ""] ?? name ?? "";

@@ -10,7 +10,7 @@ export const Audit = obj({
   ...metaFields,
   /** The requester: `root (uid 0)`, `certificate alice`, `dashboard (operator of root (uid 0))`. */
   Actor: str,
-  /** Id of the manager's node that received the request. */
+  /** Node id of the manager that received the request. */
   Via: opt(str),
   /** The control method, such as `service.update`. */
   Action: str,

@@ -1,4 +1,4 @@
-/** A summary of a backup, so that users can judge it before they restore it. */
+/** A summary of a backup, so that users can check what it is before they restore it. */
 export interface BackupFacts {
   readonly CreatedAt: string;
   /** Version of fleet that made the backup. */

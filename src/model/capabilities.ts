@@ -15,8 +15,8 @@ export interface Capabilities {
 }
 
 /**
- * A new service's added and dropped capabilities, sorted. `ALL` replaces all other names in its
- * list. A capability in both lists is only added.
+ * A new service's added and dropped capabilities, sorted. A list that contains `ALL` is reduced to
+ * just `ALL`. A capability that is in both lists is added and not dropped.
  */
 export function createCapabilities(
   add: readonly string[] = [],

@@ -11,7 +11,7 @@ import { metaFields } from "./meta.ts";
  */
 export const SIGNERS = ["public", "cluster", "own"] as const;
 
-/** A domain's certificate for browsers, and the attempts to get one. Times are RFC 3339. */
+/** A domain's TLS certificate, and the state of the attempts to obtain it. Times are RFC 3339. */
 export const Certificate = obj({
   ...metaFields,
   /** `Name` is the host, such as `www.example.com` or `*.example.com`. */
@@ -43,13 +43,13 @@ export const WebSettings = obj({
   /** Root certificate (PEM) of `Authority`, for a private authority. */
   AuthorityRoot: opt(str),
   /**
-   * Full path of a program on each manager that sets TXT records, so that authorities can check
-   * names by DNS.
+   * Full path of a program on each manager that sets TXT records, so that certificate authorities
+   * can validate domain names through DNS.
    */
   DnsHook: opt(str),
   /** Users' additions to the proxy's configuration. */
   Config: opt(str),
-  /** Internal: accounts at authorities, each with the address of the authority's directory. */
+  /** Internal: ACME accounts, each with the directory URL of its certificate authority. */
   Accounts: opt(
     list(
       obj({
@@ -68,7 +68,7 @@ export const WebSettings = obj({
 });
 export type WebSettings = Infer<typeof WebSettings>;
 
-/** Endings of names that exist only in private networks, so that no public authority signs them. */
+/** Suffixes of names that exist only in private networks. No public authority signs such names. */
 const PRIVATE_ENDINGS =
   /(^|\.)(localhost|local|lan|home|home\.arpa|internal|intranet|private|corp|test|invalid|example)$/;
 

@@ -17,8 +17,8 @@ export interface Order {
   /** The certificate that the new one replaces, PEM. */
   readonly replaces?: string | undefined;
   /**
-   * Sets a TXT record, so that the authority checks the name by DNS instead of HTTP. Returns a
-   * function that removes the record.
+   * Sets a TXT record, so that the authority validates the domain name through DNS instead of HTTP.
+   * Returns a function that removes the record.
    */
   readonly setRecord?: ((name: string, value: string) => Promise<() => Promise<void>>) | undefined;
 }

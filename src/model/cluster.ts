@@ -61,17 +61,17 @@ const REBALANCE_POLICIES = ["never", "on-join"] as const;
 export const Policy = obj({
   /** Whether running tasks move to a node that joined or came back; never by default. */
   Rebalance: opt(oneOf(REBALANCE_POLICIES)),
-  /** How many running tasks may move per minute for an even spread. */
+  /** How many running tasks may be moved per minute to spread them evenly over the nodes. */
   MovesPerMinute: opt(uint),
   /** Whether services may have privileged containers; not by default. */
   Privileged: opt(bool),
-  /** Whether services may have devices of their hosts; not by default. */
+  /** Whether services may use host devices; not by default. */
   Devices: opt(bool),
   /** Nodes remove unneeded images when this percentage of their disk is in use; 0 means never. */
   ImageCleanup: opt(uint),
   /** Whether tasks wait for the node that has their data; by default they start anywhere. */
   Volumes: opt(oneOf(["anywhere", "stay"])),
-  /** Who may create services with access to their nodes: only administrators, or deployers, too. */
+  /** Who may create services with host access: only administrators, or deployers as well. */
   HostAccess: opt(oneOf(["administrators", "deployers"])),
 });
 export type Policy = Infer<typeof Policy>;
@@ -81,7 +81,7 @@ export const RebalanceRequest = obj({
   ID: str,
   /** Limits the request to this service; all services by default. */
   ServiceID: opt(str),
-  /** Limits the moves to this target node; any node by default. */
+  /** Only moves tasks to this node; by default, tasks can move to any node. */
   NodeID: opt(str),
   CreatedAt: str,
   /** No task moves before this time. */
@@ -120,7 +120,7 @@ export const RootCA = obj({
 });
 export type RootCA = Infer<typeof RootCA>;
 
-/** A key of encrypted networks. The time is RFC 3339. */
+/** A key for encrypting network traffic. `CreatedAt` is RFC 3339. */
 export const StoredNetworkKey = obj({
   ID: int,
   /** 32 bytes, base64. */
@@ -150,22 +150,23 @@ export const Cluster = obj({
   BlockedNodes: opt(map(str)),
   IssuedTokens: opt(list(IssuedToken)),
   /**
-   * Internal: keys of encrypted networks, oldest first. Nodes do not send with the newest one yet.
+   * Internal: keys of encrypted networks, oldest first. Nodes do not encrypt with the newest key
+   * yet; see {@link primaryKey}.
    */
   NetworkKeys: opt(list(StoredNetworkKey)),
   /**
-   * Internal: the networks that were removed last, oldest first. New networks do not reuse these
-   * VNIs and subnets, because nodes may still have devices of the removed networks.
+   * Internal: the most recently removed networks, oldest first. New networks do not reuse these
+   * VNIs and subnets, because nodes may still have interfaces of the removed networks.
    */
   RemovedNetworks: opt(list(obj({ VNI: int, Subnet: str }))),
   Policy: opt(Policy),
   Rebalances: opt(list(RebalanceRequest)),
   /**
-   * Internal: digests of compromised manager keys, each with the time by which all its certificates
-   * will have expired.
+   * Internal: digests of compromised manager keys, each with the time by which all certificates for
+   * the key will have expired.
    */
   BlockedKeys: opt(map(str)),
-  /** Internal: logins that all nodes use for pulls. */
+  /** Internal: registry logins that all nodes use to pull images. */
   RegistryLogins: opt(list(RegistryLogin)),
   /** Internal: where backups of volumes go. */
   BackupRepository: opt(BackupRepository),

@@ -30,7 +30,9 @@ export const Mount = obj({
 });
 export type Mount = Infer<typeof Mount>;
 
-/** Durations are in nanoseconds. 0 means the image's value, or else the engine's default. */
+/**
+ * Durations are in nanoseconds. 0 means the image's value or, if it has none, the engine's default.
+ */
 export const HealthConfig = obj({
   Test: opt(list(str)),
   Interval: opt(int),

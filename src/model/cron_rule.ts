@@ -19,7 +19,7 @@ const NICKNAMES = [
 ];
 const EVERY = "@every ";
 const SECOND_MS = 1_000;
-/** Longer than any time zone has ever moved its clock, forward or back. */
+/** Upper bound on the size of a clock change, forward or back, in any time zone. */
 const MAX_SHIFT_MS = 48 * 3_600_000;
 /** Maximum iterations of one search. Each iteration skips ahead to shortly before a due time. */
 const MAX_PASSES = 1_000;
@@ -51,7 +51,7 @@ export function cronRule(text: string, zone: string): CronRule {
   const hourly = words.toLowerCase() === "@hourly" ||
     ["*", "?", "*/1", "0/1", "0-23"].includes(hour);
   const cron = readCron(words, text);
-  // The fields are matched as if the clock was UTC; `nextOnClock` converts to the zone's clock.
+  // Match the fields as if local time were UTC; `nextOnClock` applies the zone's offset.
   const nextOn = (clockMs: number) => cron.nextRun(new Date(clockMs))?.getTime();
   return { next: (afterMs) => nextOnClock({ nextOn, hourly, zone }, afterMs) };
 }
@@ -79,8 +79,8 @@ function checkZone(zone: string): void {
 }
 
 /**
- * Due at every multiple of the interval since 1970, so that due times do not depend on earlier
- * runs.
+ * A rule that is due at every multiple of the interval since 1970, so that due times do not depend
+ * on earlier runs.
  */
 function intervalRule(text: string): CronRule {
   const everyMs = Math.floor(parseDuration(text) / NS_PER_MS / SECOND_MS) * SECOND_MS;
@@ -92,8 +92,8 @@ function intervalRule(text: string): CronRule {
 
 interface ClockRule {
   /**
-   * The first matching clock time after `clockMs`. Clock times are in milliseconds since 1970, as
-   * if the zone's clock showed UTC.
+   * The first matching local time after `clockMs`. Local times are given in milliseconds since
+   * 1970, by reading the zone's wall clock as if it showed UTC.
    */
   readonly nextOn: (clockMs: number) => number | undefined;
   readonly hourly: boolean;
@@ -110,12 +110,12 @@ function nextOnClock({ nextOn, hourly, zone }: ClockRule, afterMs: number): numb
     const { offset, before, beganMs, endsMs } = stretchOf(zone, fromMs);
     const jump = offset - before;
     const settledMs = beganMs + Math.abs(jump);
-    // In a repeated hour, only rules for every hour are due again.
+    // When the clock goes back and repeats an hour, only hourly rules are due a second time.
     const startMs = !hourly && jump < 0 ? Math.max(fromMs, settledMs) : fromMs;
     const onClock = nextOn(startMs - 1 + offset);
     let dueMs = onClock === undefined ? Infinity : onClock - offset;
     if (!hourly && jump > 0 && fromMs < settledMs) {
-      // A skipped time is due as if the clock had not jumped.
+      // If the clock jumped forward over a due time, use the UTC offset from before the jump.
       const skipped = nextOn(fromMs - 1 + before);
       if (skipped !== undefined && skipped - before < settledMs) {
         dueMs = Math.min(dueMs, skipped - before);
@@ -129,8 +129,8 @@ function nextOnClock({ nextOn, hourly, zone }: ClockRule, afterMs: number): numb
 }
 
 /**
- * The period around `ms` in which the zone's offset stays the same, and the offset before this
- * period.
+ * The period around `ms` in which the zone's UTC offset stays the same. Also returns the offset
+ * that applied before this period.
  */
 function stretchOf(zone: string, ms: number) {
   const at = Temporal.Instant.fromEpochMilliseconds(ms).toZonedDateTimeISO(zone);

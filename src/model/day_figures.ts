@@ -16,14 +16,16 @@ export const DayFigures = obj({
   /** Bytes per second over the network. */
   Received: list(num),
   Sent: list(num),
-  /** Bytes in use on the disk of a node, or bytes per second that a service reads and writes. */
+  /**
+   * For a node, the disk space in use, in bytes. For a service, bytes read and written per second.
+   */
   Disk: list(num),
 });
 export type DayFigures = Infer<typeof DayFigures>;
 
 /**
- * Adds up a service's figures from several nodes for each step. The newest step can differ between
- * nodes, because their clocks differ.
+ * Adds up a service's metrics from several nodes, separately for each 5-minute step. The newest
+ * step can differ between nodes, because their clocks differ.
  */
 export function sumOfDays(days: readonly DayFigures[]): DayFigures {
   const Step = Math.max(0, ...days.map((day) => day.Step));

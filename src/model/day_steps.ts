@@ -1,4 +1,4 @@
-/** Figures are recorded every five minutes and kept for one day. */
+/** Metrics are recorded every five minutes and kept for one day. */
 export const DAY_STEP_MS = 5 * 60_000;
 export const DAY_STEPS = 288;
 

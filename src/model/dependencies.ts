@@ -14,9 +14,9 @@ export interface ServiceDependency {
 }
 
 /**
- * Service label that lists the services that its tasks wait for, as `name=condition` separated by
- * commas. A label survives updates by clients that do not know it; a new field of the spec would
- * not.
+ * Service label that lists the service's dependencies, as comma-separated `name=condition` pairs.
+ * This is a label because clients keep unknown labels when they update a service, but drop unknown
+ * fields of the spec.
  */
 export const DEPENDS_LABEL = "io.fleet.depends-on";
 

@@ -8,18 +8,18 @@ const MAX_HOST = 253;
 const HOST = /^(\*\.)?(?!-)[a-z0-9-]{1,63}(\.(?!-)[a-z0-9-]{1,63})*$/;
 const PATH = /^\/[\w.~!$&'()*+;=@%/-]*$/;
 /**
- * `name:hash`, with a hash of crypt(3) that the proxy can check. The proxy computes a hash when it
- * starts and at each request, so slow hashes are refused.
+ * `name:hash`, with a crypt(3) hash that the proxy can check. The proxy computes a hash at startup
+ * and for each request, so hashes that are slow to compute are refused.
  */
 const LOGIN =
   /^[^\s:]{1,100}:\$([156]|2[aby]\$(0[4-9]|1[0-2]))\$(rounds=\d{4,5}\$)?[\w./$]{8,200}$/;
 
-/** The protocol between proxy and tasks; `h2c` is HTTP/2 without encryption, as gRPC needs it. */
+/** The protocol between proxy and tasks. `h2c` is unencrypted HTTP/2, which gRPC needs. */
 const SCHEMES = ["http", "https", "h2c"] as const;
 
 /** A name, with an optional path, under which browsers reach a service. */
 export const Domain = obj({
-  /** In lower case; `*.example.com` means all names directly below. */
+  /** In lower case. `*.example.com` matches all direct subdomains of `example.com`. */
   Host: str,
   /** Begins with a slash; absent for the whole host. */
   Path: opt(str),
@@ -37,7 +37,7 @@ export const Domain = obj({
 });
 export type Domain = Infer<typeof Domain>;
 
-/** A service's domains, and a sentence for each part of its labels that was not understood. */
+/** A service's domains, and a message for each part of its labels that could not be parsed. */
 export interface Domains {
   readonly domains: readonly Domain[];
   readonly remarks: readonly string[];

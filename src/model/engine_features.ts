@@ -1,8 +1,8 @@
 import type { TaskSpec } from "./service_spec.ts";
 
-/** A part of a task that older engines silently ignore instead of refusing it. */
+/** A task setting that older engines silently ignore instead of rejecting. */
 export interface EngineFeature {
-  /** Name for messages: `a volume's subpath`. */
+  /** The feature's name in messages, such as `a volume's subpath`. */
   readonly name: string;
   /** First version of the Docker Engine with the feature, as `major.minor`. */
   readonly since: string;

@@ -8,11 +8,11 @@ export interface ExchangeRequest {
   readonly nodeId?: string;
   readonly method: string;
   /**
-   * For a container `logs?stdout=1`, `exec`, `exec/<id>/start`; for a node `about`, `health`,
-   * `reach?address=…`, `upgrade?source=…`.
+   * For a container, a path such as `logs?stdout=1`, `exec` or `exec/<id>/start`. For a node, a
+   * path such as `about`, `health`, `reach?address=…` or `upgrade?source=…`.
    */
   readonly path: string;
-  /** Names in lower case. */
+  /** Header names are in lower case. */
   readonly headers: readonly (readonly [string, string])[];
 }
 
@@ -27,7 +27,7 @@ export interface ExchangeMessage {
   readonly id?: string;
   /** Set when resuming exchange `id`: the number of bytes that the sender has already received. */
   readonly received?: number;
-  /** Repeats `method` and `headers` for nodes of fleet 0.1, which read them here. */
+  /** A copy of `method` and `headers` for nodes running fleet 0.1, which expect them here. */
   readonly exchange?: Pick<ExchangeRequest, "method" | "headers">;
 }
 
@@ -37,8 +37,8 @@ const ANY_QUERY = /^(\?[!-~]*)?$/;
 
 /**
  * Allowlist of requests for a task's container, each with a pattern for its query string. Managers
- * may do anything inside these containers, because they decide what runs there. They do not get
- * root access to the node.
+ * may do anything inside these containers, because managers already decide what runs there. The
+ * allowlist keeps them from getting root access to the node.
  */
 const CONTAINER_REQUESTS: ReadonlyMap<string, RegExp> = new Map([
   ["GET json", PLAIN_QUERY],
@@ -71,9 +71,9 @@ export function reachesOtherNodes(method: string, what: string): boolean {
 }
 
 /**
- * Checks a request about a task's container; undefined if the node must refuse the request. `exec`
- * is the id of the command that the request is about. The caller must check that this command runs
- * in the task's container.
+ * Checks a request about a task's container. Returns undefined if the node must refuse it. If the
+ * request is about an exec command, the result's `exec` is the command's id. The caller must then
+ * check that this command runs in the task's container.
  */
 export function allowedRequest(
   { method, path }: Pick<ExchangeRequest, "method" | "path">,

@@ -6,8 +6,8 @@ import type { ServiceSpec } from "./service_spec.ts";
 export type FileKind = "secret" | "config";
 
 /**
- * Label of an old version of a secret or config. Its value is the id of the newer version, which
- * now has the name.
+ * Label that marks an old version of a secret or config. Its value is the id of the newer version,
+ * which has taken over the name.
  */
 export const SUPERSEDED_LABEL = "io.fleet.superseded-by";
 

@@ -3,7 +3,10 @@ import type { Endpoint, Service } from "./service.ts";
 import type { PortConfig, ServiceSpec } from "./service_spec.ts";
 import type { View } from "./view.ts";
 
-/** Range for ports that a service publishes without a number, as in Swarm. */
+/**
+ * Range of automatically assigned ports, for services that publish a port without choosing its
+ * number. The range is the same as in Swarm.
+ */
 export const FREE_PORTS = { first: 30_000, last: 32_767 } as const;
 
 /**

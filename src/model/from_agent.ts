@@ -21,9 +21,9 @@ const MAX_DESCRIPTION = 64 * 1024;
 const MAX_HOSTNAME = 253;
 const MAX_SUBNETS = 256;
 const MAX_RESOLVERS = 16;
-/** Limit for the messages about problems of a node's networks. */
+/** Maximum number of network problems that a node can report. */
 const MAX_PROBLEMS = 16;
-/** Limit for a task's stored ports. Further ports are dropped, as the list only informs users. */
+/** Maximum number of ports stored per task. The list is informational, so the rest are dropped. */
 const MAX_PORTS = 1_000;
 /** A full container id, or empty. An id prefix could match another node's container. */
 const CONTAINER_ID = /^(?:[0-9a-f]{64})?$/;
@@ -34,8 +34,8 @@ const Applied = obj({ sequence: int });
 const Statuses = obj({ updates: list(Update) });
 
 /**
- * Decodes a node's message by `schema`. `clean` replaces control characters in the message's texts,
- * because most texts are stored, and many programs show them to people.
+ * Decodes a node's message with `schema`. `clean` replaces control characters in the message's
+ * strings, because most of the strings are stored and later displayed by many different programs.
  * @throws FleetError invalid, naming the field
  */
 export function decodeFromNode<S extends GenericSchema>(
@@ -49,8 +49,8 @@ export function decodeFromNode<S extends GenericSchema>(
 
 /**
  * Decodes and checks an agent's message before anything uses it. The check protects other machines
- * from the node: its description is stored and shown to people, and its address is passed to tools
- * on other nodes.
+ * from a malicious node: the node's description is stored and shown to users, and its address is
+ * passed to tools on other nodes.
  * @throws FleetError invalid, naming the field
  */
 export function decodeFromAgent(raw: unknown): FromAgent {

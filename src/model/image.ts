@@ -33,8 +33,8 @@ export const Image = obj({
   /** Ids of the nodes that have all files of this image. */
   Nodes: list(str),
   /**
-   * Id of the node that pushed the image first, or of the last manager that pushed it. Only this
-   * node and managers can move the image's tags to another image.
+   * Id of the last manager that pushed the image or, if no manager has, of the first worker that
+   * did. Only this node and managers can move the image's tags to another image.
    */
   PushedOn: opt(str),
 });
@@ -56,7 +56,9 @@ export type PushedImage = Infer<typeof PushedImage>;
 export const FoundImage = obj({ Digest: str, MediaType: str, Size: int });
 export type FoundImage = Infer<typeof FoundImage>;
 
-/** An image as lists show it. Images that are only part of an index are not listed separately. */
+/**
+ * An entry in the list of images. Images that are only part of an index get no entry of their own.
+ */
 export interface ListedImage {
   readonly ID: string;
   /** The name in service specs, without a tag. */
@@ -77,8 +79,8 @@ const DIGEST = /^sha256:[0-9a-f]{64}$/;
 export const isDigest = (text: string): boolean => DIGEST.test(text);
 
 /**
- * The name for an image in the cluster's own registry. The name of another registry becomes a part
- * of the path: `ghcr.io/acme/web:2` becomes `127.0.0.1:2378/ghcr.io/acme/web:2`.
+ * The name for an image in the cluster's own registry. If the image names another registry, that
+ * name becomes part of the path: `ghcr.io/acme/web:2` becomes `127.0.0.1:2378/ghcr.io/acme/web:2`.
  */
 export function clusterReference(image: string): string {
   if (image.startsWith(`${IMAGE_REGISTRY}/`)) return image;

@@ -89,9 +89,9 @@ export interface SchemaFields {
 }
 
 /**
- * `raw` with its field names spelled as in the schema. Go ignores their case, and Docker's own
- * documentation has `HealthCheck` where its client sends `Healthcheck`. If both spellings exist,
- * the exact match wins. Keys of maps stay unchanged.
+ * Returns `raw` with its field names spelled as in the schema. Go ignores the case of field names,
+ * and Docker's own documentation writes `HealthCheck` while its client sends `Healthcheck`. If both
+ * spellings are present, the exact match wins. Keys of maps stay unchanged.
  */
 export function withNamesOf(schema: v.GenericSchema, raw: unknown): unknown {
   return renamed(schema as unknown as SchemaFields, raw, 0);

@@ -21,7 +21,7 @@ export interface ListedDomain {
   readonly Problem?: string;
 }
 
-/** A certificate with less time left than this should have been renewed. */
+/** A certificate that expires within this time is overdue for renewal. */
 const LATE_MS = 5 * 24 * 3_600_000;
 
 /** All domains, sorted by name, each with its most serious problem. */
@@ -92,7 +92,7 @@ function certificateProblem(
   return leftMs > LATE_MS ? undefined : Problem;
 }
 
-/** The certificate that browsers get for a host: its own, or a wildcard's. */
+/** The certificate served for a host: the host's own certificate, or a wildcard certificate. */
 function certificateFor(view: View, host: string): Certificate | undefined {
   const own = view.byName("certificate", host);
   if (own?.Chain && own.Signer !== "cluster") return own;

@@ -10,7 +10,7 @@ export interface LocalImage {
 export interface LocalLayer {
   /** The digest of the uncompressed layer. */
   readonly id: string;
-  /** Digests of compressed files of this layer that the cluster may have already. */
+  /** Digests of compressed versions of this layer, which the cluster may already have. */
   readonly knownAs: readonly string[];
   /** Yields the compressed layer. @throws FleetError unimplemented if it cannot be read */
   pack(signal: AbortSignal): AsyncIterable<Uint8Array>;

@@ -1,7 +1,7 @@
 import { int, labels, obj, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 
-/** The raft index of the object's last change. A write that names another version is refused. */
+/** The raft index of the object's last change. A write based on any other version is refused. */
 export const Version = obj({ Index: int });
 export type Version = Infer<typeof Version>;
 

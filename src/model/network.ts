@@ -34,7 +34,7 @@ export const Network = obj({
   ...metaFields,
   Spec: NetworkSpec,
   DriverState: opt(Driver),
-  /** As allocated: always one subnet, with its gateway. */
+  /** The allocated address settings: always one subnet, with its gateway. */
   IPAMOptions: opt(IPAMOptions),
   /** Internal: the VXLAN network identifier. */
   VNI: opt(int),
@@ -55,12 +55,12 @@ export function isOverlay({ Spec }: Network): boolean {
   return (Spec.Driver?.Name || "overlay") === "overlay";
 }
 
-/** Label of networks that fleet creates in engines; its value is the network's cluster id. */
+/** Label on the engine networks that fleet creates. Its value is the id of the cluster network. */
 export const NETWORK_LABEL = "io.fleet.network";
 
 /**
- * Label prefix for standalone containers that were created on overlay networks. It is followed by
- * the id of the task that represents the container's network attachment.
+ * Label prefix for standalone containers that were created on overlay networks. The prefix is
+ * followed by the id of the task that represents the container's network attachment.
  */
 export const ATTACHMENT_LABEL = "io.fleet.attachment.";
 
@@ -77,7 +77,7 @@ export function isEncrypted({ Spec }: Pick<Network, "Spec">): boolean {
 }
 
 /**
- * The UDP port for encrypted networks, next to the data path's port. A separate port lets the
+ * The UDP port for encrypted networks, adjacent to the data path port. A separate port lets the
  * kernel's IPsec policies match only the encrypted networks.
  */
 export const encryptedPort = (dataPathPort: number): number =>
@@ -94,8 +94,8 @@ export function withoutLength(cidr: string): string {
 }
 
 /**
- * The MAC address that belongs to `address` on an overlay network: `02:42` and the four bytes of
- * the address. With this rule, nodes compute the MAC addresses of containers on other nodes.
+ * The MAC address for the IP address `address` on an overlay network: `02:42` followed by the four
+ * bytes of the IP address. This rule lets nodes compute the MAC addresses of remote containers.
  */
 export function macOf(address: string): string {
   const value = ipv4ToInt(address) ?? 0;

@@ -30,7 +30,7 @@ export const OverlaySupport = obj({
   Problem: opt(str),
   /** The load balancer for published ports on the node. */
   Mesh: opt(oneOf(["ipvs", "nftables"])),
-  /** Problems of the node's networks and published ports, as sentences. */
+  /** Messages that describe problems with the node's networks and published ports. */
   Problems: opt(list(str)),
   /** Why the node cannot encrypt traffic to other nodes; absent when it can. */
   EncryptionProblem: opt(str),
@@ -66,8 +66,8 @@ export type VolumeSupport = Infer<typeof VolumeSupport>;
 /** The node's description of itself. */
 export const NodeDescription = obj({
   /**
-   * For a stored node, the host name with which the node joined. A new host name is only adopted if
-   * it equals the name that a user gave the node; see `node_names.ts`.
+   * In a stored node, this is the host name with which the node joined. A new host name is only
+   * adopted if it equals the name that a user gave the node; see `node_names.ts`.
    */
   Hostname: opt(str),
   Platform: opt(Platform),
@@ -108,9 +108,9 @@ export const Node = obj({
   CertificateBegin: opt(str),
   /** Internal: end of the certificate's validity. */
   CertificateExpiry: opt(str),
-  /** Internal: public key (DER, base64) of the root that signed its newest certificate. */
+  /** Internal: public key (DER, base64) of the root that signed the node's newest certificate. */
   CertificateIssuer: opt(str),
-  /** Internal: digests of the public keys of its last certificates, newest first. */
+  /** Internal: digests of the public keys in the node's latest certificates, newest first. */
   CertificateKeys: opt(list(str)),
   /**
    * Internal: certificates that became valid before this time are refused, unless their key is
@@ -124,13 +124,13 @@ export const Node = obj({
   /** Internal: number of sessions, to recognise late messages of an old session. */
   SessionCount: opt(int),
   /**
-   * Internal: the node left, or a user recovered the cluster from one manager's data. Another
-   * machine can now join with the node's host name.
+   * Internal: set when the node has left, or when a user has recovered the cluster from one
+   * manager's data. Another machine can then join with the node's host name.
    */
   HostnameReleased: opt(bool),
   /**
-   * Internal: set with `HostnameReleased` for a worker when a user recovered the cluster. The
-   * worker did not leave, so it may return with its certificate.
+   * Internal: set on workers, together with `HostnameReleased`, when a user recovers the cluster.
+   * Such a worker never left, so it may reconnect with its existing certificate.
    */
   MayReturn: opt(bool),
   /** The machine's own host name, if the node has a different name. */
@@ -147,7 +147,7 @@ export function isAwaited({ Status, Description }: Node): boolean {
   return Status.State === "unknown" && Description !== undefined;
 }
 
-/** The node's name for people: the spec's name, otherwise the host name, otherwise the id. */
+/** The node's display name: the spec's name, otherwise the host name, otherwise the id. */
 export function nodeName(node: Node): string {
   return node.Spec.Name || node.Description?.Hostname || node.ID;
 }

@@ -1,7 +1,7 @@
 import type { Node } from "./node.ts";
 import type { View } from "./view.ts";
 
-/** The longest DNS name, minus room for a number. */
+/** Maximum length of a DNS name, minus room for a numeric suffix. */
 const MAX_STEM = 240;
 
 /** Compares names as placement constraints do: ignoring case. */
@@ -50,13 +50,13 @@ function fixedName(view: View, node: Node, said: string | undefined): string | u
 }
 
 /**
- * Returns `wanted` if no other node has this name, otherwise `wanted` with the first free number.
+ * Returns `wanted` if no other node has this name. Otherwise appends the first free numeric suffix.
  */
 function freeName(view: View, nodeId: string, wanted: string): string {
   if (!holderOf(view, nodeId, wanted)) return wanted;
   const stem = wanted.slice(0, MAX_STEM);
-  // Try as many numeric suffixes as there are nodes. They can only all be taken if nodes have both
-  // a host name and a user-assigned name. In that case, fall back to the node's id.
+  // Try as many numeric suffixes as there are nodes. All of them can be taken only if some nodes
+  // hold two names: a host name and a user-assigned name. In that case, use the node's id.
   const candidates = view.count("node");
   for (let n = 2; n <= candidates + 1; n++) {
     if (!holderOf(view, nodeId, `${stem}-${n}`)) return `${stem}-${n}`;

@@ -49,7 +49,7 @@ export interface Objects {
 export type TableName = keyof Objects;
 export const TABLES = Object.keys(SCHEMAS) as TableName[];
 
-/** `object` with its fields in the order of the log and of snapshots. */
+/** `object` with its fields in the order in which the raft log and snapshots store them. */
 export function canonicalObject<T extends TableName>(table: T, object: Objects[T]): Objects[T] {
   return canonical(SCHEMAS[table], object) as Objects[T];
 }

@@ -7,7 +7,7 @@ export interface Distribution {
   readonly Platforms?: readonly { readonly architecture?: string; readonly os?: string }[] | null;
 }
 
-/** `spec` with the image's digest, limited to nodes with one of the image's platforms. */
+/** `spec` with its image pinned to a digest, and its placement limited to the image's platforms. */
 export function pinnedSpec(spec: ServiceSpec, image: string, found: Distribution): ServiceSpec {
   const digest = found.Descriptor?.digest;
   if (!digest) return spec;

@@ -2,8 +2,8 @@ import { FleetError } from "../base/errors.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 
 /**
- * Service label that decides which client address tasks see on published ports. With the number of
- * a published port at the end (`fleet.source.8080`), it only applies to that port.
+ * Service label that decides which client address tasks see on published ports. If the label's name
+ * ends in a port number (`fleet.source.8080`), it only applies to that published port.
  */
 export const SOURCE_LABEL = "fleet.source";
 
@@ -26,7 +26,7 @@ export function sourceOf({ Labels = {} }: ServiceSpec, published: number): PortS
   return PORT_SOURCES.find((source) => source === asked) ?? "masquerade";
 }
 
-/** Checks the word for a source. @throws FleetError invalid for an unknown one */
+/** Checks the value of a source setting. @throws FleetError invalid for an unknown value */
 export function checkSource(where: string, word: string): void {
   if ((PORT_SOURCES as readonly string[]).includes(word)) return;
   throw new FleetError("invalid", `${where}: "${word}" is not one of ${PORT_SOURCES.join(", ")}`);

@@ -1,4 +1,4 @@
-/** The first word of a task's message while its image arrives; `service ps` shows such messages. */
+/** Prefix of a task's status message during an image pull; `service ps` shows such messages. */
 export const PULLING = "pulling ";
 
 /** Says where a task's image comes from, and how much of it has arrived. */

@@ -8,7 +8,7 @@ import type { Infer } from "./json.ts";
 export const HUB = "docker.io";
 const HUB_LOGIN = "https://index.docker.io/v1/";
 
-/** The cluster's login for a registry. The password never leaves the managers through the API. */
+/** The cluster's login for a registry. The API never returns the password. */
 export const RegistryLogin = obj({
   /** `host[:port]`, or `docker.io`. */
   Server: str,
@@ -27,7 +27,7 @@ export function registryOf(image: string): string {
   return isHost ? first : HUB;
 }
 
-/** The registry of an image and the repository there; tag and digest are left out. */
+/** An image's registry and its repository in that registry, without the tag or digest. */
 export function repositoryOf(image: string): { readonly registry: string; readonly name: string } {
   const registry = registryOf(image);
   const [whole = ""] = image.split("@", 1);
@@ -37,8 +37,8 @@ export function repositoryOf(image: string): { readonly registry: string; readon
 }
 
 /**
- * The registry that a user names, without protocol and path. All addresses of Docker Hub become
- * `docker.io`.
+ * Normalises a registry address entered by a user by removing the protocol and path. All addresses
+ * of Docker Hub become `docker.io`.
  */
 export function registryNamed(text: string): string {
   const host = text.replace(/^https?:\/\//, "").split("/", 1)[0]!.toLowerCase();
@@ -64,7 +64,7 @@ export function registryAuthHeader(registry: string, login: PullLogin): string {
   return btoa(binary).replaceAll("+", "-").replaceAll("/", "_");
 }
 
-/** The login in a header X-Registry-Auth; undefined if there is none. */
+/** The login in an X-Registry-Auth header; undefined if there is none. */
 export function loginInHeader(header: string | undefined): PullLogin | undefined {
   try {
     const binary = atob((header ?? "").replaceAll("-", "+").replaceAll("_", "/"));

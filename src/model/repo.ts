@@ -6,8 +6,8 @@ import { metaFields, timeMs } from "./meta.ts";
 export const FORGES = ["forgejo", "gitea", "github", "gitlab"] as const;
 
 /**
- * Service label that names the repository that deployed the service. That repository may also
- * remove the service.
+ * Service label that names the Git repository from which the service was deployed. That repository
+ * is also allowed to remove the service.
  */
 export const REPO_LABEL = "io.fleet.repo";
 
@@ -20,18 +20,18 @@ export const RepoSpec = obj({
   /** The folder in the repository with the stacks. */
   Path: opt(str),
   EveryMs: int,
-  /** Whether a stack that leaves the repository is removed from the cluster. */
+  /** Whether a stack that is deleted from the repository is also removed from the cluster. */
   Prune: opt(bool),
   /** Whether a person must approve each change. */
   Approve: opt(bool),
-  /** The kind of server that gets a report on each commit. */
+  /** The kind of Git hosting service to which fleet reports the status of each commit. */
   Report: opt(oneOf(FORGES)),
 });
 export type RepoSpec = Infer<typeof RepoSpec>;
 
 export const RepoStack = obj({
   Name: str,
-  /** The stack's folder in the repository; absent after the stack has left the repository. */
+  /** The stack's folder in the repository; absent once the stack is deleted from the repository. */
   Folder: opt(str),
   /** Whether this repository has deployed the stack, and may remove it. */
   Own: opt(bool),
@@ -50,7 +50,7 @@ export const RepoStack = obj({
 });
 export type RepoStack = Infer<typeof RepoStack>;
 
-/** Limit for the stacks of a repository, so that its record fits into one entry of the log. */
+/** Maximum number of stacks per repository, so that the repository fits into one raft log entry. */
 export const MAX_STACKS = 150;
 
 /** A pending request, from a user or a webhook, to check the repository now. */
@@ -75,7 +75,7 @@ export const Repo = obj({
 });
 export type Repo = Infer<typeof Repo>;
 
-/** The kinds of secrets that a repository can have, with the ending of the secret's name. */
+/** The kinds of secrets that a repository can have, each with the suffix of the secret's name. */
 export const REPO_SECRETS = {
   /** Access token for repositories over HTTPS. */
   Token: "repo-token",
@@ -118,15 +118,15 @@ export interface FoundStack {
 export interface FoundStacks {
   readonly stacks: readonly FoundStack[];
   /**
-   * Folders inside a stack's folder that also have a compose file. They are not stacks of their
-   * own.
+   * Subfolders of a stack's folder that also contain a compose file. These subfolders are not
+   * separate stacks.
    */
   readonly inner: readonly string[];
 }
 
 /**
- * Accepted addresses of repositories. No host may begin with a dash, because Git would read it as
- * an option.
+ * Patterns for valid repository URLs. The host must not begin with a dash, because Git would read
+ * it as an option.
  */
 const URLS = [
   /^https?:\/\/([^\s@/:]+@)?[\w[][^\s/@]*\/[^\s]+$/,

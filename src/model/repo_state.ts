@@ -1,6 +1,6 @@
 import type { Repo, RepoTrouble } from "./repo.ts";
 
-/** The start of a commit's id, as people write it. */
+/** The abbreviated form of a commit id. */
 export const shortCommit = (commit: string): string => commit.slice(0, 7);
 
 /** A repository as the API shows it. */
@@ -10,7 +10,7 @@ export type ListedRepo = Omit<Repo, "HostKeys"> & { readonly Troubles: readonly 
 export const waitingStacks = ({ Stacks, Commit }: Pick<Repo, "Stacks" | "Commit">) =>
   Stacks.filter(({ Waiting, Planned }) => Waiting && Planned === Commit);
 
-/** The state of a stack compared with its repository, in words. */
+/** Describes the state of a deployed stack relative to its repository. */
 export function stackState(repo: ListedRepo, name: string): string {
   const { Stacks, Commit = "", Problem } = repo;
   const stack = Stacks.find((one) => one.Name === name);

@@ -2,12 +2,12 @@ import { timeMs, timeText } from "./meta.ts";
 import { isTerminal } from "./task_state.ts";
 import type { Task } from "./task.ts";
 
-/** The start of {@link restartWait}'s sentence, by which the CLI recognises waiting tasks. */
+/** Prefix of the message from {@link restartWait}. The CLI uses it to recognise waiting tasks. */
 export const RESTART_WAIT = "restarts at ";
 
 /**
- * Says when a task restarts and why; undefined for a task that does not wait for a restart. The
- * sentence is not stored, so a wait causes no writes.
+ * A message that says when a task restarts and why; undefined if the task is not waiting for a
+ * restart. The message is computed rather than stored, so waiting causes no writes.
  */
 export function restartWait(task: Task): string | undefined {
   const { NotBefore, RestartCount = 0, DesiredState, Status } = task;

@@ -1,3 +1,3 @@
-/** Roles of people with accounts, from the fewest to the most rights. */
+/** Roles of user accounts, from least to most privileged. */
 export const ROLES = ["viewer", "maintainer", "deployer", "administrator"] as const;
 export type Role = typeof ROLES[number];

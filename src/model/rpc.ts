@@ -14,8 +14,8 @@ export type Peer =
 export type PeerRole = Peer["role"];
 
 /**
- * The purpose of a connection. The number of connections is limited for each lane, so that long or
- * large streams (`bulk`) cannot push out the connections for raft and sessions (`control`).
+ * The purpose of a connection. Each lane has its own connection limit, so that long-lived or large
+ * streams (`bulk`) cannot crowd out the connections for raft and sessions (`control`).
  */
 export type Lane = "control" | "bulk";
 
@@ -45,8 +45,9 @@ export interface RpcContext {
 }
 
 /**
- * Answers one JSON body with another. The caller gets the kind and message of a thrown FleetError.
- * Any other error is logged on the handler's side, and the caller only gets the kind `internal`.
+ * Handles a JSON request and returns a JSON response. If the handler throws a FleetError, the
+ * caller gets its kind and message. Any other error is logged on the handler's side, and the caller
+ * only gets the kind `internal`.
  */
 export type UnaryHandler = (body: unknown, context: RpcContext) => Promise<unknown>;
 

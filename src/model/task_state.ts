@@ -21,7 +21,9 @@ export type TaskState = keyof typeof ORDER;
 
 export const TASK_STATES = Object.keys(ORDER) as TaskState[];
 
-/** Negative, zero or positive if `a` comes before, equals, or comes after `b`. */
+/**
+ * Negative if `a` comes before `b`, zero if they are equal, and positive if `a` comes after `b`.
+ */
 export function compareStates(a: TaskState, b: TaskState): number {
   return ORDER[a] - ORDER[b];
 }

@@ -22,8 +22,8 @@ export interface ProxyState {
 }
 
 /**
- * The proxy's files. A change of {@link structure} needs a reload; all other changes can be sent to
- * the running proxy.
+ * The proxy's configuration files. When {@link structure} changes, HAProxy must reload; all other
+ * changes can be sent to the running proxy.
  */
 export interface ProxyFiles {
   readonly structure: string;
@@ -55,8 +55,8 @@ export const STRUCTURE = "@STRUCTURE@";
 export function proxyFiles(state: ProxyState): ProxyFiles {
   const { web: { sites, config = "" }, certificates, folder } = state;
   /**
-   * Each version of the structure has its own folder, so that a check of a new version does not
-   * change the files in use.
+   * Each version of `ProxyFiles.structure` has its own folder, so that validating a new version
+   * does not change the files in use.
    */
   const own = `${folder}/${STRUCTURE}`;
   const sorted = [...sites].sort((a, b) =>
@@ -117,7 +117,7 @@ function globals(folder: string): string[] {
     "  timeout connect 5s",
     "  timeout http-request 30s",
     "  timeout http-keep-alive 60s",
-    // Uploads, server-sent events and long polls may be silent for long.
+    // Uploads, server-sent events and long polls can be idle for a long time.
     "  timeout client 1h",
     "  timeout server 1h",
     "  timeout tunnel 24h",
@@ -136,7 +136,7 @@ function frontends(
   ];
   const token = "{ path -m reg ^/\\.well-known/acme-challenge/[A-Za-z0-9_-]+$ }";
   const { acls, condition } = answeredChallenges(sites, token);
-  // Leave out the port, and the dot that may end a name in DNS.
+  // Strip the port from the host name, and the trailing dot that DNS allows.
   const host = "  http-request set-var(txn.host) req.hdr(host),field(1,:),rtrim(.),lower";
   return [
     "frontend http",
@@ -217,8 +217,8 @@ function rules(scheme: string, folder: string, sites: readonly WebSite[]): strin
     `  http-request set-header X-Forwarded-Proto ${scheme}`,
     "  http-request set-header X-Forwarded-Host %[req.hdr(host)]",
     ...lookUp("var(txn.host)", "hosts"),
-    // A site for the exact host takes precedence over a wildcard with a path, so remember the exact
-    // site before the wildcards are looked up.
+    // A site for the exact host takes precedence over a wildcard site with a path, so save the
+    // exact match before looking up the wildcards.
     ...(withPath.some(isWild) ? ["  http-request set-var(txn.exact) var(txn.site)"] : []),
     ...lookUp(PARENT, "wildcards"),
     ...withPath.map(use),
@@ -302,13 +302,13 @@ function withServers(
 }
 
 /**
- * Name of a site's section. Characters that HAProxy does not allow there are replaced by their
- * codes, so that each domain keeps a name of its own.
+ * The name of a site's `backend` section. Characters that HAProxy does not allow in the name are
+ * replaced by their hex codes, so that the name stays unique for each domain.
  */
 const backendName = (site: WebSite): string =>
   domainName(site).replace(/[^\w.-]/g, (letter) => `:${letter.charCodeAt(0).toString(16)}`);
 
-/** A word in HAProxy's strong quotes, in which only the quote itself needs an escape. */
+/** Wraps text in single quotes, inside which HAProxy treats only the quote itself as special. */
 const quoted = (text: string): string => `'${text.replace(/'/g, "'\\''")}'`;
 
 const literal = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");

@@ -9,7 +9,7 @@ const site = (text: string, more = {}) => ({
   service: "app",
   ...more,
 });
-/** Tasks' ids have 25 characters. */
+/** Pads a short id to the 25 characters of a real task id. */
 const id = (short: string) => short.padEnd(25, "x");
 const task = (name: string, drains = false) => ({
   name: id(name),

@@ -17,8 +17,8 @@ interface Running {
 
 /**
  * The commands that make a running proxy use exactly the tasks in `backends`. `shown` is the output
- * of `show servers state`. HAProxy refuses to delete a server that still has connections: the
- * server stays in maintenance, and the next call returns the command again.
+ * of `show servers state`. HAProxy refuses to delete a server that still has connections. Such a
+ * server stays in maintenance mode, and the next call returns its `del server` command again.
  */
 export function serverCommands(backends: readonly Backend[], shown: string): string[] {
   const running = new Map(

@@ -9,7 +9,7 @@ export interface WebServer {
   readonly drains: boolean;
 }
 
-/** The state that the proxy on this node must have. */
+/** The desired state of the proxy on this node. */
 export interface WebState {
   readonly web: WebAssignment;
   /** Certificate chain and private key as one PEM text, by the certificate's id. */
