@@ -14,8 +14,8 @@ export const oid = (dotted: string) =>
 const utf8 = (text: string) =>
   asn1.create(Class.UNIVERSAL, Type.UTF8, false, forge.util.encodeUtf8(text));
 /**
- * Encodes text as PrintableString if possible, otherwise as UTF8String, as RFC 5280 recommends and
- * other signers do.
+ * Encodes text as PrintableString if possible, otherwise as UTF8String. RFC 5280 recommends this,
+ * and other certificate tools do the same.
  */
 export const printableOrUtf8 = (text: string) =>
   /^[A-Za-z0-9 '()+,\-./:=?]*$/.test(text)
@@ -65,7 +65,7 @@ export function fromBinary(text: string): Uint8Array {
   return Uint8Array.from(text, (char) => char.charCodeAt(0));
 }
 
-/** Returns the child at `index`, from 0. @throws Error when it is missing */
+/** Returns the child at the zero-based `index`. @throws Error when it is missing */
 export function child(value: Asn1, index: number): Asn1 {
   const children = value.value;
   const found = Array.isArray(children) ? children[index] : undefined;

@@ -37,8 +37,8 @@ export interface WebRoot {
 }
 
 /**
- * Creates the cluster's own CA, for host names that no public CA signs. Users install its
- * certificate in their browsers.
+ * Creates the cluster's own CA, for host names that cannot get a certificate from a public CA.
+ * Users install the CA's certificate in their browsers.
  */
 export function createWebRoot(nowMs: number): WebRoot {
   const { key, keyPem, publicKeyDer } = newKey();
@@ -83,7 +83,7 @@ export function signHost(
   return { chain, key: keyPem, untilMs };
 }
 
-/** Creates a key, and the request (DER) for a public CA to sign a certificate for `host`. */
+/** Creates a key and a signing request (DER) that asks a public CA to certify `host`. */
 export function requestHost(host: string): { readonly key: string; readonly csr: Uint8Array } {
   const { key, keyPem, publicKeyDer } = newKey();
   const wanted = sequence(oid(EXTENSION_REQUEST), set(sequence(alternativeName(host))));
@@ -131,8 +131,8 @@ function isFor(certificate: X509Certificate, host: string): boolean {
 }
 
 /**
- * The id of a certificate at its authority (RFC 9773, 4.1); undefined if the certificate does not
- * contain its issuer's key id.
+ * The id by which the issuing CA identifies a certificate (RFC 9773, 4.1); undefined if the
+ * certificate does not contain its issuer's key id.
  */
 export function renewalId(chain: string): string | undefined {
   const tbs = child(fromDer(new Uint8Array(parseCertificates(chain)[0]!.raw)), 0);

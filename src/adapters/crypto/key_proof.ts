@@ -21,7 +21,7 @@ export function signedText(certPem: string, text: string, signature: string): bo
   return verify("sha256", Buffer.from(text), key, Buffer.from(signature, "base64"));
 }
 
-/** Whether the key belongs to the certificate; also false when one of them is unreadable. */
+/** Whether the key belongs to the certificate; false if either cannot be parsed. */
 export function belongTogether(certPem: string, keyPem: string): boolean {
   try {
     return parseCertificates(certPem)[0]!.checkPrivateKey(parsePrivateKey(keyPem, "the key"));

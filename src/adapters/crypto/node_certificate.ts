@@ -40,8 +40,8 @@ export interface CertificateFacts {
 /** The tag of the type dNSName in GeneralName (RFC 5280, 4.2.1.6). */
 const DNS_NAME = 2;
 /**
- * CAs allowed between a root and a node. Without a limit, the sender of a chain could make the
- * search for a root very long.
+ * Maximum number of intermediate CAs between a root and a node. Without a limit, a peer could send
+ * a chain that makes the search for a root very slow.
  */
 const MAX_INTERMEDIATES = 2;
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
@@ -171,8 +171,8 @@ export function verifyCertificate(
 }
 
 /**
- * Finds the CA that signed `certificate`. Up to `depth` CAs may be between `certificate` and a
- * root.
+ * Finds the CA that signed `certificate`. The chain from `certificate` to a root may contain up to
+ * `depth` intermediate CAs.
  */
 function findIssuer(
   certificate: X509Certificate,

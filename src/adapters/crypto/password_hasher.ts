@@ -9,9 +9,9 @@ interface Cost {
   readonly p: number;
 }
 
-/** 128 MiB and about half a second for each password. */
+/** Hashing one password at this cost takes 128 MiB and about half a second. */
 const COST: Cost = { logN: 17, r: 8, p: 1 };
-/** Limit for the memory that a stored hash can ask for. */
+/** Maximum memory that the cost parameters of a stored hash may require. */
 const MAX_MEMORY_BYTES = 256 * 1024 * 1024;
 const SALT_BYTES = 16;
 const HASH_BYTES = 32;
@@ -30,7 +30,7 @@ export class ScryptHasher {
     this.#cost = cost;
   }
 
-  /** @throws FleetError unavailable when {@link MAX_WAITING} hashes already wait */
+  /** @throws FleetError unavailable when {@link MAX_WAITING} hashes are already queued */
   async hash(password: string): Promise<string> {
     const salt = randomBytes(SALT_BYTES);
     const { logN, r, p } = this.#cost;
@@ -41,7 +41,7 @@ export class ScryptHasher {
   /**
    * Whether the password matches the hash. Takes just as long if `hash` is undefined, so that
    * timing does not reveal whether an account exists.
-   * @throws FleetError unavailable when {@link MAX_WAITING} hashes already wait
+   * @throws FleetError unavailable when {@link MAX_WAITING} hashes are already queued
    */
   async matches(password: string, hash: string | undefined): Promise<boolean> {
     const [kind, logN, r, p, salt = "", known = ""] = (hash ?? "").split(":");

@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 
 /** The longest text that is searched for PEM blocks; fleet's own texts are much shorter. */
 const MAX_PEM_LENGTH = 65_536;
-/** Limit for the blocks that are read from one text, such as a certificate with its chain. */
+/** Maximum number of blocks to read from one text, such as a certificate with its chain. */
 const MAX_BLOCKS = 8;
 
 /** Encodes `bytes` as a PEM block with this label (RFC 7468). */
@@ -12,8 +12,8 @@ export function pem(label: string, bytes: Uint8Array): string {
 }
 
 /**
- * The contents of the first blocks with this label; empty when there is none or the text is too
- * long.
+ * Decodes the PEM blocks with this label, up to {@link MAX_BLOCKS}. Returns an empty list if there
+ * are none or the text is too long.
  */
 export function unpemAll(label: string, text: string): Uint8Array[] {
   if (text.length > MAX_PEM_LENGTH) return [];

@@ -41,7 +41,7 @@ export class RecordKeys {
     return seal(this.#current, plain, place);
   }
 
-  /** @throws FleetError corrupt, as `open` in sealing.ts */
+  /** @throws FleetError corrupt, in the same cases as `open` in sealing.ts */
   open(record: Uint8Array, place: string): Uint8Array {
     try {
       return open(this.#current, record, place);
@@ -52,7 +52,7 @@ export class RecordKeys {
   }
 }
 
-/** Returns `keys`, or a new instance for a single key. */
+/** Wraps a raw key in a new `RecordKeys`; returns an existing instance unchanged. */
 export function recordKeys(keys: RecordKeys | Uint8Array): RecordKeys {
   return keys instanceof RecordKeys ? keys : new RecordKeys(keys);
 }

@@ -22,9 +22,9 @@ import {
 const DAY_MS = 24 * 3_600_000;
 /** 20 years, as in Docker Swarm. */
 const CA_LIFE_MS = 20 * 365 * DAY_MS;
-/** A root that the user provides must be valid for at least this much longer. */
+/** Minimum remaining validity of a root certificate that the user provides. */
 const MIN_CA_LEFT_MS = 365 * DAY_MS;
-/** CAs allowed between a root and a node: the cross-signed CA of a rotation. */
+/** A root allows one intermediate CA: the cross-signed CA that is used during a root rotation. */
 const ROOT_PATH_LENGTH = 1;
 
 /** Creates a self-signed root: CN swarm-ca, P-256, 20 years. */
@@ -98,8 +98,8 @@ function namesOf(root: X509Certificate) {
 
 /**
  * Cross-signs the new root: returns a certificate with the new root's subject, key and dates,
- * signed by the old root. A node whose certificate comes from the new root sends this one along, so
- * that peers that trust only the old root still accept the node.
+ * signed by the old root. A node with a certificate from the new root includes the cross-signed
+ * certificate in its chain, so that peers that trust only the old root still accept the node.
  * @throws FleetError invalid
  */
 export function crossSign(options: {
@@ -154,7 +154,7 @@ export function checkCrossSigned(answerPem: string, newRootPem: string, oldRootP
   }
 }
 
-/** SHA-256 of the exact PEM text in base 36, as join tokens contain it. */
+/** The SHA-256 of the exact PEM text, encoded in base 36 as it appears in join tokens. */
 export function caDigest(caPem: string): string {
   return base36(new Uint8Array(createHash("sha256").update(caPem).digest()), DIGEST_LENGTH);
 }

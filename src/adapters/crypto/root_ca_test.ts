@@ -45,8 +45,8 @@ Deno.test("a root that the user provides is checked rule by rule", () =>
         keyPem: await Deno.readTextFile(path(name + ".key")),
       };
     };
-    // A minute from now, because a certificate from openssl is not valid before the second of its
-    // creation.
+    // Use a time one minute ahead, because openssl creates the certificates after this line, and
+    // they are valid only from the second of their creation.
     const now = Date.now() + 60_000;
     const ca = ["-addext", "basicConstraints=critical,CA:TRUE"];
     const good = await self("good", "-days", "800", ...ca);
@@ -67,7 +67,7 @@ Deno.test("a root that the user provides is checked rule by rule", () =>
       oldKeyPem: other.keyPem,
     });
     bad(crossed, undefined, /not signed by itself/);
-    // An RSA root can sign nodes as well.
+    // An RSA root can also sign node certificates.
     const node = issueFor("worker", { root: good, nowMs: now });
     assert.equal(verifyCertificate(node.certPem, good.certPem, now).nodeId, NODE);
     await Deno.writeTextFile(path("node"), node.certPem);

@@ -4,11 +4,11 @@ import { FleetError } from "../../base/errors.ts";
 /**
  * Encrypted records: AES-256-GCM (NIST SP 800-38D) with a random 96-bit nonce.
  *
- * Random nonces are safe for 2^32 records per key: the chance of a repetition stays below 2^-32
- * (section 8.3 of the standard). At 5,000 writes a second, this number is reached after ten days.
- * The chance grows with the square of the number: with ten times as many records, it is still below
- * 2^-25. The data key changes when the unlock key changes; otherwise it lasts as long as the data
- * directory.
+ * Random nonces are safe for 2^32 records per key: the probability of a repeated nonce stays below
+ * 2^-32 (section 8.3 of the standard). At 5,000 writes a second, a key reaches 2^32 records after
+ * ten days. The probability grows with the square of the record count: with ten times as many
+ * records, it is still below 2^-25. The data key changes when the unlock key changes; otherwise it
+ * lasts as long as the data directory.
  */
 const VERSION = 1;
 const NONCE_BYTES = 12;

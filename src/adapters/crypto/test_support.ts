@@ -32,7 +32,7 @@ export function issueFor(role: "manager" | "worker", options: {
   return { root, certPem, keyPem };
 }
 
-/** Runs openssl and returns its output; throws with its error message. */
+/** Runs openssl and returns its output. If openssl fails, throws with its error message. */
 export async function openssl(args: readonly string[], stdin = ""): Promise<string> {
   const child = new Deno.Command("openssl", {
     args: [...args],

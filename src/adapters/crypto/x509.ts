@@ -91,7 +91,7 @@ export function signCertificate(contents: CertificateContents, signer: KeyObject
 
 /**
  * The signature algorithm for `key`. fleet's own keys use P-256; a root that the user provides can
- * use another kind.
+ * use another key type.
  * @throws FleetError invalid
  */
 export function signatureAlgorithm(key: KeyObject): { identifier: Asn1; digest: string } {
@@ -114,8 +114,8 @@ export function extension(id: string, critical: boolean, value: Asn1): Asn1 {
 }
 
 /**
- * The extensions of a CA certificate. The CA may sign certificates, with up to `pathLength` other
- * CAs between this CA and a node.
+ * The extensions of a CA certificate. The CA may sign certificates, and a chain may have up to
+ * `pathLength` intermediate CAs between this CA and a node.
  */
 export function caExtensions(pathLength: number): Asn1[] {
   return [
@@ -187,7 +187,7 @@ export function newKey(): { key: KeyObject; keyPem: string; publicKeyDer: Uint8A
   };
 }
 
-/** @throws FleetError invalid; the message contains nothing of the key */
+/** @throws FleetError invalid; the message never contains any part of the key */
 export function parsePrivateKey(keyPem: string, what: string): KeyObject {
   try {
     return createPrivateKey(keyPem);

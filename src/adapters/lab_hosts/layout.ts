@@ -27,10 +27,10 @@ export interface HostLayout {
   readonly engineSocket: string;
   readonly fleetSocket: string;
   readonly dataDir: string;
-  /** The engine's own bridge network. */
+  /** The subnet of the engine's own bridge network. */
   readonly engineSubnet: string;
   readonly cgroup: string;
-  /** The folder with this host's engine in `bin`; by default the machine's own engine is used. */
+  /** The folder with this host's `bin/dockerd`; by default, the machine's own engine is used. */
   readonly engine?: string;
 }
 
@@ -62,7 +62,7 @@ export function stateFolder(): string {
   return (Deno.env.get("FLEET_LAB_DIR") || DEFAULT_STATE).replace(/\/+$/, "");
 }
 
-/** Folders of the hosts' engines, separated by colons in `FLEET_LAB_ENGINE`. */
+/** The engine folders for the hosts, read from the colon-separated list in `FLEET_LAB_ENGINE`. */
 export function defaultEngines(): readonly string[] {
   return (Deno.env.get("FLEET_LAB_ENGINE") ?? "").split(":").filter(Boolean);
 }
@@ -78,8 +78,9 @@ export function checkLabName(name: string): void {
 }
 
 /**
- * A lab's id: a hash of the path of its folder. It does not need the lab's state file, so a lab can
- * be removed when that file is lost. Labs of the same name in two state folders have different ids.
+ * A lab's id: a hash of the path of its folder. The id does not depend on the lab's state file, so
+ * a lab can be removed even if that file is lost. Labs with the same name in different state
+ * folders have different ids.
  */
 export function labId(name: string): string {
   return createHash("sha256").update(`${stateFolder()}/${name}`).digest("hex").slice(0, ID_LENGTH);
@@ -130,7 +131,7 @@ export function hostLayout(
   };
 }
 
-/** @throws FleetError invalid when the state folder cannot contain a lab of this name */
+/** @throws FleetError invalid when the lab's path is too long, or is hidden inside the hosts */
 export function checkFolder(name: string): void {
   const socket = `${labFolder(name)}/h${MAX_HOSTS}/docker.sock`;
   if (new TextEncoder().encode(socket).length > MAX_SOCKET_PATH) {

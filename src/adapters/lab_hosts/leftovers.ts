@@ -85,7 +85,7 @@ export function processesInCgroup(cgroup: string): number[] {
  */
 export async function killAll(find: () => number[]): Promise<void> {
   for (let round = 0; round < MAX_ROUNDS; round++) {
-    // A zombie does not need another round.
+    // Skip zombies: they have already exited, so they need no further signal.
     const found = find().filter(isAlive);
     if (found.length === 0) return;
     for (const pid of found) signalPid(pid, "SIGKILL");
@@ -94,14 +94,14 @@ export async function killAll(find: () => number[]): Promise<void> {
   throw new FleetError("timeout", `processes keep coming back: ${find().join(", ")}`);
 }
 
-/** Removes everything that a lab can leave behind, however far its creation got. */
+/** Removes everything that a lab can leave behind, even if the lab was only partly created. */
 export async function removeEverything(name: string): Promise<void> {
   const id = labId(name);
   await killAll(() => processesOf(name));
   removeCgroup(labCgroup(id));
   await unmountUnder(labFolder(name));
-  // Remove the lab's device explicitly, because the kernel removes a namespace's devices only some
-  // time after the namespace.
+  // Remove the lab's device explicitly, because the kernel removes the devices of a deleted
+  // namespace only after a delay.
   if (await exists(`/sys/class/net/${uplinkName(id)}`)) {
     await capture(["ip", "link", "del", uplinkName(id)]);
   }
@@ -127,7 +127,7 @@ export async function anythingLeft(name: string): Promise<boolean> {
     await exists(`/sys/class/net/${uplinkName(id)}`) || processesOf(name).length > 0;
 }
 
-/** Removes a cgroup and those below it from every hierarchy. Cgroups with processes stay. */
+/** Removes a cgroup and its descendants from every hierarchy, except those that have processes. */
 export function removeCgroup(cgroup: string): void {
   const visit = (path: string): void => {
     let entries: Deno.DirEntry[];

@@ -43,8 +43,8 @@ export async function withFileLock<T>(
 
 /**
  * Opens or creates the lock file. Returns undefined if another process has just removed it. An
- * existing file is checked first, because folders like /run/lock are world-writable on Debian: it
- * could belong to another user, or be a symlink to a file that must not be changed.
+ * existing file is checked first, because folders like /run/lock are world-writable on Debian: the
+ * file could belong to another user, or be a symlink to a file that must not be changed.
  * @throws FleetError conflict if the file belongs to another user or is a link
  */
 async function openOwn(path: string): Promise<Deno.FsFile | undefined> {

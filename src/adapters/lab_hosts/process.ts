@@ -21,7 +21,7 @@ const MAX_DEPTH = 8;
 const UNTIL_MS = 60_000;
 
 /**
- * Runs a program to its end; an exit code other than 0 is not an error.
+ * Runs a program and waits for it to exit. A non-zero exit code is not an error.
  * @throws when the program cannot be started
  */
 export async function capture(
@@ -68,7 +68,7 @@ export async function must(argv: readonly string[], options: CaptureOptions = {}
 
 /**
  * Polls until `ready` returns true. Use it for external conditions that have no event to wait for.
- * @throws FleetError timeout, naming `what`; the signal's reason
+ * @throws FleetError timeout, with `what` in its message; or the abort reason of `signal`
  */
 export async function until(
   what: string,
@@ -89,7 +89,7 @@ export async function until(
 
 /**
  * Whether a process with this pid is running. A zombie counts as running while some of its threads
- * are still ending, because they keep its files and locks.
+ * are still exiting, because those threads keep the process's files open and its locks held.
  */
 export function isAlive(pid: number): boolean {
   try {

@@ -18,7 +18,7 @@ export function requireRoot(uid = Deno.uid()): void {
   );
 }
 
-/** @throws FleetError forbidden, or unavailable naming programs and packages */
+/** @throws FleetError forbidden if not root; unavailable, listing missing programs and packages */
 export function requireTools(missing: readonly Program[] = missingOf(REQUIRED)): void {
   requireRoot();
   if (missing.length === 0) return;

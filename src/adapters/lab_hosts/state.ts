@@ -3,7 +3,7 @@ import { labFolder, MAX_SLOT, nameFlag, stateFolder, uplinkName } from "./layout
 import { withFileLock } from "./lock.ts";
 import { must } from "./process.ts";
 
-/** The facts about a lab that do not follow from its name, stored in `lab.json`. */
+/** The properties of a lab that cannot be derived from its name, stored in `lab.json`. */
 export interface LabState {
   readonly format: 1;
   /** The third octet of the lab's addresses. */
@@ -25,7 +25,9 @@ export interface LabState {
  */
 const CLAIM_LOCK = "/run/lock/fleet-lab.lock";
 const CLAIM_TIMEOUT_MS = 10_000;
-/** Removing a lab waits until its creation has ended, which takes a few seconds. */
+/**
+ * Timeout for a lab's lock. Removal must wait for the lab's creation, which takes a few seconds.
+ */
 const USE_TIMEOUT_MS = 20_000;
 
 /**
@@ -65,7 +67,7 @@ export async function claim(
   });
 }
 
-/** @throws FleetError not-found, or corrupt with the command that fixes it */
+/** @throws FleetError not-found; or corrupt, with a message that gives the command to fix it */
 export function readState(name: string): LabState {
   const path = `${labFolder(name)}/lab.json`;
   const remove = `fleet lab down${nameFlag(name)} removes it`;

@@ -4,8 +4,9 @@ import type { HostLayout, LabLayout } from "./layout.ts";
 import { capture, must } from "./process.ts";
 
 /**
- * Creates the underlay network: a bridge in its own network namespace. There, neither the machine's
- * firewall nor another engine affects its frames, and no setting of the machine has to change.
+ * Creates the underlay network: a bridge in its own network namespace. The namespace isolates the
+ * bridge's frames from the machine's firewall and from other engines, and none of the machine's
+ * settings has to change.
  */
 export async function createSwitch(lab: LabLayout): Promise<void> {
   const { switchNamespace, uplink, gateway } = lab;
@@ -49,8 +50,8 @@ export async function setPort(
 }
 
 /**
- * With `cut`, drops all frames between two hosts, without an error on either side. Otherwise, lets
- * frames pass again.
+ * If `cut` is true, silently drops all frames between two hosts: neither host sees an error. If
+ * `cut` is false, lets frames pass again.
  */
 export async function separate(
   lab: LabLayout,
@@ -87,8 +88,8 @@ export async function cuts(
 }
 
 /**
- * Adds delay and loss to the packets towards a host, with `tc netem` if the kernel supports it.
- * Loss without delay also works with nftables. Zeros remove both.
+ * Adds delay and loss to the packets sent to a host, using `tc netem` if the kernel supports it.
+ * Without netem, only loss is available, through nftables. Pass 0 for both to restore the link.
  * @throws FleetError unavailable if the kernel cannot delay packets
  */
 export async function impair(

@@ -8,7 +8,7 @@ const MAX_VOLUMES = 2_000;
 
 /**
  * Registers metrics of volume backups. To update them, call the returned function with the leader's
- * view. Without a view, it clears them: only the leader has these metrics.
+ * view. A call without a view clears the metrics, because only the leader reports them.
  */
 export function backupFigures(
   gauge: (name: string, help: string, labelNames: string[]) => Gauge,

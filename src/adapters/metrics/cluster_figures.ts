@@ -17,7 +17,7 @@ const MAX_SERVICES = 2_000;
 const MAX_NODES = 2_000;
 const OTHERS = "(others)";
 
-/** The manager's data for the metrics. */
+/** The data that a manager supplies for its metrics. */
 export interface ManagerFacts {
   readonly view: View;
   readonly leading: boolean;

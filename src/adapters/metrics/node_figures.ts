@@ -2,7 +2,7 @@ import { Counter, Gauge } from "prom-client";
 import type { Registry } from "prom-client";
 import { PREFIX } from "./registry.ts";
 
-/** The agent's data for the metrics. */
+/** The data that an agent supplies for its metrics. */
 export interface AgentFacts {
   readonly networks: {
     readonly networks: number;
@@ -196,8 +196,8 @@ export function registerProcessFigures(
 }
 
 /**
- * CPU time in seconds. Linux counts it in hundredths of a second, in fields 14 and 15 of proc(5)'s
- * stat.
+ * This process's CPU time in seconds. Linux reports it in hundredths of a second, in fields 14 and
+ * 15 of `/proc/self/stat` (see proc(5)).
  */
 function processorSeconds(): number {
   const stat = Deno.readTextFileSync("/proc/self/stat");

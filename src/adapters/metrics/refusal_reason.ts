@@ -1,4 +1,4 @@
-/** Patterns for the reasons in the scheduler's sentences, with a short word for each. */
+/** Patterns that match the scheduler's refusal messages, each with its metric label value. */
 const REASONS: readonly (readonly [RegExp, string])[] = [
   [/memory|cpu/i, "resources"],
   [/constraint/i, "constraints"],
@@ -11,7 +11,7 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   [/network|address/i, "network"],
 ];
 
-/** Maps the reason in the scheduler's message to one of a few short words, for a metric's label. */
+/** Maps a scheduler's refusal message to one of a few fixed values for a metric label. */
 export function refusalReason(sentence: string): string {
   return REASONS.find(([pattern]) => pattern.test(sentence))?.[1] ?? "other";
 }

@@ -5,7 +5,7 @@ import type { View } from "../../model/view.ts";
 
 /**
  * Registers metrics of Git repositories. To update them, call the returned function with the
- * leader's view. Without a view, it clears them: only the leader has these metrics.
+ * leader's view. A call without a view clears the metrics, because only the leader reports them.
  */
 export function repoFigures(
   gauge: (name: string, help: string, labelNames: string[]) => Gauge,

@@ -8,8 +8,8 @@ const ATTEMPT_MS = 700;
 const DNS_PORT = 53;
 
 /**
- * Whether the name server at `to` answers when asked from `from`, an address of this machine. Any
- * answer proves that intact packets get through in both directions.
+ * Whether the name server at `to` answers a query sent from `from`, an address of this machine. Any
+ * answer proves that packets arrive intact in both directions.
  */
 export async function answers(from: string, to: string, signal: AbortSignal): Promise<boolean> {
   const socket = Deno.listenDatagram({ transport: "udp", hostname: from, port: 0 });
@@ -20,7 +20,7 @@ export async function answers(from: string, to: string, signal: AbortSignal): Pr
   };
   signal.addEventListener("abort", close, { once: true });
   try {
-    // Ask for the server's own address, which it can answer without another server.
+    // Ask for a reverse lookup of the server's own address, which needs no upstream server.
     const name = `${to.split(".").reverse().join(".")}.in-addr.arpa`;
     const questions = [{ type: "PTR", name, class: "IN" }];
     const question = packet.encode({ type: "query", id: 1, questions });

@@ -73,9 +73,9 @@ export async function cablesOf(
 }
 
 /**
- * Returns the index of the host's end, and the MAC address of the container's end. The MAC address
- * that the engine reports is stale if `hardware_addresses.ts` has changed it. In that case, the
- * container's device is looked up by IP address.
+ * Returns the interface index of a veth pair's host end, and the MAC address of its container end.
+ * The MAC address that the engine reports is stale if `hardware_addresses.ts` has changed it. In
+ * that case, the container's device is looked up by IP address.
  */
 async function farEnd(
   engine: EngineApi,

@@ -31,7 +31,7 @@ Deno.test("a container's veth pair is looked up until the container has the MAC 
     await inside(expected);
     const second = await cablesOf(engine, "n1", signal, first);
     assert.equal(second.get("c1")?.mac, expected);
-    // The pair is known now, so the container's devices are not needed any more.
+    // The veth pair is cached now, so the lookup no longer needs the container's device list.
     await say("nsenter", []);
     assert.deepEqual(await cablesOf(engine, "n1", signal, second), second);
   } finally {

@@ -27,7 +27,7 @@ export interface DatagramRelayOptions {
   readonly maxFlows?: number;
 }
 
-/** A socket with the number of datagrams that it has not sent yet. */
+/** A socket, and the number of datagrams in its send queue. */
 interface Socket {
   readonly conn: Deno.DatagramConn;
   sending: number;
@@ -95,8 +95,8 @@ export class DatagramRelay {
   }
 
   /**
-   * Listens on an address. Returns the reason if that fails; undefined on success, and when the
-   * address is not ready or was removed.
+   * Listens on an address, and returns an error message if that fails. Returns undefined on
+   * success, and also when the address is not ready yet or has been removed.
    */
   #listen(key: string, hostname: string, port: number): string | undefined {
     if (this.#locals.size >= MAX_SOCKETS) {
@@ -135,7 +135,7 @@ export class DatagramRelay {
     try {
       conn = Deno.listenDatagram({ transport: "udp", hostname: "0.0.0.0", port: 0 });
     } catch (error) {
-      // Out of file descriptors, which is temporary.
+      // The process has run out of file descriptors, which is a temporary condition.
       this.#options.logger.log("debug", "a client's datagrams were not passed on", {
         port: local.published,
         error: messageOf(error),
@@ -183,13 +183,13 @@ export class DatagramRelay {
   }
 
   /**
-   * Sends a datagram, or drops it if it cannot be sent, as networks do: clients repeat their
-   * requests.
+   * Sends a datagram, or drops it if it cannot be sent. Dropping is acceptable because UDP clients
+   * expect packet loss and retry.
    */
   #send(socket: Socket, datagram: Uint8Array, to: Deno.NetAddr): void {
     if (socket.sending >= MAX_SENDING) return;
     socket.sending++;
-    // A copy, because the next datagram is received into the same buffer.
+    // Send a copy, because the next datagram is received into the same buffer.
     this.#go(
       socket.conn.send(datagram.slice(), to).then(() => {}, () => {})
         .finally(() => void socket.sending--),

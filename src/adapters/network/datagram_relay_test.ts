@@ -17,8 +17,8 @@ function unused(): number {
 }
 
 /**
- * Waits until the port can be used again: a closed socket keeps it until its pending reads have
- * ended.
+ * Waits until the port can be bound again. A closed socket holds its port until its pending reads
+ * have finished.
  */
 const free = (hostname: string, port: number) =>
   until(`${hostname} ${port} is free`, () => {
@@ -53,7 +53,7 @@ function task(hostname: string, port = 0) {
   };
 }
 
-/** Sends and receives on one port of its own. */
+/** A UDP client that sends and receives on its own port. */
 class Client implements Disposable {
   readonly #socket: Deno.DatagramConn;
 
@@ -92,7 +92,7 @@ interface Given {
 
 const TASKS = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
 
-/** Runs three tasks, two of which accept clients, and a relay at `addresses`. */
+/** Runs three tasks and a relay that listens at `addresses` and forwards to the first two tasks. */
 async function withRelay(
   use: (given: Given) => Promise<void>,
   { addresses = ["::1"], maxFlows = 100 }: { addresses?: string[]; maxFlows?: number } = {},
@@ -203,8 +203,8 @@ Deno.test("datagram relay: only the task itself can answer the client", async ()
     const [, from] = await silent.receive();
     using other = new Client("127.0.0.1");
     await other.say("forged", (from as Deno.NetAddr).port, "127.0.0.1");
-    // The forged datagram came from the task's address, but from another port, so the client gets
-    // only the task's own answer.
+    // The forged datagram came from the task's address but from a different port, so the relay
+    // drops it. The client gets only the task's real answer.
     await silent.send(words("true"), from);
     assert.equal((await client.hear())[0], "true");
     silent.close();

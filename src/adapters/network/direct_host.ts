@@ -15,12 +15,13 @@ import type { ContainerCable } from "./cables.ts";
 import { runTool } from "./run_tool.ts";
 
 /**
- * Attempts to apply the rules before `apply` fails. An attempt fails when a device has disappeared
- * since it was listed; the next attempt lists the devices again.
+ * Maximum number of attempts that `apply` makes to install the rules. An attempt fails when a
+ * device has disappeared since it was listed; the next attempt lists the devices again.
  */
 const ATTEMPTS = 3;
 /**
- * The engine's event when a container has left a network. The container's device is gone by then.
+ * Filter for the event that the engine sends when a container has left a network. The container's
+ * device is gone by then.
  */
 const UNPLUGGED = { type: ["network"], event: ["disconnect"] };
 
@@ -50,9 +51,10 @@ export class DirectHost {
   }
 
   /**
-   * Applies the shortcut for the tasks of these networks, unless it is in force already. The rules
-   * expire ten minutes after the last call.
-   * @throws FleetError internal when the kernel or `nft` refuses; then there is no shortcut
+   * Installs the shortcut rules for the tasks of these networks, unless they are already installed.
+   * The rules expire ten minutes after the last call.
+   * @throws FleetError internal when the kernel or `nft` rejects the rules; the shortcut is then
+   * disabled
    */
   async apply(networks: readonly DesiredNetwork[], signal: AbortSignal): Promise<void> {
     for (let attempt = 1;; attempt++) {
@@ -76,7 +78,7 @@ export class DirectHost {
 
   /**
    * Sends the traffic of these containers through the bridge until the next `apply`.
-   * @throws as {@link apply}
+   * @throws the same errors as {@link apply}
    */
   async unplug(containers: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     let known = false;

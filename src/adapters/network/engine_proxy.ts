@@ -7,16 +7,16 @@ import { localIpv6 } from "./local_addresses.ts";
 
 const PROGRAM = "docker-proxy";
 /**
- * Folders where distributions and Docker's packages install the program. PATH is searched, too, but
- * a system service's PATH may lack some of these folders.
+ * Folders where distributions and Docker's packages install `docker-proxy`. PATH is searched, too,
+ * but a system service's PATH may lack some of these folders.
  */
 const FOLDERS = ["/usr/bin", "/usr/sbin", "/usr/local/bin", "/usr/libexec/docker"];
 /**
- * `docker-proxy` forwards clients to this address, because published ports answer here on every
- * node.
+ * `docker-proxy` forwards clients to this address, because every node serves its published ports on
+ * the loopback address.
  */
 const TARGET = "127.0.0.1";
-/** Limit of parallel processes; each port has its own process. */
+/** Maximum number of concurrent processes; each port has its own process. */
 const MAX_PROCESSES = 256;
 /** Minimum time between two starts of the program for one port. */
 const RESTART_MS = 5_000;
@@ -78,9 +78,9 @@ export class EngineProxy {
   }
 
   /**
-   * Serves these ports and no others, without waiting for the processes. Call it regularly: that
-   * restarts processes that have ended. Returns an error message for each port that is not served,
-   * keyed by `protocol/port`.
+   * Serves exactly these ports, without waiting for the processes to start or stop. Call this
+   * regularly to restart processes that have exited. Returns an error message for each port that is
+   * not served, keyed by `protocol/port`.
    */
   serve(ports: readonly RelayedPort[]): ReadonlyMap<string, string> {
     const problems = new Map<string, string>();
@@ -197,7 +197,7 @@ export class EngineProxy {
   }
 }
 
-/** Why a process has ended, from its output. */
+/** Derives from a process's output the reason why it exited. */
 function reasonOf(told: string, { protocol }: RelayedPort): string {
   if (told.startsWith("0\n")) return `${PROGRAM} has ended; it will be restarted`;
   const reason = told.replace(/^1\n/, "").trim().split("\n")[0] || `${PROGRAM} does not start`;

@@ -25,9 +25,9 @@ export class EspHost {
   }
 
   /**
-   * Encrypts the traffic between nodes for those of `networks` that require it, and removes fleet's
-   * other ESP settings. Returns the number of changes.
-   * @throws FleetError unavailable when the kernel cannot encrypt, internal when `ip` refuses
+   * Encrypts the traffic between nodes for the networks that require encryption, and removes any of
+   * fleet's ESP settings that are no longer needed. Returns the number of changes.
+   * @throws FleetError unavailable when the kernel cannot encrypt, internal when `ip` fails
    */
   async apply(networks: readonly DesiredNetwork[], signal: AbortSignal): Promise<number> {
     const desired = desiredEsp(networks, deriveKey);
@@ -83,9 +83,10 @@ async function probe(run: typeof runTool, signal: AbortSignal): Promise<string |
 }
 
 /**
- * Derives the key for one direction between two nodes from a key of the cluster, by HMAC-SHA256. No
- * two directions share a key, as AES-GCM demands. Re-creating a security association with the same
- * key does not repeat initialisation vectors, because the kernel starts them at a random value.
+ * Derives the key for one direction of traffic between two nodes from a cluster key, using
+ * HMAC-SHA256. Each direction has its own key, as AES-GCM requires. Re-creating a security
+ * association with the same key does not repeat initialisation vectors, because the kernel starts
+ * them at a random value.
  */
 export function deriveKey({ id, key }: NetworkKey, src: string, dst: string): string {
   const mac = createHmac("sha256", Uint8Array.fromBase64(key));

@@ -108,8 +108,8 @@ export class HardwareAddressHost {
         const { container = "", [LABEL.owner]: owner } = Actor?.Attributes ?? {};
         // Ignore the start of a task's container: fleet created it with the right address.
         if (Action === "start" && owner === undefined) changed();
-        // Ignore the `connect` event of a starting container, which comes before the container
-        // runs.
+        // A starting container also emits `connect`, before it is running. Ignore that event: its
+        // pid is still 0.
         if (Action === "connect") {
           this.#pid(container, signal).then((pid) => pid > 0 && changed(), () => {});
         }
@@ -158,8 +158,8 @@ export class HardwareAddressHost {
 }
 
 /**
- * Entries of this node's neighbour table, as `bridge address`, whose MAC address is not the one
- * that other nodes expect.
+ * Finds the entries of this node's neighbour table whose MAC address differs from the one that
+ * other nodes expect. Returns each entry as the string `<bridge> <IP address>`.
  */
 async function strangeNeighbours(signal: AbortSignal): Promise<ReadonlySet<string>> {
   const { stdout } = await runTool(["ip", "-j", "-4", "neigh", "show"], signal);

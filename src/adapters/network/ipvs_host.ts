@@ -32,7 +32,7 @@ export function ipvsSettings(release: string): Readonly<Record<string, string>> 
 }
 /**
  * The IPVS timeout for idle TCP connections, in seconds. `kernels` is the kernel's default of 15
- * minutes, which made idle connections hang or get reset, especially in database pools
+ * minutes, which causes idle connections to hang or be reset, especially in database pools
  * (moby#31208). `ours` is fleet's setting, and equals conntrack's timeout.
  */
 const IDLE_S = { kernels: 900, ours: 432_000 };
@@ -58,8 +58,8 @@ export class IpvsHost {
   }
 
   /**
-   * Applies fleet's IPVS settings and returns the services that the kernel holds; undefined when
-   * nftables balances instead.
+   * Applies fleet's IPVS settings and returns the kernel's IPVS services; undefined when nftables
+   * does the load balancing instead.
    * @throws FleetError unavailable when IPVS is required and missing
    */
   async observe(signal: AbortSignal): Promise<IpvsService[] | undefined> {
@@ -82,10 +82,10 @@ export class IpvsHost {
   }
 
   /**
-   * Makes the kernel hold the services in `desired`, and leaves those of other programs alone.
-   * Returns the kernel's services after the change. After a partial failure, it reads them again
-   * and makes the remaining changes.
-   * @throws FleetError internal, with the tool's reason, when differences remain
+   * Updates the kernel's IPVS services to match `desired`, without touching the services of other
+   * programs. Returns the kernel's services after the change. After a partial failure, it reads the
+   * services again and makes the remaining changes.
+   * @throws FleetError internal, with the error from `ipvsadm`, when differences remain
    */
   async apply(desired: readonly IpvsService[], signal: AbortSignal): Promise<IpvsService[]> {
     let reason = "";
@@ -103,7 +103,7 @@ export class IpvsHost {
     throw new FleetError("internal", `ipvsadm -R: ${reason}`);
   }
 
-  /** Removes the services of an earlier agent that used IPVS. */
+  /** Removes any IPVS services that an earlier run of the agent left behind. */
   async #clean(signal: AbortSignal): Promise<void> {
     const loaded = await Deno.stat("/proc/net/ip_vs").then(() => true, () => false);
     if (loaded) await this.apply([], signal).catch(() => {});
@@ -161,6 +161,6 @@ async function prepare(folder: string): Promise<void> {
 async function keepIdleConnections(signal: AbortSignal): Promise<void> {
   const { stdout } = await runTool(["ipvsadm", "-l", "--timeout"], signal);
   if (Number(/\): (\d+) /.exec(stdout)?.[1]) !== IDLE_S.kernels) return;
-  // 0 keeps the other two timeouts.
+  // A value of 0 leaves the other two timeouts unchanged.
   await runTool(["ipvsadm", "--set", String(IDLE_S.ours), "0", "0"], signal);
 }

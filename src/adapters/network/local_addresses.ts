@@ -9,9 +9,9 @@ type Interface = Pick<Deno.NetworkInterfaceInfo, "name" | "family" | "address" |
 
 /**
  * The machine's IPv6 addresses to listen at, sorted. Link-local addresses end with `%` and the
- * index of their interface (RFC 4007), because several interfaces may share one. Interfaces with
- * only link-local addresses are left out: they are veth devices of containers, and no client
- * connects there.
+ * index of their interface (RFC 4007), because several interfaces may have the same link-local
+ * address. Interfaces with only link-local addresses are left out: they are veth devices of
+ * containers, and no client connects there.
  */
 export function localIpv6(interfaces: readonly Interface[]): string[] {
   const isLinkLocal = ({ family, address }: Interface) =>

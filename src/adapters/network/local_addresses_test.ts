@@ -59,7 +59,8 @@ Deno.test("local addresses: each address of this machine can be listened at", as
   const addresses = () => localIpv6(Deno.networkInterfaces());
   for (const hostname of addresses()) {
     // Labs on this machine add and remove interfaces at any time. The kernel lists a new address at
-    // once, but refuses it for a second or two, while it checks that no other machine has it.
+    // once, but the address is unusable for a second or two, until duplicate address detection
+    // ends.
     await until(`${hostname} answers, or is gone`, async () => {
       if (addresses().includes(hostname)) await echoAt(hostname);
       return true;

@@ -1,8 +1,8 @@
 import { parseNameservers } from "../dns/host_resolvers.ts";
 
 /**
- * The machine's own configuration, and the files where systemd-resolved and NetworkManager list the
- * servers to which they forward.
+ * The machine's resolver configuration, and the files in which systemd-resolved and NetworkManager
+ * list their upstream name servers.
  */
 const FILES = [
   "/etc/resolv.conf",
@@ -11,8 +11,8 @@ const FILES = [
 ];
 
 /**
- * IPv4 addresses of the name servers that this machine uses, without those on the machine itself;
- * sorted.
+ * The sorted IPv4 addresses of the name servers that this machine uses, excluding servers that run
+ * on the machine itself.
  */
 export function machineResolvers(files: readonly string[] = FILES): string[] {
   const found = new Set<string>();

@@ -32,7 +32,7 @@ const GATEWAY_MODE = "com.docker.network.bridge.gateway_mode_ipv4";
  * The gateway mode that makes an engine with its own nftables rules accept packets from outside.
  */
 const OPEN_MODE = "nat-unprotected";
-/** Matches the output of `nft list tables` when the engine filters by nftables. */
+/** Matches the output of `nft list tables` when the engine uses nftables for its firewall. */
 const ENGINE_TABLE = /^table ip docker-bridges$/m;
 /**
  * Limit for the number of addresses whose conntrack entries are deleted after one change. The
@@ -41,18 +41,19 @@ const ENGINE_TABLE = /^table ip docker-bridges$/m;
 const MAX_FORGOTTEN = 64;
 /**
  * Selects all UDP entries of conntrack, and the TCP entries that have seen no reply yet (SYN_SENT).
- * SYN_RECV is excluded, because the client already has a reply. If that entry were deleted, the
- * client's next packet would reach another task, which would reset the connection.
+ * SYN_RECV is excluded, because the client already has a reply. If a SYN_RECV entry were deleted,
+ * the client's next packet would reach another task, which would reset the connection.
  */
 const UNANSWERED = [
   ["-p", "udp"],
   ["-p", "tcp", "--state", "SYN_SENT"],
 ];
-/** The engine's iptables chain for rules of users. The engine never changes these rules. */
+/** The engine's iptables chain for user-defined rules. The engine never changes these rules. */
 const USER_CHAIN = "DOCKER-USER";
 /**
  * Rules for published ports, in the format of `iptables -S`. Packets with a translated destination
- * may enter the bridge of the ingress network. Their replies may leave it, also to other bridges.
+ * (DNAT) may enter the bridge of the ingress network. Their replies may leave that bridge, even if
+ * they are bound for another bridge.
  */
 const meshRules = (bridge: string) => [
   `-A ${USER_CHAIN} -o ${bridge} -m conntrack --ctstate DNAT -j ACCEPT`,
@@ -100,9 +101,9 @@ export class OverlayHost {
   }
 
   /**
-   * Reads the whole state of the networks from the engine and the kernel. With `leaving`, missing
-   * support for IPVS is no error.
-   * @throws FleetError unavailable without an engine or a tool
+   * Reads the whole state of the networks from the engine and the kernel. If `leaving` is true,
+   * missing IPVS support is not an error.
+   * @throws FleetError unavailable if the engine or a required tool is missing
    */
   async observe(signal: AbortSignal, leaving = false): Promise<ObservedState> {
     const [
@@ -135,10 +136,10 @@ export class OverlayHost {
   }
 
   /**
-   * Executes the operations in order; a failed one does not stop the others. Consecutive operations
-   * that do not involve the engine form a batch, in which all `ip` commands run before all `bridge`
-   * commands.
-   * @throws FleetError unavailable without an engine or a tool
+   * Executes the operations in order; a failed operation does not stop the others. Consecutive
+   * operations that do not involve the engine form a batch, in which all `ip` commands run before
+   * all `bridge` commands.
+   * @throws FleetError unavailable if the engine or a required tool is missing
    */
   async execute(operations: readonly Operation[], signal: AbortSignal): Promise<Failure[]> {
     const failures: Failure[] = [];
@@ -162,7 +163,7 @@ export class OverlayHost {
     return failures;
   }
 
-  /** Applies an nftables script, all of it or nothing; returns the new listing of the rules. */
+  /** Applies an nftables script atomically, and returns the new listing of the rules. */
   async applyRuleset(script: string, signal: AbortSignal): Promise<string> {
     const { success, stderr } = await runTool(["nft", "-f", "-"], signal, script);
     if (!success) throw new FleetError("internal", `nft refused the rules: ${stderr.trim()}`);
@@ -201,8 +202,8 @@ export class OverlayHost {
 
   /**
    * Deletes conntrack entries of half-open connections to removed tasks; otherwise the kernel would
-   * send the clients' repeated requests to the removed tasks, too. This covers all of UDP, and TCP
-   * connections that wait for their first answer.
+   * keep sending the clients' retries to those tasks. This covers all UDP flows, and TCP
+   * connections that are still waiting for their first reply.
    */
   async forget(addresses: readonly string[], signal: AbortSignal): Promise<void> {
     const there = new Set(await this.unanswered(signal));
@@ -215,7 +216,7 @@ export class OverlayHost {
     }
   }
 
-  /** Addresses of the backends of all UDP flows and of all TCP connections without a reply yet. */
+  /** The backend addresses of all UDP flows, and of the TCP connections that have no reply yet. */
   async unanswered(signal: AbortSignal): Promise<string[]> {
     const listed = await Promise.all(
       UNANSWERED.map((which) => runTool(["conntrack", "-L", ...which], signal)),
@@ -233,13 +234,13 @@ export class OverlayHost {
     return taskPorts(this.#engine, signal);
   }
 
-  /** Applies changes to the rules, all of them or nothing. */
+  /** Applies changes to the rules atomically. */
   async patchRuleset(script: string, signal: AbortSignal): Promise<void> {
     const { success, stderr } = await runTool(["nft", "-f", "-"], signal, script);
     if (!success) throw new FleetError("internal", `nft refused the rules: ${stderr.trim()}`);
   }
 
-  /** Makes IPVS hold these services, and leaves those of other programs alone. */
+  /** Sets fleet's IPVS services to this list, without touching the services of other programs. */
   async applyIpvs(services: readonly IpvsService[], signal: AbortSignal): Promise<void> {
     await this.#ipvs.apply(services, signal);
   }
@@ -257,7 +258,7 @@ export class OverlayHost {
    *
    * An engine that filters with nftables has no such chain; it accepts packets to networks with the
    * gateway mode {@link OPEN_MODE} instead.
-   * @throws FleetError when iptables refuses a rule, or drops what the engine accepts
+   * @throws FleetError when iptables rejects a rule, or would drop packets that the engine accepts
    */
   async openMesh(bridge: string | undefined, signal: AbortSignal): Promise<void> {
     const listed = await runTool(["iptables", "-w", "5", "-S", USER_CHAIN], signal);
@@ -287,9 +288,9 @@ export class OverlayHost {
   }
 
   /**
-   * Checks that iptables does not drop all forwarded packets. An engine that used iptables before
-   * may have left the policy DROP.
-   * @throws FleetError unavailable with the command that fixes it
+   * Checks that iptables does not drop all forwarded packets. An engine that previously used
+   * iptables may have left the policy of the FORWARD chain set to DROP.
+   * @throws FleetError unavailable, with a message that gives the command to fix the policy
    */
   async #checkForwarding(signal: AbortSignal): Promise<void> {
     const { stdout } = await runTool(["iptables", "-w", "5", "-S", "FORWARD"], signal);

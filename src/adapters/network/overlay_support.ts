@@ -8,14 +8,16 @@ import { interfaceOf, parseLinks, parseNeighbourhood, parseRoutes } from "./pars
 import { NO_VXLAN } from "./render.ts";
 import { runTool } from "./run_tool.ts";
 
-/** Limit of subnets, and of routes, that a node reports to the managers; real nodes have fewer. */
+/**
+ * A node reports at most this many subnets and this many routes to managers; real nodes have fewer.
+ */
 const MAX_SUBNETS = 64;
 /**
  * Arguments of `ip` that create a VXLAN device, to check whether the kernel supports VXLAN. The
  * device is deleted at once. It has the highest possible VNI, which no network uses.
  */
 const PROBE = ["link", "add", "fl-probe", "type", "vxlan", "id", "16777215", "dstport", "0"];
-/** After this time, a check runs again although nothing seems to have changed. */
+/** A cached result expires after this time, even if the machine seems unchanged. */
 const MAX_AGE_MS = 5 * 60_000;
 
 interface Checked {
@@ -57,7 +59,7 @@ export class OverlaySupportCheck {
     return isValid ? last.support : await this.check(dataPathAddr, signal);
   }
 
-  /** Checks everything now. Returns a failure as `Problem`. */
+  /** Runs all checks now, bypassing the cache. A failure is returned in the `Problem` field. */
   async check(dataPathAddr: string, signal: AbortSignal): Promise<OverlaySupport> {
     const [machine, atMs] = [this.#machineState(), this.#clock.monotonic()];
     const support = await this.#check(dataPathAddr, signal);

@@ -29,14 +29,14 @@ const BRIDGE = /^fl-\d{1,8}$/;
 const VXLAN = /^flx-\d{1,8}$/;
 
 /**
- * Whether fleet created the device. Only the name shows this after a restart of the agent or the
- * engine.
+ * Whether fleet created the device. After a restart of the agent or the engine, the device's name
+ * is the only way to tell.
  */
 function isOurs(device: string): boolean {
   return BRIDGE.test(device) || VXLAN.test(device);
 }
 
-/** fleet's bridges and VXLAN devices, and the VXLAN devices of others. */
+/** Parses fleet's bridges and VXLAN devices, and the VXLAN devices of other programs. */
 export function parseLinks(text: string): {
   links: Map<string, Link>;
   foreignVxlans: { name: string; vni: number; port: number }[];
@@ -99,7 +99,8 @@ export function interfaceOf(
 }
 
 /**
- * Permanent IPv4 neighbour entries of fleet's VXLAN devices, by device: MAC address by IP address.
+ * Parses the permanent IPv4 neighbour entries of fleet's VXLAN devices. For each device, returns a
+ * map from IP address to MAC address.
  */
 export function parseNeighbours(text: string): Map<string, Map<string, string>> {
   const found = new Map<string, Map<string, string>>();
@@ -118,8 +119,8 @@ export function parseNeighbours(text: string): Map<string, Map<string, string>> 
 }
 
 /**
- * Forwarding entries of fleet's VXLAN devices that lead to other nodes, by device: addresses of the
- * nodes by MAC address.
+ * Parses the forwarding entries of fleet's VXLAN devices that lead to other nodes. For each device,
+ * returns a map from MAC address to node addresses.
  */
 export function parseForwarding(text: string): Map<string, Map<string, string[]>> {
   const found = new Map<string, Map<string, string[]>>();
@@ -137,8 +138,9 @@ export function parseForwarding(text: string): Map<string, Map<string, string[]>
 }
 
 /**
- * Subnets that the machine is attached to, and subnets behind a router, without the default route
- * and without fleet's networks. `text` lists all routes of the main table.
+ * Returns the subnets that the machine is directly attached to (`own`) and those behind a router
+ * (`routed`), excluding the default route and fleet's networks. `text` lists all routes of the main
+ * table.
  */
 export function parseRoutes(text: string): { readonly own: string[]; readonly routed: string[] } {
   const own = new Set<string>();
@@ -185,7 +187,7 @@ export function parseNeighbourhood(addresses: string, routes: string): string[] 
   return [...found].sort();
 }
 
-/** The listing of an nftables table without the parts that change by themselves, for comparison. */
+/** Strips the volatile parts (handles, metainfo) from an nftables listing, for comparison. */
 export function normalizeRuleset(text: string): string {
   const parsed = JSON.parse(text) as { nftables?: unknown[] };
   const items = (parsed.nftables ?? []).filter((item) =>
