@@ -121,7 +121,7 @@ export const Node = obj({
   DownSince: opt(str),
   /** Internal: set while the node must renew its certificate at once. */
   RenewCertificate: opt(bool),
-  /** Internal: number of sessions, to recognise late messages of an old session. */
+  /** Internal and unused. The field stays because format 1 of the data directory has it. */
   SessionCount: opt(int),
   /**
    * Internal: set when the node has left, or when a user has recovered the cluster from one

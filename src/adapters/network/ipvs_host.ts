@@ -15,6 +15,7 @@ const NO_MODULE =
  * - `conntrack` gives IPVS connections a conntrack entry, so that their source addresses can be
  *   translated.
  * - `expire_nodest_conn` ends a connection to a removed task at its next packet.
+ * - `expire_quiescent_template` stops sending a sticky client to a task whose weight is 0.
  * - `conn_reuse_mode` balances a reused client port as a new connection. It is off before Linux
  *   5.9, as in kube-proxy: combined with conntrack, it would drop the first packet of the new
  *   connection, and the client would wait a second (moby#35082).

@@ -11,8 +11,8 @@ const FILES = [
 ];
 
 /**
- * The sorted IPv4 addresses of the name servers that this machine uses, excluding servers that run
- * on the machine itself.
+ * The sorted IPv4 addresses of the name servers that this machine uses, excluding loopback
+ * addresses.
  */
 export function machineResolvers(files: readonly string[] = FILES): string[] {
   const found = new Set<string>();
