@@ -12,7 +12,7 @@ export interface ServiceStatus {
   readonly DesiredTasks?: number;
   readonly CompletedTasks?: number;
 }
-/** A scheduled service's last runs, oldest first, and the time of the next run. */
+/** A scheduled service's most recent runs (oldest first), and the time of its next run. */
 export interface ApiSchedule {
   /** Empty for a job whose schedule was removed. */
   readonly Expression: string;
@@ -32,7 +32,7 @@ export interface ManagerStatus {
 }
 export type ApiNode = Omit<Node, "Role"> & {
   readonly ManagerStatus?: ManagerStatus;
-  /** Whole days; negative after the certificate has expired. */
+  /** Whole days until the node's certificate expires; negative once it has expired. */
   readonly CertificateDaysLeft?: number;
 };
 

@@ -263,8 +263,8 @@ function causeText(error: unknown): string {
 }
 
 /**
- * Builds the error for a request that got no response. Set `changes` for a write request, so that
- * the message for a broken connection warns that the write may have been applied.
+ * Builds the error for a request that got no response. Pass true for `changes` if the request was a
+ * write. If the connection broke, the message then warns that the write may have been applied.
  */
 function connectError(host: string, error: unknown, changes = false): ConnectError {
   const cause = causeText(error);

@@ -1,6 +1,6 @@
 import type { LogLevel } from "../src/base/log.ts";
 
-/** An output stream. Terminals change size, so call `columns` again before each use. */
+/** An output stream. A terminal can be resized, so do not cache the result of `columns`. */
 export interface OutputStream {
   /**
    * Writes text, replacing terminal control characters with `?`, so that text from other nodes
@@ -83,9 +83,9 @@ export interface AgentOptions {
    * it.
    */
   readonly meshBackend: "auto" | "ipvs" | "nftables";
-  /** `host:port`; off when absent. */
+  /** Address at which metrics are served, as `host:port`. If absent, they are not served. */
   readonly metricsAddr?: string;
-  /** `host:port`; off when absent. */
+  /** Address at which the dashboard is served, as `host:port`. If absent, it is not served. */
   readonly uiAddr?: string;
   /** PEM files of the dashboard's certificate and key. */
   readonly uiCert?: string;
@@ -110,8 +110,8 @@ export interface LabCommands {
   ): Promise<number>;
   labDown(options: { name: string }, output: LabOutput): Promise<number>;
   /**
-   * With `cut`, disconnects two hosts from each other, or one host from all others. Without `cut`,
-   * reconnects them.
+   * If `cut` is true, disconnects two hosts from each other, or one host from all others. If `cut`
+   * is false, reconnects the hosts.
    */
   labCut(
     options: { name: string; hosts: readonly string[]; cut: boolean },
@@ -122,14 +122,14 @@ export interface LabCommands {
     output: LabOutput,
   ): Promise<number>;
   /**
-   * Delays or drops packets to `hosts`, or to all hosts if the list is empty. Without settings,
-   * turns off both delay and packet loss.
+   * Delays or drops packets to `hosts`, or to all hosts if the list is empty. If neither `delayMs`
+   * nor `lossPercent` is given, turns off both delay and packet loss.
    */
   labNet(
     options: { name: string; hosts: readonly string[] } & LabLink,
     output: LabOutput,
   ): Promise<number>;
-  /** Runs a one-minute demo of a cluster and its service surviving the loss of a host. */
+  /** Runs a one-minute demo in which a cluster and its service survive the loss of a host. */
   labDemo(options: { name: string; keep: boolean }, output: LabOutput): Promise<number>;
   /** Prints a link to a host's dashboard. */
   labOpen(options: { name: string; host: string }, output: LabOutput): Promise<number>;
@@ -199,7 +199,7 @@ export interface CliEnvironment {
    * Calls `handler` on Ctrl-C (SIGINT) and SIGTERM. Returns a function that removes the handler.
    */
   onInterrupt(handler: () => void): () => void;
-  /** Ends this process at once, even during a wait. */
+  /** Ends this process at once, even if asynchronous work is still pending. */
   exit(code: number): void;
   /**
    * Calls `handler` whenever the terminal is resized. Returns a function that removes the handler.

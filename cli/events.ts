@@ -25,8 +25,8 @@ interface Message {
 const MAX_LINE = 1024 * 1024;
 
 /**
- * The filters that Docker's API knows. Others are refused here, because the API would ignore them
- * and return all events.
+ * The filters that Docker's API knows. The CLI refuses any other filter, because the API would
+ * ignore that filter and return all events.
  */
 const FILTERS = [
   "config",

@@ -39,8 +39,8 @@ Deno.test("every example in the help parses", async () => {
     const [, text = ""] = out.split(/^Examples:$/m);
     for (const line of text.split("\n").filter((line) => /^ {2}\S/.test(line))) {
       const argv = words(line.trim());
-      // Take the verb from the example's own words, because the help of one verb may show examples
-      // of other verbs.
+      // Determine the verb from the example's command line, because the help of one verb may show
+      // examples of other verbs.
       const named = all.findLast(({ path }) => path.every((word, i) => word === argv[i]));
       assert.ok(named, line);
       const own = argv.slice(named.path.length);

@@ -46,7 +46,11 @@ export async function dial({ socket, base, tls }: ExchangeHost): Promise<Duplex>
   });
 }
 
-/** Upgrades the connection, like attach and exec in Docker's API. @throws FleetError unavailable */
+/**
+ * Sends an HTTP request that upgrades the connection to a raw two-way stream, as attach and exec do
+ * in Docker's API.
+ * @throws FleetError unavailable
+ */
 export async function exchange(
   connection: Duplex,
   path: string,

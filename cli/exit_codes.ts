@@ -7,7 +7,7 @@ import { ApiError } from "./client.ts";
  */
 export const EXIT = {
   ok: 0,
-  /** The agent refused, could not be reached, or something else failed. */
+  /** The agent refused the request or could not be reached, or another error occurred. */
   failed: 1,
   /** The command line is invalid. No write request was sent. */
   usage: 2,

@@ -249,8 +249,8 @@ export function removeVerb(kind: FileKind): Verb<{ readonly yes?: boolean }> {
 }
 
 /**
- * Converts the bytes in chunks, because a function call can only take a limited number of
- * arguments.
+ * Encodes bytes as base64. Works in chunks, because each byte is passed as a function argument and
+ * the number of arguments per call is limited.
  */
 export function toBase64(bytes: Uint8Array): string {
   const PIECE = 8192;

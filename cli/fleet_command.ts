@@ -14,7 +14,8 @@ export class FleetCommand extends Command {
   readonly words = new Map<string, readonly string[]>();
 
   /**
-   * Whether the words after the first argument are a command for a container or another machine.
+   * True if flag parsing stops at the first argument, because the remaining words form a command to
+   * run in a container or on another machine.
    */
   get endsAtArgument(): boolean {
     return this.#endsAtArgument;
@@ -30,8 +31,8 @@ export class FleetCommand extends Command {
   }
 
   /**
-   * A flag with one value. If the flag is repeated, the last value wins. An error thrown by `parse`
-   * is shown with the flag.
+   * Adds a flag that takes one value. If the flag is repeated, the last value wins. If `parse`
+   * throws, the error message shown to the user names the flag.
    */
   value<T>(flags: string, help: string, parse?: (text: string) => T): this {
     const option = plain(new Option(flags, help));
@@ -50,7 +51,7 @@ export class FleetCommand extends Command {
     return this.addOption(option);
   }
 
-  /** Shell lines shown at the end of the help. */
+  /** Adds example shell commands to the end of the help text. */
   examples(...lines: string[]): this {
     return this.addHelpText("after", `\nExamples:\n${lines.map((line) => `  ${line}`).join("\n")}`);
   }
@@ -135,8 +136,8 @@ export class FleetCommand extends Command {
   }
 
   /**
-   * Splits `--flag=value` into the separate words that commander expects. `off` lists the boolean
-   * flags that are set to false.
+   * Splits each `--flag=value` into the separate words that commander expects. In the result, `off`
+   * lists the boolean flags that the user has set to false.
    */
   #normalise(argv: string[]): { args: string[]; off: string[] } {
     const args: string[] = [];
@@ -174,7 +175,8 @@ export class FleetCommand extends Command {
   #find(name: string): Option | undefined {
     const exact = this.options.find(({ short, long }) => short === name || long === name);
     if (exact || !/^-[a-zA-Z]{2,}$/.test(name)) return exact;
-    // `-itu root`: several booleans in one word; only the last flag may take a value.
+    // Handle short flags that are combined in one word, as in `-itu root`. Only the last flag may
+    // take a value.
     const letters = [...name.slice(1)].map((letter) =>
       this.options.find(({ short }) => short === `-${letter}`)
     );

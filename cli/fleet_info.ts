@@ -23,8 +23,8 @@ export async function ownNodeId(client: ApiClient): Promise<string> {
 }
 
 /**
- * A sentence that says how many managers may fail; undefined if the agent reports none, as on a
- * worker.
+ * Returns a sentence that says how many managers may fail. Returns undefined if the agent provides
+ * no such sentence, as on a worker.
  */
 export async function toleranceSentence(client: ApiClient): Promise<string | undefined> {
   return (await fleetInfo(client))?.Tolerance || undefined;

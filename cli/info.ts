@@ -26,7 +26,8 @@ export const verb: Verb<{ readonly format?: string }> = {
     env.stdout.write(swarmText(info.Swarm ?? {}));
     const own = await fleetInfo(client);
     for (const warning of info.Swarm?.Warnings ?? []) {
-      // Skip a warning that the `Tolerance` sentence, printed last, would repeat.
+      // The `Tolerance` sentence is printed at the end. Skip the warning if that sentence starts
+      // with the same text.
       if (!own?.Tolerance?.startsWith(warning)) warn(`WARNING: ${warning}`);
     }
     if (own?.CertificateExpiry) {

@@ -1,11 +1,14 @@
 /** Maximum edit distance between a word and its suggestion. */
 const MAX_DISTANCE = 2;
-/** Longer words are not compared, since the work grows with the product of the lengths. */
+/**
+ * Words longer than this are not compared, because computing the edit distance takes time
+ * proportional to the product of the two words' lengths.
+ */
 const MAX_LENGTH = 64;
 
 /**
  * Returns the suffix of an error message about the unknown name `word`. The suffix suggests the
- * closest name or, if none is close, the command given in `list`.
+ * closest name. If no name is close, it refers the user to `list`, a command that lists the names.
  */
 export function orDidYouMean(word: string, names: readonly string[], list: string): string {
   const found = nearest(word, names);

@@ -10,7 +10,10 @@ import { clientTls } from "./client_tls.ts";
 import type { Entry, Verb, VerbContext } from "./verb.ts";
 import { versionText } from "./version_text.ts";
 
-/** The warning for possibly stale responses. A manager serves reads even without a quorum. */
+/**
+ * The warning shown when a response may be stale. This can happen because a manager still serves
+ * reads after the managers have lost their quorum.
+ */
 const STALE =
   "WARNING: no majority of the managers answers: this is one manager's view and may be out of date";
 
@@ -100,8 +103,9 @@ export function reportFailure(error: unknown, env: CliEnvironment): number {
 type Run = (verb: Verb<never>, command: FleetCommand) => Promise<void>;
 
 /**
- * Adds one level of commands with their names and summaries. A noun's verbs are added when the noun
- * is chosen, and a verb's file is loaded when the verb is chosen, to keep start-up fast.
+ * Adds one level of commands with their names and summaries. To keep start-up fast, the rest is
+ * done on demand: the subcommands of a group such as `service` are added only when the group is
+ * chosen, and a command's file is loaded only when the command is chosen.
  */
 function addEntries(
   parent: FleetCommand,
@@ -133,8 +137,8 @@ function commandPath(command: FleetCommand): string {
 }
 
 /**
- * Turns the word `help` into a trailing `--help` flag. The word may come first or after a noun, as
- * in `fleet service help create`.
+ * Turns the word `help` into a trailing `--help` flag. The word may be the first argument, or
+ * follow a command group such as `service`, as in `fleet service help create`.
  */
 function helpLast(argv: readonly string[]): string[] {
   const [first, second, ...rest] = argv;

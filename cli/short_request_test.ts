@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { connect, ConnectError } from "./client.ts";
 
 /**
- * A server on a unix socket that sends `answers` in turn, each after the first bytes of a request.
+ * Runs `body` with a server on a unix socket. As soon as the first bytes of a request arrive, the
+ * server replies with the next entry of `answers`.
  */
 async function withServer(
   answers: readonly string[],

@@ -79,7 +79,8 @@ Deno.test("service logs print each line with its origin on the right stream", as
 });
 
 Deno.test("raw logs have long lines in one piece, with all their bytes", async () => {
-  // Engines split lines after 16 KiB, also within a character; here, after two bytes.
+  // The engine splits a long line after 16 KiB, even in the middle of a character. Simulate this by
+  // splitting after two bytes, inside the `é`.
   const whole = new TextEncoder().encode("xé end\n");
   const origin = new TextEncoder().encode(line("t1", "").slice(0, -1));
   const frames = [whole.slice(0, 2), whole.slice(2)].map((part) =>

@@ -99,5 +99,5 @@ export interface FleetInfo {
   readonly Tolerance?: string;
 }
 
-/** `{ label: ["a=b"], name: ["web"] }` */
+/** The filters of a request, for example `{ label: ["a=b"], name: ["web"] }`. */
 export type Filters = Readonly<Record<string, readonly string[]>>;

@@ -37,7 +37,10 @@ const LOCK_TIMEOUT_MS = 120_000;
  * firewall.
  */
 const OFFICIAL_TIMEOUT_MS = 20_000;
-/** The time limit with `--official`, which leaves time to download the runtime. */
+/**
+ * The time limit for `deno compile` if `--official` is given. It is long enough to download the
+ * runtime.
+ */
 const OFFICIAL_ASKED_TIMEOUT_MS = 300_000;
 
 type Kind = "official" | "self-extracting";

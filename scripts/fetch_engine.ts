@@ -71,7 +71,8 @@ export async function fetchEngine(suite: Suite, folder = engineFolder(suite)): P
     const said = await versionOf("dockerd");
     const version = /version ([^,\s+]+)/.exec(said)?.[1];
     if (!version) throw new Error(`${place}/bin/dockerd does not say its version: ${said}`);
-    // Written last, so that an incomplete folder is fetched again.
+    // Write the version file last. If the run is interrupted, the missing file makes the next run
+    // fetch the engine again.
     await Deno.writeTextFile(`${place}/version`, version);
     return version;
   });
@@ -140,7 +141,7 @@ async function assemble(root: string, target: string, place: string): Promise<vo
   const libraries = `${target}/lib`;
   await Deno.mkdir(`${target}/bin`, { recursive: true });
   for (const folder of [libraries, `${target}/cli-plugins`]) await Deno.mkdir(folder);
-  // Older releases have libraries in both folders, and the C library only in the second.
+  // Search both folders: older releases put libraries in both, and the C library only in `/lib`.
   for (const folder of [`${root}/usr/lib`, `${root}/lib`]) {
     for (const triplet of await names(folder)) {
       if (!/-linux-gnu/.test(triplet)) continue;
@@ -164,8 +165,9 @@ async function assemble(root: string, target: string, place: string): Promise<vo
     await Deno.copyFile(from, to);
     const isStatic = await patchelf("--print-interpreter", to).then(() => false, () => true);
     if (isStatic) return;
-    // Use RPATH because, unlike RUNPATH, it also applies to indirect dependencies. Set it before
-    // the interpreter, in a separate call: otherwise patchelf 0.18 produces Go programs that crash.
+    // Use RPATH because, unlike RUNPATH, it also applies to indirect dependencies. Set RPATH first
+    // and the interpreter second, in separate calls. Otherwise patchelf 0.18 produces Go programs
+    // that crash.
     await patchelf("--force-rpath", "--set-rpath", `${place}/lib`, to);
     await patchelf("--set-interpreter", `${place}/lib/${loader}`, to);
   };

@@ -10,8 +10,8 @@ const DEFAULT_IMPORT = /^import (\w+) from "(node:(?:child_process|fs|path))";$/
 const STRIP_IMPORT = /^import \{ (stripVTControlCharacters)(?: as (\w+))? \} from "node:util";$/gm;
 
 /**
- * Replaces the import of `node:process`. Commander's help code reads only `exitCode`, which Deno
- * itself provides.
+ * Matches the import of `node:process`, which is replaced by the stand-in `PROCESS`. Commander's
+ * help code reads only `process.exitCode`, and Deno provides that value without loading the module.
  */
 const PROCESS_IMPORT = /^import (\w+) from "node:process";$/gm;
 const PROCESS =

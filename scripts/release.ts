@@ -67,8 +67,8 @@ export async function layOutRelease(release: Release): Promise<void> {
   }
   const list = sums.join("");
   await writeSigned(`${folder}/SHA256SUMS`, list, release.key);
-  // The first line binds the checksums to the version, so that an old release cannot pass as a new
-  // one.
+  // The first line of RELEASE names the version. The signature therefore ties the checksums to that
+  // version, and an old release cannot pass as a newer release.
   await writeSigned(`${folder}/RELEASE`, `fleet ${version}\n${list}`, release.key);
   const lock = await Deno.readTextFile(fromRoot("deno.lock"));
   const sbom = softwareBillOfMaterials(version, JSON.parse(lock), Deno.version.deno);

@@ -64,8 +64,8 @@ const STEPS: readonly Step[] = [
     tests: true,
     secondChance: true,
     live: true,
-    // One parallel lane for each lab state folder. A third lane would saturate two CPUs, and some
-    // tests would time out.
+    // Run one lane of tests per lab state folder, in parallel. There are only two lanes, because a
+    // third would saturate a machine with two CPUs and make some tests time out.
     lanes: LABS.map((folder) => ({ FLEET_LAB_DIR: folder })),
   },
 ];

@@ -11,8 +11,8 @@ interface Lock {
 const DEVELOPMENT = ["axe-core", "dockerode", "fast-check", "playwright-core", "terser"];
 
 /**
- * Lists Deno and the lock file's packages with their pinned checksums. Leaves out
- * {@link DEVELOPMENT}.
+ * Builds a CycloneDX document that lists Deno and the packages in the lock file, with their pinned
+ * checksums. The packages in {@link DEVELOPMENT} are left out.
  */
 export function softwareBillOfMaterials(version: string, lock: Lock, deno: string): object {
   const libraries = releasedPackages(lock).map((key) => {

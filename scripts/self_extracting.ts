@@ -100,10 +100,11 @@ function headerText(parts: Header): string {
 }
 
 /**
- * Generates the shell header. It only runs programs from cache folders that are complete and owned
- * by the user. It unpacks into a temporary folder and renames that when done. The temporary name
- * comes from mktemp, because process ids are not unique when several pid namespaces share a cache.
- * A damaged folder is repaired file by file, because other processes may be running from it.
+ * Generates the executable's shell header. The header only runs programs from cache folders that
+ * are complete and owned by the user. It unpacks into a temporary folder, which it renames when
+ * done. mktemp chooses the temporary name, because process ids are not unique when several pid
+ * namespaces share a cache. The header repairs a damaged folder file by file, because other
+ * processes may be running from that folder.
  */
 function makeHeader(parts: Header, length: number): string {
   const { appHash, denoHash, appSize, denoSize, flags, commandFlags, arch, machineCheck } = parts;

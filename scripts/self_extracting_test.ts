@@ -116,12 +116,14 @@ Deno.test("another build of the program uses the same Deno folder", async () => 
   });
 });
 
-/** Ways to damage a cached file, such as truncation by a full disk or manual deletion. */
+/**
+ * Ways to damage a cached file. For example, a full disk can truncate it, or a user can delete it.
+ */
 const DAMAGES: Readonly<Record<string, (file: string) => Promise<void>>> = {
   "truncated": async (file) => {
     await Deno.truncate(file, 3);
-    // Make the file clearly newer than `.complete`, because file systems may store times in steps
-    // of a few milliseconds.
+    // Make the file a second newer than the cache's marker file, `.complete`. File times may have a
+    // resolution of a few milliseconds, so the two times could otherwise be equal.
     await Deno.utime(file, IN_A_SECOND(), IN_A_SECOND());
   },
   "empty with its old time": async (file) => {

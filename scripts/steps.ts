@@ -18,8 +18,8 @@ export interface Step {
   readonly joined?: boolean;
   readonly deadlineSeconds: number;
   /**
-   * Takes the test count from the summaries that the step prints. If unset, the whole step counts
-   * as one test.
+   * If true, the numbers of passed and failed tests are parsed from the step's output. Otherwise
+   * the whole step counts as one test.
    */
   readonly tests?: boolean;
   /**
@@ -31,9 +31,9 @@ export interface Step {
   /** Shows the output while the step runs, not only after a failure. */
   readonly live?: boolean;
   /**
-   * Runs each test file in its own process; the last argument names the folder. The files are
-   * spread over parallel lanes. Each entry holds the environment variables that isolate one lane
-   * from the others.
+   * If set, each test file runs in its own process, and the last element of `args` is the folder of
+   * test files. The files are shared among parallel workers, called lanes. This array has one entry
+   * per lane: the environment variables that isolate that lane from the others.
    */
   readonly lanes?: readonly Readonly<Record<string, string>>[];
   /**
@@ -58,7 +58,10 @@ const UNIT = [
   ["cli", "ui", "scripts", "tests/architecture", "tests/scenario", "tests/sim", "tests/vm/support"],
 ];
 
-/** Format, lint, types, and all tests that only need Deno, with a short benchmark. */
+/**
+ * The steps that check formatting, lint and types, run all tests that need only Deno, and run a
+ * short benchmark.
+ */
 export const OK_STEPS: readonly Step[] = [
   { name: "format", args: ["fmt", "--check"], deadlineSeconds: 60 },
   { name: "lint", args: ["lint", "--quiet"], deadlineSeconds: 60 },
@@ -88,7 +91,10 @@ export const OK_STEPS: readonly Step[] = [
   },
 ];
 
-/** If more files than this fail, machine load is not the cause, so none of them is retried. */
+/**
+ * Maximum number of failed test files to retry. If more files fail, machine load is not the cause,
+ * so no file is retried.
+ */
 const MAX_SECOND_CHANCES = 3;
 /** How long a step may take to end after SIGTERM, before it gets SIGKILL. */
 const GRACE_MS = 5_000;
@@ -129,8 +135,8 @@ async function runStep(step: Step, env: Readonly<Record<string, string>>): Promi
     ? await runLanes(step, step.lanes, env)
     : await runParts(step, step.parts ?? [[]], env);
   const last = step.args.at(-1)!;
-  // If the step ran a single file, retry that file. The failure report may name a different file,
-  // which only defines the failed part of the test.
+  // If the step ran a single test file, retry that file. Do not rely on the file named in the
+  // failure report, which may be a helper module that defines the failing part of the test.
   const files = isTestFile(last) && first.failed > 0 ? [last] : first.failedFiles;
   if (
     !step.secondChance || first.cut || files.length === 0 || files.length > MAX_SECOND_CHANCES ||
@@ -317,8 +323,9 @@ const FAILURE_LINES = 4;
 const FAILURE_LINE_CHARS = 300;
 
 /**
- * Each failure in the output of `deno test`: the test's name and the beginning of its error.
- * {@link close} repeats them at the end, where readers of a long log see them.
+ * Extracts the failures from the output of `deno test`, each as the test's name and the start of
+ * its error. {@link close} prints them again at the end of the run, where they are easy to find in
+ * a long log.
  */
 export function failuresIn(output: string): string[] {
   const found: string[] = [];

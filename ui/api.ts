@@ -57,14 +57,14 @@ export function isOperator(): boolean {
   return session?.role === "operator";
 }
 
-/** Whether the session is strictly read-only. */
+/** True if the session may not change anything. */
 export function isReadOnly(): boolean {
   return !isOperator() && (session?.person?.role ?? "viewer") === "viewer";
 }
 
 /**
- * Whether the session may restart, scale and roll back the services of a stack, or the services
- * outside stacks if `stack` is empty.
+ * True if the session may restart, scale and roll back the services of `stack`. An empty `stack`
+ * stands for the services that belong to no stack.
  */
 export function mayMaintain(stack: string): boolean {
   return isOperator() || (session?.person?.role === "maintainer" && covers(stack)) ||
@@ -90,8 +90,9 @@ export function hasLink(): boolean {
 const LINK = /^#link=([\w-]+)(\/.*)?$/;
 
 /**
- * Returns this browser's session, if it has one. If the URL contains a log-in link or a response
- * from the single sign-on provider, starts a new session with it and removes it from the URL.
+ * Returns this browser's session, if there is one. If the URL contains a log-in link or a response
+ * from the single sign-on provider, these credentials are removed from the URL and used to start a
+ * new session.
  */
 export async function openSession(): Promise<Session | undefined> {
   const answer = providersAnswer();
@@ -119,7 +120,10 @@ export async function toProvider(): Promise<void> {
   location.assign(url);
 }
 
-/** The query string with which the provider redirected back here, if this tab started the login. */
+/**
+ * Returns the query string of the single sign-on provider's redirect to this page. Returns
+ * undefined if there was no such redirect, or if this tab did not start the login.
+ */
 function providersAnswer(): string | undefined {
   const { search } = location;
   const state = new URLSearchParams(search).get("state");

@@ -12,11 +12,11 @@ import type { Role } from "../src/model/roles.ts";
 /** A task counts as recovered when it has run this long after a failure. */
 const STEADY_MS = 10_000;
 /**
- * If a slot's last failure is older than this, its new task counts as recovered as soon as it runs,
- * without waiting for `STEADY_MS`.
+ * If a slot last failed longer ago than this, the slot counts as recovered as soon as its new task
+ * runs. The task need not run for `STEADY_MS` first.
  */
 const SERIES_MS = 120_000;
-/** Ids in error messages, which differ from task to task even if the cause is the same. */
+/** Matches ids in error messages. These ids differ between tasks that fail for the same cause. */
 const IDS = /\b[0-9a-f]{12,64}\b|\b[0-9a-z]{25}\b/g;
 
 const DOWN = "down";
@@ -42,7 +42,7 @@ export interface Action {
   readonly stack?: string;
 }
 
-/** One cause, with all objects that it affects. */
+/** A problem that needs attention: a single cause, and all the objects that it affects. */
 export interface Problem {
   readonly key: string;
   readonly title: string;
@@ -101,7 +101,8 @@ export function needsAttention(state: ClusterState, now: number): readonly Probl
 }
 
 function joined(a: Problem, b: Problem): Problem {
-  // Deduplicate by page and name, because all volumes link to one page, and so do all domains.
+  // Deduplicate by both page and name. The page alone is not unique, because all volumes link to
+  // the same page, as do all domains.
   const known = new Set(a.places.map(keyOfPlace));
   const places = [...a.places, ...b.places.filter((place) => !known.has(keyOfPlace(place)))];
   // Keep only the actions common to both problems. Any other action applies to just one object.
@@ -373,8 +374,8 @@ function troubles(
     const reason = pending ?? failed;
     if (reason) found.push(reason);
   }
-  // Also report failed tasks that were not replaced, but no more than the number of missing
-  // replicas. Any others are leftovers from before a scale-down.
+  // Also report failed tasks that were not replaced, up to the number of missing replicas. Failed
+  // tasks beyond that number are left over from before a scale-down.
   const missing = service.mode === "replicated" ? Math.max(0, service.replicas - alive) : Infinity;
   return service.mode === "replicated" && service.replicas === 0
     ? []

@@ -52,9 +52,12 @@ export function keepLinks(): () => void {
 }
 
 /**
- * Opens this page on another manager that answers. Returns false if there is none, or if the links
- * are too old. If `after` is `"silence"`, first probes the current manager. If that manager
- * responds, the page does not move, because the browser's own network may have been at fault.
+ * Fails over by opening this page on another manager. Returns false if no other manager answers, or
+ * if the log-in links are too old.
+ *
+ * `after` says how the connection to the current manager failed. For `"silence"`, the current
+ * manager is probed first. If it responds, the page stays there, because the fault may have been in
+ * the browser's own network.
  */
 export async function moveOn(after: "silence" | "refusal"): Promise<boolean> {
   if (Date.now() - knownSince > USABLE_MS) return false;
@@ -68,9 +71,9 @@ export async function moveOn(after: "silence" | "refusal"): Promise<boolean> {
 }
 
 /**
- * Logs in with one of the links to other managers. This works if another manager now answers at
- * this page's address, for example behind a shared name or a tunnel. Returns whether the login
- * succeeded.
+ * Tries to log in at this page's address, using the log-in links issued for other managers. This
+ * works if one of those managers now answers at the address, for example behind a shared DNS name
+ * or a tunnel. Returns whether the login succeeded.
  */
 export async function logInAgain(): Promise<boolean> {
   // After a log-out in another tab, this tab must not log in again.

@@ -27,9 +27,9 @@ export function showPage(hash: string): void {
 }
 
 /**
- * Returns to the page behind a closed dialog, unless the app has already navigated elsewhere. That
- * happens if the user navigates before the close event fires, or if the dialog itself navigates
- * after removing an object.
+ * Returns to the page behind a dialog that has just closed. Does nothing if the app has already
+ * navigated elsewhere, which happens if the user navigates before the close event fires, or if the
+ * dialog itself navigates after removing an object.
  */
 export function backTo(page: string): void {
   if (location.hash.startsWith(page)) showPage(page);

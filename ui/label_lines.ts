@@ -18,8 +18,9 @@ export function labelsOf(text: string): Record<string, string> {
 }
 
 /**
- * Applies the user's changes to the `newest` labels. The changes are the differences between the
- * `opened` labels, which the form showed at first, and the `typed` labels.
+ * Applies the user's edits to the labels as they are now (`newest`). The edits are the differences
+ * between the labels that the form showed at first (`opened`) and the labels that the user entered
+ * (`typed`).
  */
 export function mergedLabels(
   newest: Readonly<Record<string, string>>,

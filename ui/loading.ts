@@ -8,17 +8,19 @@ export type Loaded<T> =
 /** Retry delay when the agent or a node is unreachable. */
 const RETRY_MS = 3_000;
 /**
- * Timeout for each polling request; longer than the agent's own timeout for nodes. Without it, a
- * request would hang forever on the dead connection after a phone switches networks.
+ * Timeout for each polling request. It is longer than the time that the agent waits for other
+ * nodes. Without this timeout, a request would hang forever on a dead connection after a phone
+ * switches networks.
  */
 const PATIENCE_MS = 30_000;
 /** The HTTP status that the agent returns if it cannot reach a node or the managers. */
 const UNAVAILABLE = 503;
 
 /**
- * Loads a value and passes it to `set`. With `everyMs`, keeps polling. The delay starts after each
- * response, because a request can take longer than `everyMs`: listing volumes, for example, waits
- * for unresponsive nodes. The returned function stops the loading.
+ * Loads a value and passes it to `set`. If `everyMs` is given, loads the value again that long
+ * after each response. The delay is counted from the response because a request can take longer
+ * than `everyMs`: listing volumes, for example, waits for unresponsive nodes. Returns a function
+ * that stops the loading.
  */
 export function keepLoading<T>(
   load: (signal: AbortSignal) => Promise<T>,

@@ -20,7 +20,7 @@ const HEAD_BYTES = 8;
  * megabyte-long line.
  */
 const MAX_SHOWN = 4_096;
-/** A frame whose header declares a greater length is treated as malformed. */
+/** A frame is treated as malformed if its header declares more than this many bytes. */
 const MAX_FRAME_BYTES = 16 * 1024 * 1024;
 const STREAMS = ["stdout", "stdout", "stderr", "system"] as const;
 const decoder = new TextDecoder();

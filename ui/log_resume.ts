@@ -15,8 +15,9 @@ export function resumeSince(lines: readonly LogLine[]): string | undefined {
   const [oldest] = times;
   if (oldest === undefined) return undefined;
   const newest = times.reduce((a, b) => Math.max(a, b));
-  // Do not go back beyond the oldest kept line: the page could not tell whether an earlier line is
-  // new, or was already received and then discarded.
+  // Do not resume earlier than the oldest line that the page still holds. If an earlier line
+  // arrived, the page could not tell whether that line is new or was already received and
+  // discarded.
   return (Math.max(newest - OVERLAP_MS, oldest) / 1000).toFixed(3);
 }
 
@@ -29,8 +30,8 @@ export function sinceEvent(timeNano: number): string {
 }
 
 /**
- * Returns a predicate for lines that are not in `held` yet. Lines without a timestamp are always
- * treated as new.
+ * Returns a predicate that is true for a line that is not in the `held` array. Lines without a
+ * timestamp always count as new.
  */
 export function isNew(held: readonly LogLine[]): (line: LogLine) => boolean {
   const known = new Set(held.map(identity));

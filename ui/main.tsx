@@ -47,7 +47,8 @@ const BELONGS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Loads all pages except the topology, which is part of this file's bundle because it opens first.
+ * Loads the code of all pages except the topology page. The topology page opens first, so it is
+ * bundled with this file.
  */
 const loadPages = () => import("./pages/all.tsx");
 const loadLogIn = () => import("./pages/log_in.tsx");
@@ -243,8 +244,8 @@ async function open(): Promise<void> {
   try {
     const session = await openSession();
     firstVersion ??= session?.version;
-    // Reload after an upgrade, because the upgraded agent no longer serves the scripts that this
-    // page loads on demand.
+    // Reload the page if the agent was upgraded. This page loads some scripts on demand, and the
+    // upgraded agent no longer serves the old version's scripts.
     if (session && session.version !== firstVersion) return location.reload();
     // The key forces a remount for each session, which discards the previous session's state.
     const page = session

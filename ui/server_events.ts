@@ -10,7 +10,7 @@ export interface ServerEvent {
 
 const END = "\n\n";
 
-/** Splits a stream into events until it ends. An incomplete event at the end is ignored. */
+/** Yields the events in a stream until the stream ends. An incomplete final event is ignored. */
 export async function* readEvents(body: ReadableStream<Uint8Array>): AsyncGenerator<ServerEvent> {
   const reader = body.getReader();
   const decoder = new TextDecoder();
@@ -19,7 +19,8 @@ export async function* readEvents(body: ReadableStream<Uint8Array>): AsyncGenera
     for (;;) {
       const { done, value } = await reader.read();
       if (done) return;
-      // `rest` contains no complete separator, but may end with the first half of one.
+      // `rest` contains no complete separator, but its last character may be the start of a
+      // separator.
       const from = Math.max(0, rest.length - 1);
       rest += decoder.decode(value, { stream: true });
       for (let end = rest.indexOf(END, from); end >= 0; end = rest.indexOf(END)) {

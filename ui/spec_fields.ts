@@ -22,8 +22,8 @@ export interface SpecFields {
 
 const TMPFS = "tmpfs";
 /**
- * Whether a label is hidden from the form's labels field: it has a field of its own, is internal to
- * a client, or spans several lines.
+ * True if the form's labels field hides this label. A label is hidden if it has its own form field,
+ * is internal to Docker's tools, or spans several lines.
  */
 const isOwn = ([name, value]: readonly [string, string]) =>
   name === SCHEDULE_LABEL || name.startsWith("com.docker.") || !isLine(value);
@@ -131,7 +131,8 @@ function kept<T>(
 /**
  * Parses the mounts. An edited line keeps the driver and other options of the mount that it
  * replaces, even if the path has changed. If a new line mounts a volume that the service already
- * uses, it inherits that volume's driver. Without the driver, a node would create an empty volume.
+ * uses, the new mount gets that volume's driver. Without the driver, a node would create an empty
+ * volume.
  */
 function changedMounts(text: string, known: readonly Mount[]): Mount[] {
   const place = (mount: Mount) => mountLine({ ...mount, ReadOnly: false });
@@ -155,8 +156,8 @@ function changedMounts(text: string, known: readonly Mount[]): Mount[] {
 }
 
 /**
- * Whether a variable or label has no line breaks. The form hides multi-line values, such as
- * certificates, and leaves them unchanged.
+ * True if an environment variable or label contains no line breaks. The form hides multi-line
+ * values, such as certificates, and leaves them unchanged.
  */
 const isLine = (variable: string) => !variable.includes("\n");
 

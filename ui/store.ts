@@ -97,7 +97,7 @@ export class Store {
   /** Prefetches the first snapshot, without waiting for the session check. */
   loadAhead(): void {
     this.#ahead = getJson<Snapshot>("/live/snapshot");
-    // Ignore the error here: the next request shows it.
+    // Ignore a failed prefetch. `#begin` then requests the snapshot again and shows any error.
     this.#ahead.catch(() => this.#ahead = undefined);
   }
 
@@ -214,8 +214,8 @@ export class Store {
   }
 
   /**
-   * Called when the agent no longer accepts the session. Logs in again if another manager answers
-   * at this address now; otherwise, the session has ended.
+   * Called when the agent no longer accepts the session. If a different manager now answers at this
+   * page's address, logs in to that manager. Otherwise marks the session as expired.
    */
   async #expired(): Promise<void> {
     if (this.#stopped) return;

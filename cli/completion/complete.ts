@@ -43,7 +43,10 @@ function joined(words: readonly string[]): { before: string[]; typed: string } {
   return flag === undefined ? { before: whole, typed } : { before: [...whole, flag], typed: value };
 }
 
-/** Completions by argument name. `host` and `other` name lab hosts; a lab has at most nine. */
+/**
+ * Fixed completions, keyed by argument name. The arguments `host` and `other` both take the name of
+ * a lab host, and a lab has at most nine hosts.
+ */
 const ARGUMENT_WORDS: Readonly<Record<string, readonly string[]>> = {
   role: ["worker", "manager"],
   host: ["h1", "h2", "h3", "h4", "h5", "h6", "h7", "h8", "h9"],
@@ -115,8 +118,9 @@ async function insideVerb(
 }
 
 /**
- * Determines the role of the next word: the value of the flag `option`, or the positional argument
- * at `position`. If `afterFlags` is true, the word cannot be a flag.
+ * Determines the role of the next word. If the result has an `option`, the word is that flag's
+ * value. Otherwise it is the positional argument at index `position`. If `afterFlags` is true, the
+ * word cannot be a flag.
  */
 function placeOf(command: FleetCommand, before: readonly string[]) {
   let position = 0;

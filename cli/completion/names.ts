@@ -67,8 +67,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
 };
 
 /**
- * The kind of object that an argument (`<services...>`, `[node]`, `<service=replicas...>`) or a
- * flag takes.
+ * Returns the kind of object that an argument or flag refers to. `word` is the name of a flag, or
+ * of an argument such as `<services...>`, `[node]` or `<service=replicas...>`.
  */
 export function kindOf(word: string): string | undefined {
   const single = word.replace(/^-+/, "").replace(/=.*$/, "").replace(/-(add|rm)$/, "")

@@ -28,8 +28,8 @@ function backupFindings({ Volumes = [] }: Backups): Finding[] {
 }
 
 /**
- * Checks the backups. An error response yields no findings, because managers of older versions do
- * not support backups.
+ * Checks the backups. If the manager responds with an error, nothing is reported: it may simply run
+ * an older version that does not support backups.
  */
 export async function backups(client: ApiClient): Promise<Finding[]> {
   return backupFindings(

@@ -36,8 +36,8 @@ export function quorum(info: Members): Finding {
 }
 
 /**
- * Findings on the state of each node. The advice to start the agent is left out for node `ownId`,
- * because its agent answered these requests.
+ * Returns a finding on the state of each node. The finding for node `ownId` never advises starting
+ * the agent, because that node's agent has just answered the doctor's requests.
  */
 export function nodeStates(nodes: readonly ApiNode[], ownId: string | undefined): Finding[] {
   return nodes.map((node) => {
@@ -108,8 +108,9 @@ export function services(
     }
     if (service.Schedule) {
       if (isStopped(service.Spec)) return ok(Name, "it is stopped, with its schedule");
-      // With the restart condition `any`, the tasks should always be running, and the schedule only
-      // restarts them. If tasks are missing, fall through to the warning for ordinary services.
+      // If the restart condition is `any`, the service's tasks should always be running, and the
+      // schedule only restarts them. If such a service has too few running tasks, fall through to
+      // the warning for ordinary services.
       const isServing = restartPolicyOf(service.Spec).Condition === "any";
       if (!isServing || RunningTasks >= DesiredTasks) return lastRun(Name, service.Schedule, nowMs);
     }
@@ -131,8 +132,8 @@ export function services(
 }
 
 /**
- * How many tasks must run now. `DesiredTasks` is too high for a finished job, because the API keeps
- * reporting the job's full concurrency there.
+ * Returns the number of tasks that should be running now. `DesiredTasks` is too high for a finished
+ * job, because the API keeps reporting the job's full concurrency in that field.
  */
 function wantedTasks({ ServiceStatus = {}, Spec }: ApiService): number {
   const { DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus;
@@ -143,8 +144,8 @@ function wantedTasks({ ServiceStatus = {}, Spec }: ApiService): number {
 }
 
 /**
- * Run states that cause a warning. `running` is not among them: a hung run is noticed anyway,
- * because the next run is then skipped.
+ * The states of a scheduled run that cause a warning. `running` is not listed: if a run hangs, the
+ * next run is skipped, and the skipped run causes the warning.
  */
 const BAD_RUNS: Readonly<Record<string, string>> = {
   failed: "failed",

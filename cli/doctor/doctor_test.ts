@@ -43,8 +43,8 @@ Deno.test("each problem is named with its fix", () => {
     { CertificateUntilMs: NOW - 1 },
     /error: certificate has expired -> it is renewed as soon as a manager answers n1.*log/,
   );
-  // A one-day certificate always has less than a day left, so a close expiry is not a problem in
-  // itself. An overdue renewal is.
+  // An imminent expiry alone causes no warning, because a one-day certificate always has less than
+  // a day left. The warning appears only if the renewal is overdue.
   expect(
     { CertificateUntilMs: NOW + 3_600_000 },
     /warning: certificate expires in .* and has not been renewed/,

@@ -13,7 +13,7 @@ function whereTo({ To, Service, Port, Until }: ListedDomain): string {
   return `leads to ${To ?? `${Service}:${Port}`}${until}`;
 }
 
-/** Warnings for domains with a problem, then the domains that work. */
+/** Returns a warning for each domain that has a problem, followed by the domains that work. */
 export async function domains(client: ApiClient): Promise<Finding[]> {
   // Report nothing if the manager answers with an error: an older version has no such API path.
   const all = await client.get<ListedDomain[]>("/fleet/domains").catch((error: unknown) => {

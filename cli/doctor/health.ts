@@ -29,8 +29,8 @@ export interface Health {
   /** Programs that the agent needs and the machine lacks; absent from older agents. */
   readonly Programs?: { readonly Required?: Lacking; readonly Optional?: Lacking };
   /**
-   * External addresses that the node cannot reach, because one of its overlay networks uses the
-   * same subnet. Older agents omit this field.
+   * Addresses outside the cluster that the node cannot reach, because they lie in the subnet of one
+   * of its overlay networks. Older agents omit this field.
    */
   readonly Hidden?: readonly {
     readonly network: string;
@@ -76,7 +76,7 @@ const FULL_DISK = 0.02;
  * few seconds are enough to put log lines from different nodes out of order.
  */
 const SKEW_MS = { warning: 2_000, error: 60_000 } as const;
-/** Warns this long before expiry when the renewal time is unknown. */
+/** If a certificate's renewal time is unknown, start warning this long before it expires. */
 const CERTIFICATE_WARNING_MS = 3 * 86_400_000;
 
 /**
@@ -114,8 +114,9 @@ function programs(name: string, { Programs = {} }: Health): Finding[] {
 }
 
 /**
- * The advice for missing programs. Users paste it into a shell, so the command that the node
- * reported is shown only if it does nothing but install packages.
+ * Returns advice on installing the missing programs. The node reports an install command, which
+ * users will paste into a shell. So the command is shown only if it does nothing but install
+ * packages.
  */
 const installText = (name: string, { Install }: Lacking) =>
   `${isInstallCommand(Install) ? Install : "install the missing programs"} on ${name}`;
@@ -126,7 +127,8 @@ const lackingText = ({ Names, Without }: Lacking) =>
   }`;
 
 /**
- * Whether a problem is caused by a missing program. Missing programs are reported once per node.
+ * True if the problem is caused by a missing program. Such a problem needs no finding of its own,
+ * because each node's missing programs are already reported together.
  */
 const isToldOnce = ({ Programs }: Health, problem: string) =>
   [Programs?.Required, Programs?.Optional].some((lacking) =>

@@ -4,7 +4,7 @@ import { settledNodes } from "../node/settled.ts";
 import { renderTable } from "../render/table.ts";
 import type { VerbContext } from "../verb.ts";
 
-/** GET /fleet/doctor/ingress. */
+/** The response to `GET /fleet/doctor/ingress`. */
 export interface Report {
   readonly Skipped: number;
   readonly Nodes: readonly {

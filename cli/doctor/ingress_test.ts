@@ -30,7 +30,8 @@ Deno.test("doctor ingress: only tested ports are ok or FAILED, and idle ports ha
   };
   const [, first, second] = matrix(report).split("\n");
   assert.match(first!, /ok +FAILED +- +not tried$/);
-  // h2 has no results, which happens when the limit on the number of tested ports is reached.
+  // The report has no results for h2. In a real report, this happens when the check reaches its
+  // limit on the number of ports to test.
   assert.match(second!, /^h2 .*ipvs +not tried +not tried +not tried +not tried$/);
   assert.deepEqual(reasons(report), [
     "h1 80/tcp (b): refused",

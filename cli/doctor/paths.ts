@@ -82,9 +82,9 @@ async function dataPaths(
 }
 
 /**
- * Evaluates a UDP test between two nodes. `sure` means that the test used the real data path port.
- * A failure on any other port is only a warning, because a firewall may block that port and still
- * allow the data path.
+ * Evaluates a UDP test between two nodes. `sure` is true if the test used the real data path port.
+ * If the test used another port, getting no answer is only a warning, because a firewall may block
+ * that port and still allow the data path.
  */
 export function verdict(
   from: string,
@@ -128,7 +128,11 @@ function summed(found: readonly (Finding | undefined)[], fine: string): Finding[
   return bad.length > 0 ? bad : [ok("network", `${fine} (${found.length} tried)`)];
 }
 
-/** Pairs each node in `from` with the next `count` nodes in `to` (default: all) and tests them. */
+/**
+ * Calls `tryOne` for pairs of nodes. Each node in `from` is paired with the next `count` nodes in
+ * `to`, wrapping around at the end of the list. By default, it is paired with all other nodes in
+ * `to`.
+ */
 async function eachPair(
   from: readonly ApiNode[],
   to: readonly ApiNode[],

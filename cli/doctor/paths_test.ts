@@ -12,8 +12,8 @@ Deno.test("the fix names the cluster's own data path port", () => {
 });
 
 /**
- * Runs the tests on `count` nodes, of which up to three are managers. Resolves to the test requests
- * as `from kind address`.
+ * Runs the doctor's network path checks on a fake cluster with `count` nodes. The first three nodes
+ * are managers. Returns the requests that the checks made, each formatted as `FROM KIND ADDRESS`.
  */
 async function tried(count: number, addressOf: (i: number) => string): Promise<string[]> {
   const nodes = Array.from({ length: count }, (_, i) => ({

@@ -4,7 +4,9 @@ import type { ListedVolume } from "../../src/model/volume_list.ts";
 import { ok, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 
-/** A volume's copies are overdue if the newest is older than this multiple of the copy interval. */
+/**
+ * A volume's copies are overdue if the newest copy is older than `LATE` times the copy interval.
+ */
 const LATE = 2;
 
 /**

@@ -113,8 +113,8 @@ function addressOf(task: ApiTask, node: ApiNode | undefined): string {
 }
 
 /**
- * The task's health, derived from its state: with a health check, a task is only "running" once it
- * is healthy.
+ * Derives the task's health from its state. This works because a task with a health check enters
+ * the state "running" only after it has become healthy.
  */
 function healthOf(task: ApiTask, state: string): string {
   const test = task.Spec?.ContainerSpec?.Healthcheck?.Test;

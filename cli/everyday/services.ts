@@ -6,9 +6,9 @@ import { orDidYouMean } from "../nearest.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 
 /**
- * Finds the services that match `patterns`: a name, an id, an id prefix, or a glob with `*` and
- * `?`. A glob may match several services only if `all` is set, so that a typo cannot stop every
- * service.
+ * Finds the services that match `patterns`. Each pattern is a name, an id, an id prefix, or a glob
+ * with `*` and `?`. A glob may match several services only if `all` is set, so that a typo cannot
+ * stop every service.
  * @throws FleetError not-found, conflict
  */
 export async function chosenServices(

@@ -21,9 +21,10 @@ export interface Builder {
 const LOCAL_ENGINE = "unix:///var/run/docker.sock";
 
 /**
- * Chooses the Docker Engine for a build. If `on` names a node, uses that node's engine. The default
- * is the engine of the connected node. If that node is remote, the local engine is preferred,
- * provided it can push to the cluster.
+ * Chooses the Docker Engine for a build. If `on` names a node, that node's engine is used.
+ * Otherwise the engine of the node that the CLI is connected to is used, with one exception: if
+ * that node is remote and this machine's engine can push to the cluster, this machine's engine is
+ * used.
  * @throws FleetError not-found, unavailable
  */
 export async function chooseBuilder(
@@ -98,8 +99,8 @@ async function ownEngine({ client, env }: VerbContext): Promise<Builder | undefi
 }
 
 /**
- * Opens a local unix socket that forwards to the agent. It serves programs that cannot use the
- * client's certificate.
+ * Opens a local unix socket that forwards to the agent. Programs that cannot use the CLI's client
+ * certificate reach the agent through this socket.
  */
 async function bridgeFolder(client: ApiClient): Promise<{ host: string; close(): void }> {
   const folder = await Deno.makeTempDir({ prefix: "fleet-" });

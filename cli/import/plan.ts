@@ -53,8 +53,8 @@ export interface ImportPlan {
   readonly secrets: readonly ApiSecret[];
   readonly configs: readonly ApiConfig[];
   /**
-   * Service specs. They refer to networks by name, but to secrets and configs still by their ids in
-   * the source cluster.
+   * Service specs. They refer to networks by name. Their references to secrets and configs still
+   * use the ids from the source cluster.
    */
   readonly services: readonly ServiceSpec[];
   readonly nodes: readonly NodeChange[];
@@ -78,8 +78,8 @@ const OWN_NETWORKS = new Set(["ingress", "docker_gwbridge"]);
 const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
 
 /**
- * Plans the import of every object in `from` that `to` lacks. Running an interrupted import again
- * therefore resumes it.
+ * Plans the import of every object that exists in the source cluster (`from`) but not in the target
+ * cluster (`to`). Running an interrupted import again therefore resumes it.
  */
 export function planImport(
   from: ClusterPicture,
@@ -176,8 +176,8 @@ function unsupported(spec: ServiceSpec): string | undefined {
 }
 
 /**
- * Replaces the network ids in a spec with names. The importer replaces the ids of secrets and
- * configs later, once the new ones exist.
+ * Replaces the network ids in a spec with names. The ids of secrets and configs are replaced later,
+ * after the importer has created those objects in the target cluster.
  */
 function serviceSpec(spec: ServiceSpec, from: ClusterPicture, stopped: boolean): ServiceSpec {
   const names = new Map(from.networks.map(({ Id, Name }) => [Id, Name]));

@@ -88,7 +88,8 @@ async function pictureOf(client: ApiClient, foreign: boolean): Promise<ClusterPi
   const { Swarm } = await client.get<ApiInfo>("/info").catch((error: unknown) => {
     const denied = messageOf(error).startsWith("permission denied");
     if (!foreign || denied || !(error instanceof ConnectError)) throw error;
-    // Replace the error message: it speaks of fleet's agent, but this host is a Docker Engine.
+    // The original error message mentions fleet's agent. Replace the message, because this client
+    // connects to a Docker Engine.
     throw new FleetError(
       "unavailable",
       `no Docker Engine answers at ${client.host}: give --from the address of one that is a manager of the Swarm, ` +

@@ -83,7 +83,7 @@ async function install(
   { from, unsigned }: Flags,
 ): Promise<void> {
   const releases = (from ?? env.variable("FLEET_RELEASES"))?.replace(/\/$/, "");
-  // Send this machine's release key along: the new machine verifies its upgrades with the key.
+  // Send the local release key to the new machine, which uses the key to verify its upgrades.
   const key = await env.readFile(RELEASE_KEY).then(
     (bytes) => new TextDecoder().decode(bytes).trim(),
     () => "",

@@ -23,8 +23,8 @@ export interface Machine {
 export async function findMachine(client: ApiClient, text: string): Promise<Machine> {
   const { host } = parseDestination(text);
   const nodes = await knownNodes(client);
-  // A machine chooses its own host name, and could pick another node's id or address. So match host
-  // names last, and never when `text` is an IP address.
+  // A machine chooses its own host name, so it could name itself after another node's id or
+  // address. Therefore match host names last, and never when `text` is an IP address.
   const isNamed = (each: ApiNode) => hostname(each) === text && !isIP(text);
   const node = nodes.find((each) => sshOf(each) === text) ??
     nodes.find((each) => each.ID === text) ??

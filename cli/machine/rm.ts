@@ -69,9 +69,9 @@ export const verb: Verb<Flags> = {
 };
 
 /**
- * Refuses to remove the manager that this command is connected to: once demoted, it could not
- * remove its own node. The cluster's only manager passes this check, because demoting it fails
- * later anyway.
+ * Refuses to remove the manager that this command is connected to, because that manager could not
+ * remove its own node after being demoted. If it is the cluster's only manager, no error is thrown
+ * here, because the demotion fails later anyway.
  * @throws FleetError conflict
  */
 async function refuseOwnManager(client: ApiClient, node: ApiNode): Promise<void> {
@@ -120,7 +120,8 @@ async function demote({ client, env, warn }: VerbContext, { ID }: ApiNode): Prom
   const deadline = env.now() + DEMOTE_TIMEOUT_MS;
   const isManager = () =>
     getNode(client, ID).then(({ ManagerStatus }) => ManagerStatus !== undefined, (error) => {
-      // Keep waiting: if the node was the leader, there is no leader for a moment.
+      // If the demoted node was the leader, requests fail until a new leader is elected. Keep
+      // waiting in that case.
       if (error instanceof ConnectError || (error instanceof ApiError && error.status >= 500)) {
         return true;
       }

@@ -2,7 +2,7 @@ import type { FleetCommand } from "../fleet_command.ts";
 
 /** The content of a manual page, taken from a command's definition. */
 export interface Page {
-  /** `fleet service create` */
+  /** The full command name, such as `fleet service create`. */
   readonly path: string;
   readonly summary: string;
   readonly usage: string;
@@ -57,7 +57,10 @@ function verbatim(text: string): string[] {
   return [".nf", ...body.map(roff), ".fi"];
 }
 
-/** Escapes backslashes and dashes, and a leading dot or quote, which would start a roff request. */
+/**
+ * Escapes text for roff: all backslashes and dashes, and a leading dot or quote. roff treats a line
+ * that starts with a dot or quote as a command.
+ */
 function roff(text: string): string {
   const plain = text.replaceAll("\\", "\\e").replaceAll("-", "\\-");
   return /^[.']/.test(plain) ? `\\&${plain}` : plain;

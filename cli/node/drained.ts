@@ -11,7 +11,7 @@ import { getNode, putNode } from "./shared.ts";
 
 export interface WaitFlags {
   readonly wait?: boolean;
-  /** Nanoseconds. */
+  /** How long to wait for the node to drain, in nanoseconds. */
   readonly timeout?: number;
 }
 
@@ -91,7 +91,10 @@ interface Left {
   readonly why: string;
 }
 
-/** The tasks left on the node, or "down" if the node is down and their state is unknown. */
+/**
+ * Returns the tasks left on the node. Returns "down" if the node is down, because the state of its
+ * tasks is then unknown.
+ */
 async function leftOn(client: ApiClient, nodeId: string): Promise<Left[] | "down"> {
   const [node, here, names] = await Promise.all([
     client.get<ApiNode>(`/nodes/${segment(nodeId)}`),

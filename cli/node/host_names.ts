@@ -3,8 +3,8 @@ import type { ApiNode } from "../api_types.ts";
 import { hostname } from "../upgrade/nodes.ts";
 
 /**
- * A node whose machine has a new host name. `fix` says how to rename the node; it is absent if a
- * live node already uses the new name.
+ * A note about a node whose machine has a new host name. `fix` tells the user how to rename the
+ * node. It is absent if another node has the new name and is not down.
  */
 export interface HostNameNote {
   readonly node: string;

@@ -2,7 +2,7 @@ import type { ListedVolume } from "../../src/model/volume_list.ts";
 import { moveTo } from "../volume/move.ts";
 import type { VerbContext } from "../verb.ts";
 
-/** The volumes in use on a node, except those of tasks that run on every node. */
+/** Returns the volumes in use on a node, except those of global services, which cannot move. */
 export async function volumesInUse(
   { client }: VerbContext,
   nodeId: string,

@@ -12,9 +12,9 @@ const SETTLE_MS = 60_000;
 const POLL_MS = 500;
 
 /**
- * Returns the nodes once none has the state `unknown`, or after {@link SETTLE_MS}. Prints one line
- * if it has to wait. Verbs call this so that they do not mistake a reconnecting node for a lost
- * one.
+ * Waits until no node is in the state `unknown`, for at most {@link SETTLE_MS}, and returns all
+ * nodes. Prints a warning if it has to wait. CLI commands call this so that they do not mistake a
+ * reconnecting node for a lost node.
  */
 export async function settledNodes(
   { client, env, warn }: Pick<VerbContext, "client" | "env" | "warn">,

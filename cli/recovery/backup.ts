@@ -56,7 +56,7 @@ export const verb: Verb<Flags> = {
 };
 
 function exists(env: CliEnvironment, file: string): Promise<boolean> {
-  // Only "not found" means that the path is free: reading also fails for a folder or for another
-  // user's file.
+  // Only a "not found" error proves that nothing exists at the path. Reading also fails if the path
+  // is a folder or another user's file.
   return env.readFile(file).then(() => true, (error) => kindOf(error) !== "not-found");
 }

@@ -1,6 +1,6 @@
 /**
- * `--pretty` output: lines of `Name:\tvalue`, indented by one space per level. Lines without a
- * value and blocks without lines are omitted.
+ * Builds `--pretty` output: lines of `Name:\tvalue`, indented by one space per level. A line is
+ * omitted if it has no value, and a block is omitted if it has no lines.
  */
 export class Blocks {
   readonly #lines: string[] = [];

@@ -69,7 +69,7 @@ function customTable(
   rows: readonly Readonly<Record<string, unknown>>[],
 ): string {
   const run = compileTemplate(unescape(source));
-  // In the header line, `.Label "key"` prints its argument.
+  // In the header line, the template call `.Label "key"` prints the key itself as the column title.
   const headers = { ...shape.headers, Label: (key: unknown) => String(key) };
   const lines = [headers, ...rows].map((row) => run(new TemplateRow(row)));
   return renderTable(lines.map((line) => line.split("\t")));

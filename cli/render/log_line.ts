@@ -10,7 +10,7 @@ export interface LogContext {
 export interface LogLine {
   readonly timestamp: string;
   readonly context: LogContext;
-  /** The details that are not in `context`, as `k=v,k=v`. */
+  /** The line's details other than the node, service and task ids, as `k=v,k=v`. */
   readonly details: string;
   /** The text that the container wrote, with its line break if there is one. */
   readonly text: string;
@@ -20,7 +20,10 @@ const NODE = "com.docker.swarm.node.id";
 const SERVICE = "com.docker.swarm.service.id";
 const TASK = "com.docker.swarm.task.id";
 
-/** Parses a log line that includes details. Its format is `[timestamp ]details line`. */
+/**
+ * Parses a log line of the form `[timestamp ]details text`, where `details` is a comma-separated
+ * list of `key=value` pairs.
+ */
 export function parseLogLine(line: string, hasTimestamp: boolean): LogLine {
   let rest = line;
   const next = () => {

@@ -1,6 +1,9 @@
 import type { ApiService, ApiTask } from "../api_types.ts";
 
-/** A line of the display. With `step`, the line ends in a bar that shows `step` of `steps`. */
+/**
+ * A line of the progress display. If `step` is set, the line ends in a progress bar that is filled
+ * to the fraction `step / steps`.
+ */
 export interface ProgressLine {
   readonly id: string;
   readonly text: string;
@@ -31,11 +34,14 @@ export interface ProgressState {
   readonly convergedAt?: number;
   readonly rollback: boolean;
   /**
-   * Maps each slot to the number shown for it. Slots are numbered from 1, in order of first
-   * appearance.
+   * Maps each task slot to the number that the display shows for it. These display numbers count
+   * from 1, in the order in which the slots first appear.
    */
   readonly slots: ReadonlyMap<number, number>;
-  /** Message of a completed rollback. The wait goes on until the tasks are stable. */
+  /**
+   * The status message of a completed rollback. Even after a rollback, the CLI keeps waiting until
+   * the tasks are stable.
+   */
   readonly rolledBack?: string;
   /** Time in ms when the completed rollback was first seen. */
   readonly rolledBackAt?: number;

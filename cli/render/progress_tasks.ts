@@ -96,8 +96,8 @@ function isRunning(task: ApiTask): boolean {
 }
 
 /**
- * Assigns display numbers to new slots. `ids` maps each slot to a label such as `2/5`, and omits
- * slots numbered above `wanted`.
+ * Gives each new slot the next display number. In the result, `ids` maps each slot to a label such
+ * as `2/5`. A slot gets no label if its display number is greater than `wanted`.
  */
 export function slotNumbers(
   state: ProgressState,

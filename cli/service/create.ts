@@ -47,10 +47,12 @@ export const verb: Verb<CreateFlags> = {
     }
     if (flags.name !== undefined) checkName("service", flags.name);
     const environment = await environmentOf(env, flags);
-    // Call `createServiceSpec` before sending any request, because it validates all flags.
+    // `createServiceSpec` validates all flags. Call it first, so that an invalid flag is reported
+    // before any request is sent.
     const named = createServiceSpec(flags, image, args, environment);
     const draft = withIds(named, await resolveReferences(client, referencesOf(named)));
-    // Hold warnings back until the service exists: after a refusal only the error matters.
+    // Hold warnings back until the service exists. If the request to create the service is refused,
+    // the user only needs to see the error.
     const doubts: string[] = [];
     const patient = { ...context, warn: (line: string) => void doubts.push(line) };
     const spec = flags.noResolveImage ? draft : await pinImage(patient, draft);

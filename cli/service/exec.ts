@@ -119,8 +119,8 @@ function terminal(
         await client.post(`${path}/resize`, { query: { h: size.rows, w: size.columns } });
         return;
       } catch {
-        // Try again: the command may not have started yet. If it has ended, the size no longer
-        // matters.
+        // The command may not have started yet, so try again. If the command has already ended, the
+        // terminal's size no longer matters.
         await env.sleep(RESIZE_WAIT_MS * attempt);
       }
     }

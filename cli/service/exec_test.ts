@@ -19,8 +19,9 @@ function frame(stream: number, text: string): Uint8Array {
 }
 
 /**
- * An agent whose commands exit with 42. `start` selects their output: `out` and `err` in frames,
- * `out` as raw bytes, or a refusal.
+ * A fake agent whose exec commands exit with code 42. The `start` option selects how the agent
+ * answers a request to start a command: with "out" and "err" in Docker's stream frames, with "out"
+ * as raw bytes, or with an error.
  */
 class ExecAgent implements AsyncDisposable {
   readonly host: string;

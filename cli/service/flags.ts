@@ -1,7 +1,10 @@
 import type { FleetCommand } from "../fleet_command.ts";
 import * as parse from "../spec/values.ts";
 
-/** Flags that `create` and `update` share. `defaults` adds the default values to the help. */
+/**
+ * Adds the flags that `service create` and `service update` share. If `defaults` is true, the help
+ * text shows each flag's default value.
+ */
 export function addServiceFlags(command: FleetCommand, defaults: boolean): FleetCommand {
   const or = (text: string) => defaults ? ` (default ${text})` : "";
   const duration = parse.parseNonNegativeDuration;

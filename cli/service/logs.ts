@@ -58,8 +58,9 @@ export const verb: Verb<Flags> = {
           since: flags.since === undefined ? undefined : sinceText(flags.since, env.now()),
           timestamps: flags.timestamps,
           tail: flags.tail,
-          // The details say which task wrote each line. TTY output is printed unparsed, so for a
-          // TTY request them only if the user passed `--details`.
+          // A line's `details` identify the task that wrote it, so they are normally requested. TTY
+          // output is printed without parsing, so the details would be visible. For a TTY, request
+          // them only if the user passed `--details`.
           details: !source.tty || flags.details,
         },
         signal: controller.signal,
@@ -143,7 +144,7 @@ async function printFrames(
   const decoder = new TextDecoder();
   const placeOf = placeFinder(client, names);
   const { write, flush } = joinedOutput();
-  /** For each stream, the task that has left an unfinished line on it. */
+  /** Maps an output stream to the id of the task whose last line on that stream is incomplete. */
   const unfinished = new Map<OutputStream, string>();
   let width = 0;
   let failed = false;
@@ -196,8 +197,8 @@ function textBytes(payload: Uint8Array, hasTimestamp: boolean): Uint8Array {
 }
 
 /**
- * Joins consecutive writes to the same stream into one. Output keeps its order across both streams,
- * and container output is written unchanged.
+ * Buffers output, and merges consecutive writes to the same stream into a single write. The order
+ * of writes across stdout and stderr is preserved, and container output is written unchanged.
  */
 function joinedOutput() {
   let to: OutputStream | undefined;

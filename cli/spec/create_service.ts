@@ -24,9 +24,9 @@ import { shellWords } from "../../src/base/shell_words.ts";
 import { parseUlimit } from "./ulimit.ts";
 
 /**
- * Builds the spec for `service create [flags] IMAGE [COMMAND]
- * [ARG…]`. `args` holds the command and its arguments. `environment` holds the resolved variables from `--env-file` and `--env`.
- * The spec refers to networks, secrets and configs by name; `withIds` adds their ids.
+ * Builds the service spec for `service create`. `args` holds the container's command and its
+ * arguments. `environment` holds the resolved variables from `--env-file` and `--env`. The spec
+ * refers to networks, secrets and configs by name; `withIds` adds their ids.
  * @throws FleetError invalid
  */
 export function createServiceSpec(

@@ -1,8 +1,9 @@
 import { FleetError } from "../../src/base/errors.ts";
 
 /**
- * Parses an `--env-file`. A bare `NAME` gets the value that `variable` returns, and is dropped if
- * there is none. Comments and empty lines are skipped. @throws FleetError invalid
+ * Parses an `--env-file`. A line with only a `NAME` takes its value from `variable(NAME)`, and is
+ * dropped if that returns undefined. Comments and empty lines are skipped.
+ * @throws FleetError invalid
  */
 export function parseEnvironmentFile(
   path: string,

@@ -39,9 +39,9 @@ const LABEL_OF = {
 const LIST_LABEL_OF = { domain: DOMAIN_LABEL, domainLogin: LOGINS_LABEL } as const;
 
 /**
- * Adds the values of flags that are stored as labels. An empty schedule removes all schedule
- * labels, and an empty `--replicas-max` removes all scaling labels. Removing all domains also
- * removes the logins.
+ * Returns `labels` updated with the flags that are stored as labels. An empty `--schedule` removes
+ * all schedule labels, and an empty `--replicas-max` removes all scaling labels. Removing all
+ * domains also removes the logins for the domains.
  */
 export function withLabelFlags(labels: Labels, flags: ServiceFlags): Labels {
   const next: Record<string, string> = { ...labels };

@@ -9,8 +9,8 @@ import type {
 import type { ServiceFlags } from "./service_flags.ts";
 
 /**
- * Parts of a service spec that `create` and `update` build in the same way. `now` is the current
- * value, which only `update` has.
+ * Builds the parts of a service spec that `service create` and `service update` have in common. In
+ * these functions, the `now` parameter is the part's current value, which only `update` passes.
  */
 
 /** `value` without its undefined members. */
@@ -36,8 +36,8 @@ export function restartPolicy(flags: ServiceFlags, now: RestartPolicy = {}): Res
 }
 
 /**
- * Docker's defaults. They fill in the remaining fields when a service gets its first update or
- * rollback setting.
+ * Docker's defaults for updates and rollbacks. When a service has no such settings yet and a flag
+ * sets one field, these defaults fill in the other fields.
  */
 const UPDATE_DEFAULTS: UpdateConfig = {
   Parallelism: 1,

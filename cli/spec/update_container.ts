@@ -86,7 +86,10 @@ export function updateContainer(
   });
 }
 
-/** Whether the hosts entry `address name…` matches `name` or `name:address`. */
+/**
+ * True if `entry` matches `wanted`. `entry` is a line in the format of /etc/hosts
+ * (`ADDRESS NAME…`), and `wanted` is either `NAME` or `NAME:ADDRESS`.
+ */
 function isHost(entry: string, wanted: string): boolean {
   const [address, ...names] = entry.split(/\s+/);
   if (names.includes(wanted)) return true;
@@ -106,7 +109,8 @@ function dns(now: ContainerSpec["DNSConfig"], flags: UpdateFlags): ContainerSpec
 
 /**
  * Returns a predicate that selects the references to remove for `--secret-rm` or `--config-rm`.
- * Each value in `removed` is matched against the names or, if no name matches, against the targets.
+ * Each value in `removed` is the name of a secret or config. If no reference has that name, the
+ * value is taken as a target, which is the file's name in the container.
  */
 function removedFiles<R extends { readonly File?: { readonly Name?: string } }>(
   now: readonly R[] | undefined,

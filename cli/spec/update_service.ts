@@ -206,7 +206,8 @@ function keptPorts(now: readonly PortConfig[] | undefined, flags: UpdateFlags): 
         port.TargetPort === wanted.TargetPort && (port.Protocol ?? "tcp") === wanted.Protocol;
       const sameMode = (port: PortConfig) =>
         same(port) && (port.PublishMode ?? "ingress") === wanted.PublishMode;
-      // Without `mode=`, remove the ingress port, or the host port if there is no ingress port.
+      // If `--publish-rm` has no `mode=`, remove the matching ingress port. If there is no such
+      // port, remove the matching host-mode port instead.
       const match = text.includes("mode=") || kept.some(sameMode) ? sameMode : same;
       kept = kept.filter((port) => !match(port));
     }

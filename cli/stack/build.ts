@@ -128,11 +128,11 @@ async function build(
       DOCKER_HOST: host,
       DOCKER_BUILDKIT: job.hasBuildKit ? "1" : "0",
       DOCKER_CONTEXT: "",
-      // With any other builder, the new image would not reach the engine, and fleet would deploy the
-      // previous one.
+      // Force the default builder. With any other builder, the new image would not reach the
+      // engine, and fleet would deploy the previous image.
       BUILDX_BUILDER: "default",
-      // Disable attestations: their timestamps would give an unchanged image a new digest, and its
-      // tasks would be replaced.
+      // Disable attestations. Their timestamps would give an unchanged image a new digest, and the
+      // tasks that run the image would be replaced.
       BUILDX_NO_DEFAULT_ATTESTATIONS: "1",
       ...secretVariables(job),
     },

@@ -11,9 +11,9 @@ interface Tools {
 }
 
 /**
- * The platforms for which a service's image is built. An image for several platforms needs buildx
- * and the containerd image store. If either is missing, the image is built for a single platform,
- * provided that no node in the cluster uses any of the other requested platforms.
+ * Returns the platforms to build a service's image for. A multi-platform build needs buildx and the
+ * containerd image store. If either is missing, and the cluster's nodes use exactly one of the
+ * requested platforms, the image is built for that platform alone.
  * @throws FleetError invalid, naming the feature that the builder lacks
  */
 export async function platformsToBuild(

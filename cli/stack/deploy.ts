@@ -54,7 +54,7 @@ export interface DeployFlags extends ComposeFlags {
  */
 export interface DeployHooks {
   /**
-   * Called before the stack changes, but after its images are built.
+   * Called with the plan after the images are built and before any change is applied to the stack.
    * @throws FleetError to refuse the plan
    */
   readonly check?: (plan: StackPlan) => void;
@@ -266,8 +266,8 @@ async function applyFile(
     });
   } else if (step === "rotate") {
     say(`Updating ${kind} ${name} (new version)`);
-    // The managers switch every service that uses the file to the new version. `Except` excludes
-    // the stack's own services, which `applyService` updates later.
+    // The managers switch every service that uses this secret or config to the new version.
+    // `Except` excludes the stack's own services, which `applyService` updates later.
     const path = `/fleet/${kind}s/${segment(current!.ID)}/rotate`;
     const created = await client.post<{ ID: string }>(path, {
       query: { version: current!.Version.Index },

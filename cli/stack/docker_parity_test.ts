@@ -5,7 +5,10 @@ import { runFleet } from "../testing/fake_environment.ts";
 
 const FOLDER = new URL("../testdata/stack/", import.meta.url);
 
-/** The folder's files, placed in the fake environment's working directory. */
+/**
+ * Returns the contents of the files in `FOLDER`. Each file is listed under its name and under its
+ * path in `/work`, the fake environment's working directory.
+ */
 function files(): Record<string, string> {
   const out: Record<string, string> = {};
   for (const { name } of Deno.readDirSync(FOLDER)) {
@@ -27,7 +30,10 @@ async function deployed(...composeFiles: string[]): Promise<Written[]> {
   });
 }
 
-/** Removes intended differences: fleet handles some keys that Docker's client ignores silently. */
+/**
+ * Removes the intended differences between fleet's requests and those of Docker's client. They
+ * arise because fleet supports some compose keys that Docker's client silently ignores.
+ */
 function withoutIntended(written: readonly Written[]): unknown {
   return written.map((each) => {
     const copy = structuredClone(each) as {

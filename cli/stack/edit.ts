@@ -26,8 +26,9 @@ export const verb: Verb<KeptFlags> = {
 const MAX_KEPT = 20;
 
 /**
- * Saves the edited text in the working directory after a failure, because the editor's temporary
- * file has already been deleted. Files saved after earlier failures are kept.
+ * After a failure, saves the edited text in the working directory. The edits would otherwise be
+ * lost, because the editor's temporary file has already been deleted. Files saved after earlier
+ * failures are kept.
  */
 async function keepText({ env, warn }: VerbContext, stack: string, text: string): Promise<void> {
   const folder = env.cwd().replace(/\/$/, "");

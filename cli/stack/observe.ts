@@ -171,7 +171,8 @@ async function compareFile(
   labels: Readonly<Record<string, string>>,
 ): Promise<FileStep> {
   if (data !== undefined) {
-    // The API never returns a secret's data, so ask the managers to compare it.
+    // The API never returns a secret's data, so send the new data to the managers and let them
+    // compare it with the stored data.
     const { Same } = kind === "config"
       ? { Same: (current as ApiConfig).Spec.Data === data }
       : await client.post<{ Same: boolean }>(`/fleet/secrets/${segment(current.ID)}/compare`, {

@@ -19,8 +19,8 @@ const MAX_FAILURES = 60;
 const LOG_LINES = 10;
 
 /**
- * A service to wait for. If the deployment has not changed the service, the result of an earlier
- * update is ignored.
+ * A service to wait for. `changed` is false if this deployment left the service as it was. The wait
+ * then ignores the service's update status, which stems from an earlier update.
  */
 export interface AwaitedService {
   readonly id: string;

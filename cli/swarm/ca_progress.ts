@@ -14,7 +14,8 @@ export async function rotationLines(
     Description?.TLSInfo?.CertIssuerPublicKey !== swarm.TLSInfo?.CertIssuerPublicKey ||
     Description?.TLSInfo?.CertIssuerSubject !== swarm.TLSInfo?.CertIssuerSubject
   );
-  // Nodes report the old root until the rotation ends, so the count is 0 during the rotation.
+  // Count the nodes that trust the new root. Nodes report the old root until the rotation ends, so
+  // the count is 0 during the rotation.
   const trusted = swarm.RootRotationInProgress
     ? 0
     : nodes.filter((node) => node.Description?.TLSInfo?.TrustRoot === root).length;

@@ -44,7 +44,7 @@ export class FakeAgent implements AsyncDisposable {
     });
   }
 
-  /** The recorded requests that change something, except those that only store a compose file. */
+  /** The recorded write requests, leaving out requests that only store a stack's compose file. */
   get writes(): SeenRequest[] {
     return this.requests.filter(({ method, path }) =>
       method !== "GET" && method !== "HEAD" && !KEEPS_FILE.test(path)

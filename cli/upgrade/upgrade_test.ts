@@ -25,7 +25,7 @@ class Upgradable {
   readonly runs: Record<string, string> = { n1: "1.0.0", n2: "1.0.0", n3: "1.0.0" };
   readonly trials = new Set<string>();
   readonly asked: string[] = [];
-  /** Overrides the normal answers. */
+  /** Called first for each request. If it returns a value, that replaces the normal response. */
   before: (request: SeenRequest) => unknown = () => undefined;
   /** States of nodes that are not ready. */
   readonly states: Record<string, string> = {};

@@ -1,8 +1,9 @@
 import type { Backend } from "./backend.ts";
 
 /**
- * Wraps `backend` for one user. Its calls carry the user's name as the audit log shows it: `root
- * (uid 0)`, `certificate alice`, `dashboard (operator of root (uid 0))`.
+ * Wraps `backend` so that every call is attributed to `actor`. `actor` is the user's name as the
+ * audit log shows it, such as `root (uid 0)`, `certificate alice` or
+ * `dashboard (operator of root (uid 0))`.
  */
 export function asActor(backend: Backend, actor: string): Backend {
   return withCall(

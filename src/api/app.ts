@@ -48,12 +48,15 @@ import { inManagersWords } from "./manager_words.ts";
 import type { LocalNetworks } from "./local_networks.ts";
 
 export interface AppOptions {
-  /** The user, as the audit log names them. */
+  /** The name under which the audit log records the user. */
   readonly actor: string;
   /** The user's account; users without an account may do everything. */
   readonly person?: Person | undefined;
   readonly passwords: Passwords;
-  /** The newest events of the cluster since this node started, shared by all users. */
+  /**
+   * The most recent cluster events, going back no further than this node's start. All users share
+   * this history.
+   */
   readonly history: EventHistory;
   /** Returns undefined when no dashboard is served. */
   readonly uiLinks: () => UiLinks | undefined;

@@ -100,8 +100,8 @@ export interface Backend {
   /** The managers as this manager sees them. */
   managerState(): ManagerState;
   /**
-   * The managers as the leader sees them, because only the leader hears from all managers. Without
-   * a leader, the same as `managerState`.
+   * Returns the leader's view of the managers, since only the leader hears from all of them. If
+   * there is no leader, returns the same as `managerState`.
    */
   managersHeard(signal: AbortSignal): Promise<ManagerState>;
   init(request: InitRequest): Promise<string>;
@@ -136,18 +136,18 @@ export interface Backend {
     actor?: string,
   ): Promise<ControlResult<M>>;
   /**
-   * Sends the head of a request to a node, and returns the connection. The request is about a
-   * task's container on that node, or about the node itself. The caller sends the body over the
-   * connection, and reads the complete answer from it, including the head. Aborting the signal
-   * closes the connection.
-   * @throws FleetError not-found, unavailable naming the node, timeout
+   * Sends the head of an HTTP request to a node, and returns the connection. The request is about a
+   * task's container on that node, or about the node itself. The caller writes the request body to
+   * the connection, and then reads the whole response, including its status line and headers.
+   * Aborting the signal closes the connection.
+   * @throws FleetError not-found, unavailable (the message names the node), timeout
    */
   exchange(request: ExchangeRequest, signal: AbortSignal): Promise<Duplex>;
   /** Answers a request about this node itself. Also works when the node is not in a cluster. */
   answerSelf(path: string, signal: AbortSignal): Promise<HttpAnswer>;
   /**
-   * Manages the cluster network addresses of standalone containers on this node. Also available on
-   * workers.
+   * Manages the addresses that this node's standalone containers have on cluster networks. Also
+   * available on workers.
    */
   readonly attachments: {
     find(reference: string): Promise<
@@ -169,16 +169,17 @@ export interface Backend {
     ): Promise<void>;
   };
   /**
-   * The cluster's login for an image's registry. It consists of the value of the header
-   * `X-Registry-Auth`, and the name of the user or credential helper. A worker only gets logins for
-   * registries that its own tasks use.
+   * Returns the cluster's login for an image's registry. `auth` is the value for the
+   * `X-Registry-Auth` header, and `name` is the name of the user or credential helper. A worker
+   * only gets logins for registries that its own tasks use.
    */
   registryLogin(
     image: string,
     signal: AbortSignal,
   ): Promise<{ readonly auth: string; readonly name: string } | undefined>;
   /**
-   * The account of a TCP client. Undefined for a client without an account, and outside a cluster.
+   * Looks up the user account of a client that connected over TCP. Returns undefined if the client
+   * has no account, or if this node is not in a cluster.
    * @throws FleetError unavailable when no manager answers
    */
   findPerson(proof: Proof): Promise<FoundPerson | undefined>;

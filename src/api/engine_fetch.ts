@@ -9,8 +9,8 @@ export type EngineFetch = (
     readonly body?: string;
     readonly signal?: AbortSignal;
     /**
-     * Set this for a target without a version prefix. An API version that both the engine and fleet
-     * support is then added.
+     * Set this if `target` has no API version prefix. The request then gets the prefix of an API
+     * version that both the engine and fleet support.
      */
     readonly negotiated?: true;
   },

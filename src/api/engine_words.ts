@@ -36,8 +36,8 @@ export class EngineWords {
   }
 
   /**
-   * Fetches the headers if they are not known yet. If the engine does not answer, requests about
-   * the cluster are still served.
+   * Fetches the engine's headers if they are not known yet. A failure is ignored, so that requests
+   * about the cluster are still served while the engine does not answer.
    */
   async learn(): Promise<void> {
     if (this.#headers.size > 0) return;

@@ -3,7 +3,10 @@ export interface LocalNetworks {
   /** The load balancer for published ports and virtual addresses: `ipvs` or `nftables`. */
   readonly mesh?: string;
   readonly networks: number;
-  /** How many changes made by other programs the agent has repaired since it started. */
+  /**
+   * Counts the agent's repairs since the agent started. A repair is needed when another program
+   * changes the network setup.
+   */
   readonly drift: number;
   readonly audits: number;
   /** Problems on this node, most of them keyed by network name. */

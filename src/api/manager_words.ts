@@ -18,7 +18,10 @@ const CODES: Partial<Record<ErrorKind, string>> = {
   internal: "Unknown",
 };
 
-/** Wraps `backend`, so that errors of `call` have the prefix that Docker's clients see. */
+/**
+ * Wraps `backend` so that errors from its `call` method get the gRPC prefix that Docker's clients
+ * expect.
+ */
 export function inManagersWords(backend: Backend): Backend {
   const call: Backend["call"] = async (...args) => {
     try {

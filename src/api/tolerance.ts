@@ -1,4 +1,7 @@
-/** How many managers can fail, as a sentence: `3 managers, 3 reachable: survives the loss of 1`. */
+/**
+ * Returns a sentence that says how many managers the cluster can lose, such as
+ * `3 managers, 3 reachable: survives the loss of 1`.
+ */
 export function toleranceSentence(total: number, reachable: number): string {
   const quorum = Math.floor(total / 2) + 1;
   const noun = total === 1 ? "manager" : "managers";

@@ -12,9 +12,10 @@ export interface Clock {
 }
 
 /**
- * Milliseconds until the next multiple of `periodMs`. A multiple that is less than a tenth of a
- * period away is skipped. This aligns periodic tasks so that they share wake-ups: in an idle
- * process, waking up costs more than the work itself.
+ * Returns the milliseconds until the monotonic clock reaches the next multiple of `periodMs`. If
+ * that multiple is less than a tenth of a period away, the one after it is used. This aligns
+ * periodic tasks so that they share wake-ups: in an idle process, waking up costs more than the
+ * work itself.
  */
 export function untilBeat(clock: Clock, periodMs: number): number {
   const left = periodMs - clock.monotonic() % periodMs;

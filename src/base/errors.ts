@@ -1,7 +1,7 @@
 /**
- * The kinds of expected failures. `src/api/error_status.ts` turns them into HTTP statuses, as
- * listed here; only the image registry has other statuses. `cli/exit_codes.ts` turns them into exit
- * codes.
+ * The kinds of expected failures. `src/api/error_status.ts` maps each kind to the HTTP status that
+ * is listed below, but the image registry uses its own statuses. `cli/exit_codes.ts` maps each kind
+ * to an exit code.
  */
 export type ErrorKind =
   /** The caller's input is wrong: 400. */

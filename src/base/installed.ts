@@ -10,8 +10,8 @@ const SYSTEM_FOLDERS = [
 const searched = () => [...(Deno.env.get("PATH") ?? "").split(":"), ...SYSTEM_FOLDERS];
 
 /**
- * The `programs` that are not found in any of `folders`, which default to the PATH and the system
- * folders.
+ * Returns the programs that are not found in any of the given folders. By default, searches the
+ * PATH and the system folders.
  */
 export function missingOf(
   programs: readonly Program[],

@@ -11,8 +11,8 @@ export type ProgramUser = "agent" | "cli" | "lab" | "tests" | "machines" | "benc
 export interface Program {
   readonly name: string;
   /**
-   * The package that provides the program. If two are listed, the right one depends on the
-   * distribution's release.
+   * The package that provides the program, for each distribution family. If a family lists two
+   * packages, the right choice depends on the release of the distribution.
    */
   readonly packages: Readonly<Partial<Record<Family, readonly string[]>>>;
   readonly users: readonly ProgramUser[];
@@ -37,8 +37,8 @@ const NETWORKS = "there are no overlay networks or published ports";
 const LABS = "there are no labs";
 
 /**
- * Programs that only the project's own checks start. The checks run on Debian, so only Debian's
- * packages are listed.
+ * Builds the table entries for programs that only the project's own tests and benchmarks start.
+ * These run on Debian, so the entries list only Debian's packages.
  */
 const checked = (
   user: ProgramUser,
@@ -214,7 +214,8 @@ export const PROGRAMS: readonly Program[] = [
     ["curl", "curl"],
     ["ssh-keygen", "openssh-client"],
     ["sshd", "openssh-server"],
-    // The tests use docker-py, which comes with this package and has no program of its own.
+    // The tests need the docker-py library, which has no executable to look for. The docker-compose
+    // package installs that library.
     ["docker-compose", "docker-compose"],
     ["zsh", "zsh"],
     ["fish", "fish"],
@@ -311,8 +312,8 @@ export function missingSentence(name: string, family: Family): string {
 }
 
 /**
- * Deduplicates the problems of one machine. A missing program breaks every network with the same
- * message, so it is reported once, without the networks' names.
+ * Deduplicates the problems of one machine. When a program is missing, every network reports the
+ * same error. That error is returned only once, without the network names.
  */
 export function distinctProblems(problems: readonly string[]): string[] {
   const missing = /the program \S+ is not installed.*/s;

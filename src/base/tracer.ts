@@ -12,15 +12,15 @@ export interface Tracer {
 }
 
 /**
- * Attributes of a span. Never put secrets here. Names are the only spec values that may be
- * recorded.
+ * Attributes of a span. Never put secrets here. From an object's spec, record only names and no
+ * other values.
  */
 export type SpanAttributes = Readonly<Record<string, string | number | boolean>>;
 
 export interface SpanOptions {
   /**
-   * Context of the parent span. Without one, or when {@link isTraceContext} rejects it, a new trace
-   * begins.
+   * Context of the parent span. If it is missing or {@link isTraceContext} rejects it, the span
+   * begins a new trace.
    */
   readonly parent?: string | undefined;
   /** `server` for the handling of a request; the default is `internal`. */

@@ -6,7 +6,7 @@ const USUAL: Readonly<Record<string, string>> = {
   i386: "386",
   i686: "386",
 };
-/** The 32-bit architecture whose programs a 64-bit processor can also run. */
+/** Maps each 64-bit architecture to the 32-bit architecture whose programs it can also run. */
 const ALSO_RUNS: Readonly<Record<string, string>> = { amd64: "386", arm64: "arm" };
 
 /**

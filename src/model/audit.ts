@@ -8,7 +8,10 @@ import { metaFields } from "./meta.ts";
  */
 export const Audit = obj({
   ...metaFields,
-  /** The requester: `root (uid 0)`, `certificate alice`, `dashboard (operator of root (uid 0))`. */
+  /**
+   * Who made the request. Examples: `root (uid 0)`, `certificate alice`,
+   * `dashboard (operator of root (uid 0))`.
+   */
   Actor: str,
   /** Node id of the manager that received the request. */
   Via: opt(str),

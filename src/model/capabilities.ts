@@ -15,8 +15,9 @@ export interface Capabilities {
 }
 
 /**
- * A new service's added and dropped capabilities, sorted. A list that contains `ALL` is reduced to
- * just `ALL`. A capability that is in both lists is added and not dropped.
+ * Returns the sorted lists of added and dropped capabilities for a new service. A list that
+ * contains `ALL` is reduced to just `ALL`. A capability that is in both `add` and `drop` counts
+ * only as added.
  */
 export function createCapabilities(
   add: readonly string[] = [],

@@ -17,7 +17,7 @@ export const Certificate = obj({
   /** `Name` is the host, such as `www.example.com` or `*.example.com`. */
   Spec: obj({ Name: str }),
   Signer: opt(oneOf(SIGNERS)),
-  /** PEM, with the domain's certificate first. */
+  /** The certificate chain in PEM format, starting with the domain's own certificate. */
   Chain: opt(str),
   /** Internal: the private key, PEM. */
   Key: opt(str),
@@ -40,11 +40,11 @@ export const WebSettings = obj({
   Email: opt(str),
   /** Address of an ACME directory other than Let's Encrypt's, or {@link NO_AUTHORITY}. */
   Authority: opt(str),
-  /** Root certificate (PEM) of `Authority`, for a private authority. */
+  /** If `Authority` is a private certificate authority, this is its root certificate (PEM). */
   AuthorityRoot: opt(str),
   /**
-   * Full path of a program on each manager that sets TXT records, so that certificate authorities
-   * can validate domain names through DNS.
+   * Full path of a program that sets DNS TXT records, so that certificate authorities can validate
+   * domain names through DNS. The program must exist on each manager.
    */
   DnsHook: opt(str),
   /** Users' additions to the proxy's configuration. */

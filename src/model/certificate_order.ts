@@ -14,7 +14,7 @@ export interface Order {
   readonly authority: Authority;
   readonly account: Account;
   readonly host: string;
-  /** The certificate that the new one replaces, PEM. */
+  /** The existing certificate that this order renews, in PEM format. */
   readonly replaces?: string | undefined;
   /**
    * Sets a TXT record, so that the authority validates the domain name through DNS instead of HTTP.

@@ -76,12 +76,15 @@ export const Policy = obj({
 });
 export type Policy = Infer<typeof Policy>;
 
-/** A pending request to spread tasks evenly over nodes, from a user or the `on-join` policy. */
+/**
+ * A pending request to spread tasks evenly over the nodes. It comes from a user or from the
+ * `on-join` policy.
+ */
 export const RebalanceRequest = obj({
   ID: str,
   /** Limits the request to this service; all services by default. */
   ServiceID: opt(str),
-  /** Only moves tasks to this node; by default, tasks can move to any node. */
+  /** If set, tasks are moved only to this node. Otherwise, they can move to any node. */
   NodeID: opt(str),
   CreatedAt: str,
   /** No task moves before this time. */
@@ -130,8 +133,8 @@ export const StoredNetworkKey = obj({
 export type StoredNetworkKey = Infer<typeof StoredNetworkKey>;
 
 /**
- * Id of the key that nodes encrypt with: the second newest, because some nodes may not have
- * received the newest yet.
+ * Returns the id of the key that nodes encrypt with. This is the second newest key, because some
+ * nodes may not have received the newest key yet.
  */
 export function primaryKey(keys: readonly StoredNetworkKey[]): number {
   return keys.at(-2)?.ID ?? keys.at(-1)?.ID ?? 0;
@@ -155,15 +158,15 @@ export const Cluster = obj({
    */
   NetworkKeys: opt(list(StoredNetworkKey)),
   /**
-   * Internal: the most recently removed networks, oldest first. New networks do not reuse these
-   * VNIs and subnets, because nodes may still have interfaces of the removed networks.
+   * Internal: the most recently removed networks, oldest first. Nodes may still have network
+   * devices for them, so new networks do not reuse their VNIs and subnets.
    */
   RemovedNetworks: opt(list(obj({ VNI: int, Subnet: str }))),
   Policy: opt(Policy),
   Rebalances: opt(list(RebalanceRequest)),
   /**
-   * Internal: digests of compromised manager keys, each with the time by which all certificates for
-   * the key will have expired.
+   * Internal: maps the digest of each compromised manager key to the time by which all certificates
+   * for that key will have expired.
    */
   BlockedKeys: opt(map(str)),
   /** Internal: registry logins that all nodes use to pull images. */

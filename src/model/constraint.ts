@@ -76,7 +76,7 @@ function valueOf({ key, value }: Constraint, node: Node): boolean | undefined {
   return undefined;
 }
 
-/** Whether a label has the value; false for a missing label. */
+/** True if the label `key` exists and equals `value`, ignoring case. */
 function label(
   labels: Readonly<Record<string, string>> | undefined,
   key: string,
@@ -87,8 +87,9 @@ function label(
 }
 
 /**
- * Why `count` nodes do not meet a constraint, as the end of a sentence: `lacks label disk=ssd`,
- * `have node.role=manager`.
+ * Returns the end of a sentence that explains why nodes fail a constraint, such as
+ * `lacks label disk=ssd` or `have node.role=manager`. `count` is the number of those nodes, and
+ * selects the singular or plural verb.
  */
 export function explainMismatch({ key, equal, value }: Constraint, count: number): string {
   const name = key.replace(/^node\.labels\./i, "label ").replace(

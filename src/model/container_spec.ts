@@ -31,7 +31,8 @@ export const Mount = obj({
 export type Mount = Infer<typeof Mount>;
 
 /**
- * Durations are in nanoseconds. 0 means the image's value or, if it has none, the engine's default.
+ * A container's health check. Durations are in nanoseconds. A duration of 0 selects the value from
+ * the image, or the engine's default if the image sets no value.
  */
 export const HealthConfig = obj({
   Test: opt(list(str)),

@@ -115,7 +115,8 @@ function nextOnClock({ nextOn, hourly, zone }: ClockRule, afterMs: number): numb
     const onClock = nextOn(startMs - 1 + offset);
     let dueMs = onClock === undefined ? Infinity : onClock - offset;
     if (!hourly && jump > 0 && fromMs < settledMs) {
-      // If the clock jumped forward over a due time, use the UTC offset from before the jump.
+      // The clock has just jumped forward, and may have skipped a matching local time. Convert such
+      // a time with the UTC offset from before the jump, so that the run is due after the jump.
       const skipped = nextOn(fromMs - 1 + before);
       if (skipped !== undefined && skipped - before < settledMs) {
         dueMs = Math.min(dueMs, skipped - before);

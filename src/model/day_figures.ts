@@ -8,7 +8,7 @@ import type { DayKind } from "./day_steps.ts";
  * -1 means no data.
  */
 export const DayFigures = obj({
-  /** Number of the newest 5-minute step, counted from 1970. */
+  /** Index of the newest 5-minute interval, counting intervals since the start of 1970. */
   Step: int,
   /** In billionths of a CPU. */
   Cpu: list(num),
@@ -24,8 +24,8 @@ export const DayFigures = obj({
 export type DayFigures = Infer<typeof DayFigures>;
 
 /**
- * Adds up a service's metrics from several nodes, separately for each 5-minute step. The newest
- * step can differ between nodes, because their clocks differ.
+ * Adds up a service's metrics from several nodes, separately for each 5-minute step. The nodes'
+ * clocks can differ, so their series do not always end at the same step.
  */
 export function sumOfDays(days: readonly DayFigures[]): DayFigures {
   const Step = Math.max(0, ...days.map((day) => day.Step));

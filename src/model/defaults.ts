@@ -27,8 +27,8 @@ const DEFAULT_UPDATE: Required<UpdateConfig> = {
 };
 
 /**
- * Default limit for restarts in one run of a scheduled job. Without a limit, a run would never
- * fail.
+ * Default limit for restarts in one run of a scheduled job. Without a limit, a failing task would
+ * restart forever, and the run would never be marked as failed.
  */
 const SCHEDULED_ATTEMPTS = 3;
 

@@ -15,8 +15,8 @@ export interface ServiceDependency {
 
 /**
  * Service label that lists the service's dependencies, as comma-separated `name=condition` pairs.
- * This is a label because clients keep unknown labels when they update a service, but drop unknown
- * fields of the spec.
+ * Dependencies are stored in a label rather than in a spec field, because clients that update a
+ * service keep unknown labels but drop unknown fields.
  */
 export const DEPENDS_LABEL = "io.fleet.depends-on";
 
@@ -24,7 +24,10 @@ export function dependenciesText(list: readonly ServiceDependency[]): string {
   return list.map(({ name, condition }) => `${name}=${condition}`).sort().join(",");
 }
 
-/** Dependencies of a service. Ignores invalid parts of the label, which any client can write. */
+/**
+ * Returns a service's dependencies. Any client can write the dependency label, so invalid entries
+ * can occur and are ignored.
+ */
 export function dependenciesOf(spec: ServiceSpec): ServiceDependency[] {
   const text = spec.Labels?.[DEPENDS_LABEL] ?? "";
   if (text === "") return [];

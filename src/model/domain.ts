@@ -8,8 +8,9 @@ const MAX_HOST = 253;
 const HOST = /^(\*\.)?(?!-)[a-z0-9-]{1,63}(\.(?!-)[a-z0-9-]{1,63})*$/;
 const PATH = /^\/[\w.~!$&'()*+;=@%/-]*$/;
 /**
- * `name:hash`, with a crypt(3) hash that the proxy can check. The proxy computes a hash at startup
- * and for each request, so hashes that are slow to compute are refused.
+ * Matches a login of the form `name:hash`, with a crypt(3) hash that the proxy can check. Hashes
+ * that are slow to compute do not match, because the proxy computes a hash at startup and for each
+ * request.
  */
 const LOGIN =
   /^[^\s:]{1,100}:\$([156]|2[aby]\$(0[4-9]|1[0-2]))\$(rounds=\d{4,5}\$)?[\w./$]{8,200}$/;
@@ -21,9 +22,9 @@ const SCHEMES = ["http", "https", "h2c"] as const;
 export const Domain = obj({
   /** In lower case. `*.example.com` matches all direct subdomains of `example.com`. */
   Host: str,
-  /** Begins with a slash; absent for the whole host. */
+  /** The URL path, beginning with a slash. If absent, the domain covers all paths of the host. */
   Path: opt(str),
-  /** The port of the containers. */
+  /** The container port to which the proxy forwards requests. */
   Port: int,
   Scheme: opt(oneOf(SCHEMES)),
   /** Whether {@link Path} is removed from the paths of requests before tasks see them. */

@@ -31,13 +31,16 @@ export function engineFeatures({ ContainerSpec: container, Networks }: TaskSpec)
   add(options.has(ENDPOINT_SYSCTLS), "sysctls of a network's interface", "27.0");
   add(mounts.some((mount) => mount.VolumeOptions?.Subpath), "a volume's subpath", "26.0");
   add(container?.Healthcheck?.StartInterval, "a health check's start interval", "25.0");
-  // Older engines always behave like the opposite option, ReadOnlyNonRecursive.
+  // Older engines ignore ReadOnlyForceRecursive and act as if ReadOnlyNonRecursive were set.
   const recursive = mounts.some((mount) => mount.BindOptions?.ReadOnlyForceRecursive);
   add(recursive, "recursive read-only mounts", "25.0");
   return features;
 }
 
-/** Whether an engine has a feature; true if its version has no number (`dev`). */
+/**
+ * True if an engine of this version has the feature. An engine without a numeric version, such as
+ * `dev`, is assumed to have every feature.
+ */
 export function hasFeature(engineVersion: string | undefined, { since }: EngineFeature): boolean {
   const own = /^v?(\d+)\.(\d+)/.exec(engineVersion ?? "");
   if (!own) return true;

@@ -16,7 +16,10 @@ export interface ExchangeRequest {
   readonly headers: readonly (readonly [string, string])[];
 }
 
-/** The first message of an exchange, as managers and nodes send and forward it. */
+/**
+ * The first message of an exchange (an HTTP request that is relayed to another node), in the format
+ * in which managers and nodes send and forward it.
+ */
 export interface ExchangeMessage {
   readonly taskId: string;
   readonly nodeId?: string;
@@ -36,9 +39,9 @@ const PLAIN_QUERY = /^(\?[\w=&.%:+,-]*)?$/;
 const ANY_QUERY = /^(\?[!-~]*)?$/;
 
 /**
- * Allowlist of requests for a task's container, each with a pattern for its query string. Managers
- * may do anything inside these containers, because managers already decide what runs there. The
- * allowlist keeps them from getting root access to the node.
+ * Allowlist of the requests that managers may make about a task's container, each with a pattern
+ * for its query string. Managers may do anything inside these containers, because they already
+ * decide what runs there. The allowlist only keeps managers from getting root access to the node.
  */
 const CONTAINER_REQUESTS: ReadonlyMap<string, RegExp> = new Map([
   ["GET json", PLAIN_QUERY],
@@ -87,7 +90,7 @@ export function allowedRequest(
 }
 
 /**
- * Reads the first message of an exchange from another manager, and drops unknown fields.
+ * Decodes the message with which another manager opens an exchange, and drops unknown fields.
  * @throws FleetError invalid
  */
 export function decodeExchange(value: unknown): ExchangeMessage {

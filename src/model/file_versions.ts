@@ -24,8 +24,8 @@ export function fileIds(spec: ContainerSpec | undefined, kind: FileKind): string
 }
 
 /**
- * `spec` with one version of a secret or config replaced by another; unchanged if it does not use
- * the old version.
+ * Returns `spec` with its references to the secret or config `oldId` replaced by `newId`. If the
+ * spec does not use `oldId`, it is returned unchanged.
  */
 export function withVersions(
   spec: ServiceSpec,

@@ -10,9 +10,9 @@ import type { View } from "./view.ts";
 export const FREE_PORTS = { first: 30_000, last: 32_767 } as const;
 
 /**
- * The service's endpoint, with a free number for each ingress port that is published without one.
- * A port keeps its earlier number if that is still free. If no number is free, the port stays
- * without a number.
+ * Returns the service's endpoint, after assigning a free port number to each ingress port whose
+ * spec has no `PublishedPort`. A port keeps its previous number if that number is still free. If
+ * the range has no free number left, the port stays unassigned.
  */
 export function withFreePorts(view: View, spec: ServiceSpec, before?: Service): Endpoint {
   const endpoint = endpointOf(spec);
@@ -33,7 +33,7 @@ export function withFreePorts(view: View, spec: ServiceSpec, before?: Service): 
       taken.add(portKey({ ...port, PublishedPort: chosen }));
       return { ...port, PublishedPort: chosen };
     });
-  // Reuse previous port numbers first, so that a new port cannot take one of them.
+  // First give existing ports their previous numbers, so that a new port cannot take those numbers.
   const kept = withNumbers(
     endpoint.Ports ?? [],
     (port) =>

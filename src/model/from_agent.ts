@@ -25,7 +25,10 @@ const MAX_RESOLVERS = 16;
 const MAX_PROBLEMS = 16;
 /** Maximum number of ports stored per task. The list is informational, so the rest are dropped. */
 const MAX_PORTS = 1_000;
-/** A full container id, or empty. An id prefix could match another node's container. */
+/**
+ * Matches a full container id or the empty string. Shortened ids are refused, because a prefix
+ * could also match a container on another node.
+ */
 const CONTAINER_ID = /^(?:[0-9a-f]{64})?$/;
 
 const Update = obj({ taskId: str, status: TaskStatus });
@@ -128,8 +131,8 @@ function checkedUpdate({ taskId, status }: TaskStatusUpdate): TaskStatusUpdate {
 }
 
 /**
- * Replaces all characters except letters, digits, `_`, `.` and `-`, because people copy host names
- * into commands.
+ * Makes a host name safe to paste into a shell command. Replaces every character other than
+ * letters, digits, `_`, `.` and `-`.
  */
 function nameOf(hostname: string): string {
   return hostname.slice(0, MAX_HOSTNAME).replace(/[^\p{L}\p{N}_.-]/gu, "-").replace(/^[-.]+/, "");

@@ -120,7 +120,7 @@ Deno.test("statuses with invalid fields are refused before they reach the log", 
   });
   refused(status({ State: "king" }), /State/);
   refused(status({ State: "running", Timestamp: "soon" }), /Timestamp/);
-  // An id prefix could match another node's container.
+  // Only full container ids are accepted, because a prefix could match another node's container.
   for (const ContainerID of ["../x", "ab12", "ab".repeat(33), "AB".repeat(32)]) {
     refused(status({ State: "running", ContainerStatus: { ContainerID } }), /ContainerID/);
   }

@@ -3,12 +3,16 @@ import type { Policy } from "./cluster.ts";
 import type { ContainerSpec } from "./container_spec.ts";
 
 /**
- * Container labels for settings that Docker's service spec has no field for. Stock clients and
- * compose files can write labels, and clients keep labels that they do not know. A change of these
- * labels replaces the tasks, like any other change of the container.
+ * Container labels that carry settings for which Docker's service spec has no field. Labels work
+ * with standard Docker clients and compose files: both can set labels, and clients preserve labels
+ * that they do not recognise. Changing these labels replaces the tasks, like any other change to
+ * the container spec.
  */
 export const PRIVILEGED_LABEL = "fleet.privileged";
-/** `/dev/fuse` or `/dev/sda:/dev/disk:rw`; several are separated by commas. */
+/**
+ * Label that lists host devices, separated by commas. Each entry looks like `/dev/fuse` or
+ * `/dev/sda:/dev/disk:rw`.
+ */
 export const DEVICES_LABEL = "fleet.devices";
 
 export interface HostDevice {

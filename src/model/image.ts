@@ -33,8 +33,9 @@ export const Image = obj({
   /** Ids of the nodes that have all files of this image. */
   Nodes: list(str),
   /**
-   * Id of the last manager that pushed the image or, if no manager has, of the first worker that
-   * did. Only this node and managers can move the image's tags to another image.
+   * Id of the node that owns the image's tags. This is the last manager that pushed the image. If
+   * only workers have pushed it, this is the first of those workers. Only the owner and managers
+   * can move the tags to another image.
    */
   PushedOn: opt(str),
 });
@@ -61,7 +62,7 @@ export type FoundImage = Infer<typeof FoundImage>;
  */
 export interface ListedImage {
   readonly ID: string;
-  /** The name in service specs, without a tag. */
+  /** The image's name as written in service specs, without a tag. */
   readonly Name: string;
   readonly Digest: string;
   readonly Tags: readonly string[];

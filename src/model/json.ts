@@ -19,7 +19,7 @@ export const uint = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 /** An object with these fields, encoded in this order. Decoding drops all other fields. */
 export const obj = v.object;
 export const list = v.array;
-/** A field that can be absent, but not `undefined`. */
+/** An optional field. The key may be missing, but its value must not be an explicit `undefined`. */
 export const opt = v.exactOptional;
 
 /** `{name: value}` with its keys sorted, so that equal maps encode to equal bytes. */
@@ -121,7 +121,10 @@ function nameLike(entries: Readonly<Record<string, SchemaFields>>, key: string):
   return Object.keys(entries).find((name) => name.toLowerCase() === folded) ?? key;
 }
 
-/** `value` in the schema's field order, with sorted maps, so that equal values give equal bytes. */
+/**
+ * Returns `value` with its fields in schema order and its map keys sorted, so that equal values
+ * encode to the same bytes.
+ */
 export function canonical<S extends v.GenericSchema>(schema: S, value: unknown): Infer<S> {
   return v.parse(schema, value) as Infer<S>;
 }

@@ -120,8 +120,8 @@ export function secureHosts(view: View): string[] {
 }
 
 /**
- * Whether only the cluster signs a host's certificates: the host is private, or the cluster uses no
- * public authority.
+ * True if the host's certificates can only come from the cluster's own CA. This is the case if the
+ * host name is private, or if the cluster uses no public certificate authority.
  */
 export function isSignedHere(view: View, host: string): boolean {
   return !isPublicHost(host) || authorityOf(clusterOf(view)?.Web ?? {}) === NO_AUTHORITY;

@@ -1,4 +1,7 @@
-/** An image of this node's engine that fleet can store in the cluster without a `docker push`. */
+/**
+ * An image in this node's Docker Engine. fleet can copy the image into the cluster's image store
+ * without a `docker push`.
+ */
 export interface LocalImage {
   /** The digest of `config`. */
   readonly id: string;
@@ -14,7 +17,7 @@ export interface LocalLayer {
   readonly knownAs: readonly string[];
   /** Yields the compressed layer. @throws FleetError unimplemented if it cannot be read */
   pack(signal: AbortSignal): AsyncIterable<Uint8Array>;
-  /** Puts this digest first in `knownAs` for later imports. */
+  /** Remembers `digest`, so that it is the first entry of `knownAs` in later imports. */
   remember(digest: string): void;
 }
 

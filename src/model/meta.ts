@@ -1,7 +1,10 @@
 import { int, labels, obj, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 
-/** The raft index of the object's last change. A write based on any other version is refused. */
+/**
+ * An object's version: the raft index of its last change. A write is refused unless it is based on
+ * the current version.
+ */
 export const Version = obj({ Index: int });
 export type Version = Infer<typeof Version>;
 
@@ -23,13 +26,13 @@ export const ZERO_TIME = "0001-01-01T00:00:00Z";
  */
 let last = { ms: NaN, text: "" };
 
-/** Milliseconds since 1970 as RFC 3339, the format of stored times. */
+/** Formats milliseconds since 1970 as an RFC 3339 string, the format of stored times. */
 export function timeText(ms: number): string {
   if (ms !== last.ms) last = { ms, text: new Date(ms).toISOString() };
   return last.text;
 }
 
-/** A stored time in milliseconds since 1970; 0 for `undefined` and the zero time. */
+/** Converts a stored time to milliseconds since 1970. Returns 0 for `undefined` and `ZERO_TIME`. */
 export function timeMs(text: string | undefined): number {
   if (text === undefined || text === ZERO_TIME) return 0;
   return Date.parse(text);

@@ -2,7 +2,7 @@ import { FleetError } from "../base/errors.ts";
 
 const OBJECT_NAME = /^[a-zA-Z0-9](?:[-_]*[A-Za-z0-9]+)*$/;
 const FILE_OBJECT_NAME = /^[a-zA-Z0-9]+(?:[a-zA-Z0-9\-_.]*[a-zA-Z0-9])?$/;
-/** Host names match this pattern, too. */
+/** Valid node names. Ordinary host names also match this pattern. */
 const NODE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_.-]*[a-zA-Z0-9])?$/;
 const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 // deno-lint-ignore no-control-regex
@@ -56,8 +56,8 @@ export function checkNodeName(name: string | undefined): void {
 }
 
 /**
- * Whether the engine accepts a volume name. A name with a template passes, because only the node
- * expands templates.
+ * Whether the engine accepts a volume name. A name that contains a template is accepted too,
+ * because its final value is unknown until a node expands the template.
  */
 export function isVolumeName(name: string): boolean {
   return VOLUME_NAME.test(name) || (name.includes("{{") && !CONTROL.test(name));
@@ -65,7 +65,8 @@ export function isVolumeName(name: string): boolean {
 
 /**
  * Whether a path in a container is absolute and has no control characters. A path that begins with
- * a template passes, because only the node expands templates.
+ * a template counts as absolute, because its final value is unknown until a node expands the
+ * template.
  */
 export function isContainerPath(path: string): boolean {
   return (path.startsWith("/") || path.startsWith("{{")) && !CONTROL.test(path);

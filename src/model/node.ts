@@ -37,7 +37,8 @@ export const OverlaySupport = obj({
   /** Networks that the machine itself is on, as CIDR; container networks must not overlap them. */
   Subnets: opt(list(str)),
   /**
-   * Networks that the machine reaches through another router, as CIDR, without the default route.
+   * Networks that the machine reaches through a router, in CIDR notation. The default route is left
+   * out.
    */
   Routes: opt(list(str)),
   /**
@@ -66,8 +67,9 @@ export type VolumeSupport = Infer<typeof VolumeSupport>;
 /** The node's description of itself. */
 export const NodeDescription = obj({
   /**
-   * In a stored node, this is the host name with which the node joined. A new host name is only
-   * adopted if it equals the name that a user gave the node; see `node_names.ts`.
+   * In a stored node, this is the host name with which the node joined. If the machine later
+   * reports a different host name, this field changes only if a user has given the node that same
+   * name; see `node_names.ts`.
    */
   Hostname: opt(str),
   Platform: opt(Platform),
@@ -98,7 +100,7 @@ export const Node = obj({
   Spec: NodeSpec,
   Description: opt(NodeDescription),
   Status: NodeStatus,
-  /** Internal: observed role; differs from the spec's during a promotion or demotion. */
+  /** Internal: the node's current role. Differs from `Spec.Role` during a promotion or demotion. */
   Role,
   /** Internal: address of a manager's raft listener (`host:port`). */
   ManagerAddr: opt(str),
@@ -129,18 +131,21 @@ export const Node = obj({
    */
   HostnameReleased: opt(bool),
   /**
-   * Internal: set on workers, together with `HostnameReleased`, when a user recovers the cluster.
-   * Such a worker never left, so it may reconnect with its existing certificate.
+   * Internal: set on workers, together with `HostnameReleased`, when a user recovers the cluster
+   * from one manager's data. Such a worker has not left the cluster, so it may reconnect with its
+   * existing certificate.
    */
   MayReturn: opt(bool),
-  /** The machine's own host name, if the node has a different name. */
+  /**
+   * The host name that the machine reports, if it differs from the node's host name in the cluster.
+   */
   ReportedHostname: opt(str),
 });
 export type Node = Infer<typeof Node>;
 
 /**
- * Whether the leader is waiting for a known node to reconnect, as it does for all nodes after a
- * leader change. Meanwhile the node gets no new tasks, but is not considered down until the leader
+ * Whether the leader is waiting for a known node to reconnect. After a leader change, this is true
+ * of all nodes. An awaited node gets no new tasks, but it is not considered down until the leader
  * stops waiting.
  */
 export function isAwaited({ Status, Description }: Node): boolean {

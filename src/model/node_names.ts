@@ -8,8 +8,9 @@ const MAX_STEM = 240;
 const same = (a: string | undefined, b: string) => a?.toLowerCase() === b.toLowerCase();
 
 /**
- * Finds a node with this name, other than `nodeId`. A node that has left keeps its user-assigned
- * name but releases its host name, so that the same machine can rejoin under that host name.
+ * Finds a node that has the given name, ignoring the node `nodeId`. A node that has left keeps its
+ * user-assigned name but releases its host name, so that the same machine can rejoin under that
+ * host name.
  */
 export function holderOf(view: View, nodeId: string, name: string): Node | undefined {
   for (const node of view.nodesNamed(name)) {
@@ -21,10 +22,12 @@ export function holderOf(view: View, nodeId: string, name: string): Node | undef
 }
 
 /**
- * Returns the node's host name in the cluster, and the name that its machine reports (`said`) if
- * that differs. The host name is fixed when the node joins, because constraints such as
- * `node.hostname==vault` decide which node gets a task and its secrets. A name reported later is
- * recorded, but has no effect until a user assigns it to the node.
+ * Returns the host name under which the cluster knows the node. `said` is the name that the machine
+ * currently reports; if it differs from the host name, it is returned as `reported`.
+ *
+ * The host name is fixed when the node joins, because constraints such as `node.hostname==vault`
+ * decide which node gets a task and its secrets. A name reported later is recorded, but has no
+ * effect until a user assigns it to the node.
  */
 export function hostNames(
   view: View,
@@ -55,8 +58,8 @@ function fixedName(view: View, node: Node, said: string | undefined): string | u
 function freeName(view: View, nodeId: string, wanted: string): string {
   if (!holderOf(view, nodeId, wanted)) return wanted;
   const stem = wanted.slice(0, MAX_STEM);
-  // Try as many numeric suffixes as there are nodes. All of them can be taken only if some nodes
-  // hold two names: a host name and a user-assigned name. In that case, use the node's id.
+  // Try as many numeric suffixes as there are nodes, then fall back to the node's id. The suffixes
+  // can run out only if some nodes hold two names: a host name and a user-assigned name.
   const candidates = view.count("node");
   for (let n = 2; n <= candidates + 1; n++) {
     if (!holderOf(view, nodeId, `${stem}-${n}`)) return `${stem}-${n}`;

@@ -8,7 +8,11 @@ const MIN_PASSPHRASE = 12;
 /** Minimum length that older versions of fleet required. */
 const OLD_MIN_PASSPHRASE = 8;
 
-/** Checks the passphrase for a new backup, or for an existing one. @throws FleetError invalid */
+/**
+ * Checks that a backup's passphrase is long enough. `kind` is "known" for an existing backup, which
+ * may use the shorter minimum of older versions.
+ * @throws FleetError invalid
+ */
 export function checkPassphrase(text: string, kind: "new" | "known"): void {
   const least = kind === "new" ? MIN_PASSPHRASE : OLD_MIN_PASSPHRASE;
   if ([...text].length >= least) return;

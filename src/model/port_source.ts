@@ -20,7 +20,10 @@ export const SOURCE_LABEL = "fleet.source";
 const PORT_SOURCES = ["masquerade", "node-local", "preserve", "proxy"] as const;
 export type PortSource = typeof PORT_SOURCES[number];
 
-/** The source setting of a published port; `masquerade` if no valid label sets it. */
+/**
+ * Returns the {@link PortSource} that the service's labels select for a published port. Defaults to
+ * `masquerade` if the label is missing or invalid.
+ */
 export function sourceOf({ Labels = {} }: ServiceSpec, published: number): PortSource {
   const asked = Labels[`${SOURCE_LABEL}.${published}`] ?? Labels[SOURCE_LABEL];
   return PORT_SOURCES.find((source) => source === asked) ?? "masquerade";
@@ -39,8 +42,8 @@ export function checkSources(spec: ServiceSpec): void {
   for (const [label, word] of Object.entries(Labels)) {
     if (label !== SOURCE_LABEL && !label.startsWith(`${SOURCE_LABEL}.`)) continue;
     checkSource(label, word);
-    // A container sends all replies to outside clients through one of its networks. With
-    // `preserve`, this must be the routing mesh's network.
+    // A container uses a single network for all its replies to outside clients. `preserve` only
+    // works if that is the routing mesh's network, so the service must have no other networks.
     if (word === "preserve" && others.length > 0) {
       throw new FleetError(
         "invalid",

@@ -14,7 +14,10 @@ export const RegistryLogin = obj({
   Server: str,
   Username: opt(str),
   Password: opt(str),
-  /** Instead of a password: `NAME` of the program `docker-credential-NAME` on the managers. */
+  /**
+   * Names a credential helper to use instead of a password. For the value `NAME`, the managers run
+   * the program `docker-credential-NAME`.
+   */
   Helper: opt(str),
   CreatedAt: str,
 });
@@ -47,7 +50,9 @@ export function registryNamed(text: string): string {
     : host;
 }
 
-/** The name of a registry's login in Docker's configuration and for credential helpers. */
+/**
+ * Returns the key under which Docker's config file and credential helpers store a registry's login.
+ */
 export const loginKey = (registry: string): string => registry === HUB ? HUB_LOGIN : registry;
 
 /** The login in the form that engines need for a pull. */
@@ -86,7 +91,7 @@ export function helpersLogin(answer: string | undefined): PullLogin | undefined 
   try {
     const { Username, Secret } = JSON.parse(answer ?? "") as { Username?: string; Secret?: string };
     if (!Secret) return undefined;
-    // Helpers use this user name for identity tokens.
+    // A credential helper prints the user name `<token>` when the secret is an identity token.
     return Username === "<token>"
       ? { identitytoken: Secret }
       : { username: Username, password: Secret };

@@ -6,8 +6,8 @@ import { metaFields, timeMs } from "./meta.ts";
 export const FORGES = ["forgejo", "gitea", "github", "gitlab"] as const;
 
 /**
- * Service label that names the Git repository from which the service was deployed. That repository
- * is also allowed to remove the service.
+ * Service label that names the Git repository from which the service was deployed. The label also
+ * allows fleet to remove the service on that repository's behalf.
  */
 export const REPO_LABEL = "io.fleet.repo";
 
@@ -15,9 +15,9 @@ export const REPO_LABEL = "io.fleet.repo";
 export const RepoSpec = obj({
   Name: str,
   URL: str,
-  /** Absent for the repository's default branch. */
+  /** The branch to deploy. If absent, the repository's default branch is used. */
   Branch: opt(str),
-  /** The folder in the repository with the stacks. */
+  /** The folder that contains the stacks, relative to the repository's root. */
   Path: opt(str),
   EveryMs: int,
   /** Whether a stack that is deleted from the repository is also removed from the cluster. */
@@ -33,7 +33,10 @@ export const RepoStack = obj({
   Name: str,
   /** The stack's folder in the repository; absent once the stack is deleted from the repository. */
   Folder: opt(str),
-  /** Whether this repository has deployed the stack, and may remove it. */
+  /**
+   * True if the stack was deployed from this repository. Only then may fleet remove the stack on
+   * the repository's behalf.
+   */
   Own: opt(bool),
   /** The commit that was deployed last, even if the deployment failed. */
   Commit: opt(str),
@@ -50,7 +53,9 @@ export const RepoStack = obj({
 });
 export type RepoStack = Infer<typeof RepoStack>;
 
-/** Maximum number of stacks per repository, so that the repository fits into one raft log entry. */
+/**
+ * Maximum number of stacks per repository, so that a `Repo` object fits into one raft log entry.
+ */
 export const MAX_STACKS = 150;
 
 /** A pending request, from a user or a webhook, to check the repository now. */
@@ -65,7 +70,7 @@ export const Repo = obj({
   Spec: RepoSpec,
   /** The SSH server's keys, as they were at the first connection. */
   HostKeys: opt(str),
-  /** The commit that the last successful check found. */
+  /** The commit that fleet found when it last checked the repository successfully. */
   Commit: opt(str),
   LookedAt: opt(str),
   /** Why the repository cannot be read. */
@@ -161,8 +166,9 @@ export interface RepoTrouble {
 }
 
 /**
- * The problems of a repository and its stacks, and the changes that wait for approval. A long time
- * without any check is also reported, so that deployments never stall unnoticed.
+ * Returns the problems of a repository and its stacks, and the changes that await approval. If no
+ * manager has checked the repository for a long time, that is reported as a problem too, so that
+ * deployments never stall unnoticed.
  */
 export function repoTroubles(
   { Spec, Problem, LookedAt, CreatedAt, Stacks, Commit }: Repo,

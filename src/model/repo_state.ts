@@ -6,7 +6,7 @@ export const shortCommit = (commit: string): string => commit.slice(0, 7);
 /** A repository as the API shows it. */
 export type ListedRepo = Omit<Repo, "HostKeys"> & { readonly Troubles: readonly RepoTrouble[] };
 
-/** The stacks whose changes in the newest commit wait for a person's approval. */
+/** Returns the stacks that are waiting for a person to approve the newest commit's changes. */
 export const waitingStacks = ({ Stacks, Commit }: Pick<Repo, "Stacks" | "Commit">) =>
   Stacks.filter(({ Waiting, Planned }) => Waiting && Planned === Commit);
 

@@ -27,8 +27,8 @@ export interface TlsCredentials {
 }
 
 /**
- * New TLS handshakes use `current()`; open connections keep their credentials. `onChange` returns a
- * function that unsubscribes.
+ * Supplies TLS credentials. Each new handshake uses `current()`, while open connections keep the
+ * credentials they started with. `onChange` returns a function that unsubscribes.
  */
 export interface CredentialsSource {
   current(): TlsCredentials;
@@ -52,8 +52,8 @@ export interface RpcContext {
 export type UnaryHandler = (body: unknown, context: RpcContext) => Promise<unknown>;
 
 /**
- * Serves one stream, which ends when the promise resolves. If the promise rejects, the caller gets
- * an error as from a {@link UnaryHandler}.
+ * Serves one stream, which ends when the promise resolves. If the promise rejects, the error is
+ * reported to the caller in the same way as for a {@link UnaryHandler}.
  */
 export type StreamHandler = (stream: RpcStream, context: RpcContext) => Promise<void>;
 
@@ -143,10 +143,7 @@ export interface RpcListener {
   readonly address: string;
   /** Closes every connection of the node `nodeId` at once; open streams fail with `forbidden`. */
   closeConnectionsOf(nodeId: string): void;
-  /**
-   * Closes those connections of the node `nodeId` that use a certificate which is no longer
-   * accepted.
-   */
+  /** Closes each connection from the node `nodeId` whose certificate is no longer accepted. */
   closeRefusedOf(nodeId: string): void;
   /** Stops listening and closes all connections. */
   close(): Promise<void>;

@@ -27,8 +27,9 @@ const MIN_COOLDOWN_MS = 10_000;
 export interface Target {
   readonly resource: "CPU" | "memory" | "requests";
   /**
-   * For `requests`: requests per second. For CPU and memory: a percentage of the task's limit, or
-   * of its reservation if it has no limit. If neither is set, the CPU percentage refers to one CPU.
+   * For `requests`, the target is in requests per second. For CPU and memory, it is a percentage of
+   * the task's limit, or of the task's reservation if there is no limit. If the task has neither a
+   * CPU limit nor a CPU reservation, the CPU target is a percentage of one CPU.
    */
   readonly target: number;
   /** The target per task in units of 10⁻⁹ CPUs, in bytes, or in requests per second. */
@@ -69,7 +70,10 @@ export function scalingOf(spec: ServiceSpec): Scaling | undefined {
   return { min, max, targets, cooldownMs: cooldownOf(labels[COOLDOWN_LABEL]) };
 }
 
-/** Like {@link scalingOf}, for a stored service: returns undefined for invalid labels. */
+/**
+ * Like {@link scalingOf}, but returns undefined instead of throwing if the labels are invalid. Use
+ * this for services that are already stored.
+ */
 export function workingScaling(spec: ServiceSpec): Scaling | undefined {
   try {
     return scalingOf(spec);
@@ -80,10 +84,10 @@ export function workingScaling(spec: ServiceSpec): Scaling | undefined {
 }
 
 /**
- * Keeps an autoscaled service's current replica count across an update, because the count in a
- * compose file is stale. If `current` is not autoscaled or has 0 replicas, the count in `spec` is
- * used instead. Either count is clamped to the range in `spec`. A `spec` with 0 replicas is
- * returned unchanged, because it stops the service.
+ * Returns the new `spec` of an autoscaled service with the replica count taken from `current`,
+ * because the count in a compose file is stale. If `current` is not autoscaled or has 0 replicas,
+ * the count in `spec` is kept. In both cases, the count is clamped to the autoscaling range of
+ * `spec`. A `spec` with 0 replicas is meant to stop the service, so it is returned unchanged.
  */
 export function keepScaled(spec: ServiceSpec, current: ServiceSpec): ServiceSpec {
   const scaling = workingScaling(spec);

@@ -43,7 +43,8 @@ Deno.test("a new spec keeps the number that the load has led to, within the new 
   assert.equal(replicas(spec({ ...RANGE, "fleet.replicas.max": "5" }, 1), spec(RANGE, 7)), 5);
   assert.equal(replicas(spec(RANGE, 3), spec({}, 7)), 3);
   assert.equal(replicas(spec({}, 3), spec(RANGE, 7)), 3);
-  // Scaling to 0 replicas stops the service. The next update then uses the count in its own spec.
+  // Scaling to 0 replicas stops the service. An update of a stopped service takes the replica count
+  // from the new spec.
   assert.equal(replicas(spec(RANGE, 0), spec(RANGE, 7)), 0);
   assert.equal(replicas(spec(RANGE, 7), spec(RANGE, 0)), 7);
 });

@@ -23,14 +23,20 @@ export type Overlap = typeof OVERLAPS[number];
 
 const DEFAULT_LATE_MS = 3_600_000;
 export const DEFAULT_KEEP = 5;
-/** Upper limit for `keep`, because every change of a service rewrites all of its stored runs. */
+/**
+ * Upper limit for `Schedule.keep`. The run history is stored in the service object, so every change
+ * to the service writes the whole history again.
+ */
 const MAX_KEEP = 50;
 
 export interface Schedule {
   readonly rule: CronRule;
   readonly expression: string;
   readonly zone: string;
-  /** The cron expression and the time zone. A change of this text means a new schedule. */
+  /**
+   * The cron expression and the time zone as one string. When this string changes, the orchestrator
+   * treats the schedule as new.
+   */
   readonly text: string;
   readonly overlap: Overlap;
   /** How long after its due time a run may still start. */
@@ -83,7 +89,7 @@ export function workingSchedule(spec: ServiceSpec): Schedule | undefined {
   }
 }
 
-/** Whether a service runs the program swarm-cronjob, judging by its image. */
+/** Whether a service runs the program swarm-cronjob, judging by the service's image name. */
 export const isSwarmCronjob = ({ TaskTemplate }: ServiceSpec): boolean =>
   /(^|\/)swarm-cronjob([:@]|$)/.test(TaskTemplate?.ContainerSpec?.Image ?? "");
 

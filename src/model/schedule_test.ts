@@ -52,7 +52,7 @@ Deno.test("labels of swarm-cronjob describe a schedule, too", () => {
   })!;
   assert.deepEqual([set.overlap, set.cronjobReplicas], ["skip", 3]);
   // swarm-cronjob has no label for the time zone: it reads the variable `TZ` of its own container.
-  // Fleet's label sets the zone instead.
+  // In fleet, the label `fleet.schedule.zone` sets the zone instead.
   const own = { "swarm.cronjob.schedule": "0/20 * * * *", "fleet.schedule.zone": "Asia/Kolkata" };
   const sparse = cronjob(own)!;
   assert.equal(sparse.zone, "Asia/Kolkata");

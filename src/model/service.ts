@@ -40,19 +40,23 @@ const RUN_STATES = ["running", "complete", "failed", "replaced", "skipped", "mis
  * missed. Times are RFC 3339.
  */
 export const ScheduledRun = obj({
-  /** When the run was due. For several skipped or missed runs: when the first of them was due. */
+  /**
+   * When the run was due. If this entry covers several skipped or missed runs, the time when the
+   * first run was due.
+   */
   Due: str,
   State: oneOf(RUN_STATES),
   StartedAt: opt(str),
   EndedAt: opt(str),
   /** Why the run failed, or did not start. */
   Err: opt(str),
-  /** For several skipped or missed runs: when the last of them was due. */
+  /** If this entry covers several skipped or missed runs, the time when the last run was due. */
   Until: opt(str),
   /** The number of skipped or missed runs. */
   Count: opt(int),
   /**
-   * Internal. For a job: its iteration. For other services: the spec version that the run created.
+   * Internal: links the run to its tasks. For a job, this is the job's iteration number. For any
+   * other service, it is the spec version that the run created.
    */
   Index: opt(int),
 });
@@ -62,8 +66,8 @@ export const ScheduleStatus = obj({
   /** Cron expression and time zone; empty for a job whose schedule was removed. */
   Rule: str,
   /**
-   * Only runs due after this time are still to be handled. Earlier ones were already handled, or
-   * were due before the service had this schedule.
+   * The schedule only considers runs that are due after this time. Earlier runs were already
+   * handled, or were due before the service had this schedule.
    */
   After: str,
   /** Oldest first. */
@@ -116,7 +120,7 @@ export type Service = Infer<typeof Service>;
 /** The service modes, named as in Docker's filters. */
 export type ModeName = "replicated" | "global" | "replicated-job" | "global-job";
 
-/** The mode of a spec; a spec without one is replicated. */
+/** Returns the spec's service mode. The default is `replicated`. */
 export function modeOf(spec: ServiceSpec): ModeName {
   if (spec.Mode?.Global) return "global";
   if (spec.Mode?.ReplicatedJob) return "replicated-job";
@@ -160,8 +164,8 @@ export function isMeshed({ Spec, Domains = [] }: Pick<Service, "Spec" | "Domains
 }
 
 /**
- * The part of the endpoint that follows from the spec. Free port numbers and virtual IP addresses
- * are added later.
+ * Returns the part of a service's endpoint that the spec determines. Automatically assigned ports
+ * and virtual IP addresses are added later.
  */
 export function endpointOf(spec: ServiceSpec): NonNullable<Service["Endpoint"]> {
   return { Spec: { Mode: "vip", ...spec.EndpointSpec }, Ports: spec.EndpointSpec?.Ports ?? [] };

@@ -34,8 +34,8 @@ export function domainsIn(
   if (text === undefined) {
     if (Labels[LOGINS_LABEL] !== undefined) bad(`${LOGINS_LABEL} needs ${DOMAIN_LABEL}`);
     return options.traefik
-      // Compose files for a single machine have Traefik's labels on the containers, not on the
-      // services.
+      // Read the container's labels too, because that is where compose files written for a single
+      // machine put Traefik's labels.
       ? traefikDomains({ ...TaskTemplate?.ContainerSpec?.Labels, ...Labels })
       : { domains: [], remarks: [] };
   }
@@ -103,13 +103,15 @@ function mayServeTraefik(view: View, spec: ServiceSpec, id: string): boolean {
   if (isTraefik(spec) || publishesWeb(spec.EndpointSpec?.Ports)) return false;
   const proxy = clusterOf(view)?.Web?.ServiceID;
   for (const { ID, Spec, Endpoint } of view.all("service")) {
-    // Skip the changed service itself: its stored version still has the old ports.
+    // Skip fleet's proxy. Also skip the service that is being changed, because its stored version
+    // still has the old ports.
     if (ID === proxy || ID === id) continue;
     if (isTraefik(Spec)) return false;
     if (publishesWeb(Endpoint?.Ports)) return false;
   }
-  // Older managers would drop the services' `Domains` field, so all managers must be new enough.
-  // `Volumes` serves as the version check: every manager that supports `Domains` reports it.
+  // All managers must support the `Domains` field of services, because older managers would drop
+  // it. Every manager that supports `Domains` also reports `Description.Volumes`, so the presence
+  // of `Volumes` serves as the version check.
   return [...view.all("node")].every(({ Role, Description }) =>
     Role !== "manager" || !Description || Description.Volumes !== undefined
   );
@@ -126,7 +128,8 @@ function ownerOf(view: View, domain: Domain, id: string): Service | undefined {
 }
 
 /**
- * Whether tasks have no address of their own, because they use their host's network or no network.
+ * True if the service is on the network `host` or `none`. Its tasks then have no address of their
+ * own.
  */
 export const isOnHost = (view: View, { TaskTemplate }: ServiceSpec): boolean =>
   (TaskTemplate?.Networks ?? []).some(({ Target = "" }) =>

@@ -44,7 +44,7 @@ Deno.test("logins need a hash that the proxy can check", () => {
   const costing = (cost: number) => of(`ann:${HASH.replace("$05$", `$${cost}$`)}`);
   // Cost 12 must be accepted, because it is the default of Python's bcrypt.
   assert.equal(costing(12).domains.length, 1);
-  // With cost 31, the proxy would compute for hours.
+  // With a bcrypt cost of 31, the proxy would need hours to check a password.
   assert.throws(() => costing(31), /cost 31, .* 4 to 12: .* htpasswd -nB ann/);
   assert.throws(() => of("ann:secret"), (error: Error) => !error.message.includes("secret"));
   assert.throws(() => read({ "fleet.domain.logins": `ann:${HASH}` }), /needs fleet\.domain/);
@@ -118,8 +118,8 @@ Deno.test("a router with a restriction that fleet does not understand is not ser
   for (const no of ["false", "0", "F"]) {
     assert.deepEqual(of({ "traefik.enable": no }), { domains: [], remarks: [] });
   }
-  // In Traefik, the login for this prefix also protects /wp-login.php. Fleet's proxy would serve
-  // that page without a login, so fleet ignores both Traefik routers.
+  // In Traefik, a login on the prefix /wp-login also protects /wp-login.php. Fleet's proxy would
+  // serve that page without a login, so fleet serves neither of the service's two Traefik routers.
   const { domains, remarks } = of({
     "traefik.http.routers.b.rule": "Host(`a.lan`) && PathPrefix(`/wp-login`)",
     "traefik.http.routers.b.middlewares": "who",

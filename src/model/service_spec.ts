@@ -56,7 +56,7 @@ export const TaskSpec = obj({
   /** Internal: set for a standalone container that a user has attached to a cluster network. */
   NetworkAttachmentSpec: opt(obj({
     ContainerID: opt(str),
-    /** The container's own name servers, for names that the cluster does not know. */
+    /** The container's own DNS servers. They resolve the names that the cluster does not know. */
     Nameservers: opt(list(str)),
     /** True if the user chose the container's address. */
     Fixed: opt(bool),

@@ -14,15 +14,15 @@ export type FromAgent =
   /** At most {@link MAX_STATUS_BATCH} updates in one message. */
   | { readonly type: "status"; readonly updates: readonly TaskStatusUpdate[] }
   /**
-   * The node's load balancer and proxy have applied all assignments whose `resultsIn` is at most
-   * `sequence`.
+   * The node's load balancer and proxy have applied every {@link Assignments} message up to and
+   * including the state number `sequence` (the message's `resultsIn`).
    */
   | { readonly type: "applied"; readonly sequence: number }
   /** The agent is about to restart with another version; its containers keep running. */
   | { readonly type: "restarting" }
   /**
-   * The node runs no tasks until its next session, because its engine is gone or the node is
-   * leaving the cluster.
+   * The node will run no tasks until its next session, either because its engine is gone or because
+   * the node is leaving the cluster.
    */
   | { readonly type: "away" };
 
@@ -36,8 +36,8 @@ export type FromDispatcher =
     readonly type: "session";
     readonly sessionId: string;
     /**
-     * The longest time between two heartbeats of the agent. The session ends after three periods
-     * without a heartbeat.
+     * The maximum interval between the agent's heartbeats. The session ends if no heartbeat arrives
+     * for three such periods.
      */
     readonly heartbeatPeriodMs: number;
     /** The addresses of all managers, for the agent's next session. */
@@ -58,13 +58,16 @@ export type FromDispatcher =
   | { readonly type: "assignments"; readonly assignments: Assignments }
   /** No node sends new connections to this task any more, so the agent may stop it. */
   | { readonly type: "drained"; readonly taskId: string }
-  /** Asks the node to open a stream for a manager's request; see `exchange.ts`. */
+  /**
+   * Tells the node to open a stream on which to serve a request from a manager. See `exchange.ts`.
+   */
   | ExchangeMessage & { readonly type: "question"; readonly requestId: string };
 
 /**
- * The objects that the node needs. The first assignments of a session are `complete`. Later ones
- * are `incremental`: they contain only the changes from state number `appliesTo` to state number
- * `resultsIn`. If the node does not have the state `appliesTo`, the agent opens a new session.
+ * The objects that the node needs. The first assignments message of a session is `complete`. Later
+ * messages are `incremental`: they contain only the changes between two numbered states, from
+ * `appliesTo` to `resultsIn`. If the node is not at the state `appliesTo`, the agent opens a new
+ * session.
  */
 export interface Assignments {
   readonly kind: "complete" | "incremental";
@@ -89,13 +92,15 @@ export type Assignment =
 export interface FileAssignment {
   readonly id: string;
   readonly name: string;
-  /** Base64. */
+  /** The content of the secret or config, in base64. */
   readonly data: string;
   /** Set if the data is a template, to be expanded for each task. */
   readonly template?: true;
 }
 
-/** An overlay network that the node is on, for its tasks or for the routing mesh. */
+/**
+ * An overlay network that the node joins because its tasks or the routing mesh need the network.
+ */
 export interface NetworkAssignment {
   readonly name: string;
   readonly vni: number;
@@ -124,7 +129,7 @@ export interface NetworkAssignment {
 export interface NetworkEncryption {
   /** Keys that the node accepts for incoming traffic. */
   readonly keys: readonly NetworkKey[];
-  /** Id of the key that the node sends with. */
+  /** Id of the key that the node uses to encrypt outgoing traffic. */
   readonly primary: number;
 }
 
@@ -155,7 +160,7 @@ export interface EndpointAssignment {
    */
   readonly container?: string;
   readonly names: readonly string[];
-  /** Without prefix length. */
+  /** The endpoint's IP address on each network, without a prefix length. */
   readonly addresses: readonly { readonly networkId: string; readonly address: string }[];
   /** The task runs, is healthy and is not about to stop. Only such tasks get new connections. */
   readonly serving: boolean;
@@ -164,7 +169,9 @@ export interface EndpointAssignment {
   readonly nameservers?: readonly string[];
 }
 
-/** A service on one of the node's networks, or with ports on the routing mesh. */
+/**
+ * A service that is attached to one of the node's networks or publishes ports on the routing mesh.
+ */
 export interface ServiceAssignment {
   readonly name: string;
   readonly networks: readonly {
@@ -194,8 +201,8 @@ export interface PublishedPort {
 }
 
 /**
- * The domains that this node's proxy serves. Other assignments contain the services' tasks (kind
- * `endpoint`) and the certificates (kind `certificate`).
+ * The domains that this node's proxy serves. The tasks and certificates for these domains are sent
+ * separately, as assignments of the kinds `endpoint` and `certificate`.
  */
 export interface WebAssignment {
   /** Id of the proxy's service. */

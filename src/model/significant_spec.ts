@@ -3,8 +3,8 @@ import type { EndpointSpec, ServiceSpec, TaskSpec } from "./service_spec.ts";
 
 /**
  * Compares specs by their meaning: a field set to its default value is equal to an omitted field.
- * The orchestrator uses this to decide which tasks to replace, and `stack deploy` to show
- * differences in advance.
+ * The orchestrator uses this comparison to decide which tasks to replace. `stack deploy` uses it to
+ * show in advance what a deployment will change.
  */
 
 /**
@@ -28,8 +28,8 @@ export function significant(spec: TaskSpec, pulled: boolean): Record<string, unk
 }
 
 /**
- * Whether two specs create identical tasks. If so, and one spec's tasks failed, the other's are
- * expected to fail too.
+ * True if two service specs create identical tasks. In that case, if the tasks of one spec have
+ * failed, the tasks of the other spec are expected to fail too.
  */
 export function makesSameTasks(a: ServiceSpec, b: ServiceSpec): boolean {
   return tasksText(a) === tasksText(b);

@@ -11,7 +11,7 @@ export const ContainerStatus = obj({ ContainerID: opt(str), PID: opt(int), ExitC
 export type ContainerStatus = Infer<typeof ContainerStatus>;
 
 export const TaskStatus = obj({
-  /** When the agent observed the state, or a manager set it. */
+  /** When the agent observed this state, or when a manager set the state. */
   Timestamp: opt(str),
   State,
   Message: opt(str),
@@ -81,8 +81,8 @@ export const Task = obj({
    */
   RestartCount: opt(int),
   /**
-   * Internal: how often this slot has been restarted with this spec. Limited by the restart
-   * policy's `MaxAttempts`.
+   * Internal: the number of times that this slot has been restarted with this spec. Limited by the
+   * restart policy's `MaxAttempts`.
    */
   Attempts: opt(int),
   /** Internal: times of the restart attempts within the restart policy's `Window`, oldest first. */
@@ -121,7 +121,10 @@ export function taskName(task: Task): string {
 /** Length of the short container ids that clients show and accept. */
 const SHORT_ID = 12;
 
-/** The short container id, which no two tasks may share; undefined without a container. */
+/**
+ * Returns the short id of the task's container, or undefined if the task has no container. No two
+ * tasks may have the same short id.
+ */
 export function containerKey({ Status }: Pick<Task, "Status">): string | undefined {
   return Status.ContainerStatus?.ContainerID?.slice(0, SHORT_ID) || undefined;
 }
@@ -131,7 +134,10 @@ export function containerKey({ Status }: Pick<Task, "Status">): string | undefin
  */
 const RELOCATE_EXPIRES_MS = 10 * 60_000;
 
-/** When the task's `Relocate` mark expires, in milliseconds since 1970; 0 if there is no mark. */
+/**
+ * Returns the time at which the task's `Relocate` mark expires, in milliseconds since 1970. Returns
+ * 0 if the task has no mark or the mark has already expired.
+ */
 export function relocatesUntilMs(task: Task, nowMs: number): number {
   if (!task.Relocate) return 0;
   const untilMs = timeMs(task.Relocate.At) + RELOCATE_EXPIRES_MS;

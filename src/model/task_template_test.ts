@@ -72,8 +72,8 @@ Deno.test("an error about a text in place of a list does not repeat the text", (
 
 Deno.test("a template with an unknown function is refused, whatever the function's name is", () => {
   const names = Object.getOwnPropertyNames(Object.prototype);
-  // The second template passes service validation, which expands it for a dummy node with the id
-  // `nodeID`. It only fails for a real task.
+  // Each name is tried in two templates. The second template only fails for a real task: service
+  // validation expands it for a dummy node with the id `nodeID`, which skips the `if` branch.
   const texts = names.flatMap((
     name,
   ) => [`{{${name}}}`, `{{if ne .Node.ID "nodeID"}}{{${name} 1}}{{end}}`]);

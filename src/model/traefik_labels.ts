@@ -29,8 +29,8 @@ export function traefikDomains(labels: Labels): Domains {
       for (const domain of domainsOf(all, router, remarks)) {
         const name = domainName(domain);
         const known = found.get(name);
-        // A domain often has two routers, one for HTTP and one for HTTPS. Combine their
-        // requirements.
+        // A domain often has two routers, one for HTTP and one for HTTPS. Merge their settings. The
+        // domain is HTTP-only (`Plain`) only if all of its routers are.
         const { Plain: _, ...both } = { ...domain, ...known };
         const isPlain = domain.Plain && (!known || known.Plain);
         found.set(name, { ...both, ...(isPlain ? { Plain: true } : {}) });
@@ -41,8 +41,9 @@ export function traefikDomains(labels: Labels): Domains {
     }
   }
   const domains = [...found.values()];
-  // In Traefik, a login for the path /a also protects /ab, but in fleet's proxy it does not. So if
-  // only some paths of a host require a login, serve none of the service's domains.
+  // Traefik matches path prefixes as plain text, so requiring a login for /a also protects /ab.
+  // fleet's proxy would leave /ab unprotected. So if only some paths of a host require a login,
+  // serve none of the service's domains.
   const isPartial = domains.some(({ Host, Logins }) =>
     Logins && domains.some((other) => other.Host === Host && !other.Logins)
   );

@@ -80,8 +80,9 @@ export const User = obj({
    */
   ByRule: opt(bool),
   /**
-   * The sign-on provider that issued the identity in `Spec.SignOn`. Absent if the account predates
-   * the cluster's first provider, in which case that first provider is assumed.
+   * The sign-on provider that issued the identity in `Spec.SignOn`. Absent if the account was
+   * created before the cluster had any provider. The identity is then assumed to come from the
+   * first provider that is configured.
    */
   Issuer: opt(str),
   Tokens: list(UserToken),
@@ -89,7 +90,7 @@ export const User = obj({
 });
 export type User = Infer<typeof User>;
 
-/** Gives a role to all people whose claim has the value `Value`. */
+/** A rule that gives `Role` to everyone whose sign-on claim (such as `groups`) has `Value`. */
 export const SignOnRule = obj({ Value: str, Role: oneOf(ROLES), Stacks: opt(list(str)) });
 export type SignOnRule = Infer<typeof SignOnRule>;
 
@@ -112,7 +113,7 @@ export const SignOn = obj({
 });
 export type SignOn = Infer<typeof SignOn>;
 
-/** A person with an account, and the rights of this account. */
+/** A person who has an account, together with the account's rights. */
 export interface Person {
   readonly id: string;
   readonly name: string;

@@ -143,8 +143,8 @@ function validateMounts(mounts: readonly Mount[]): void {
     if (type === "tmpfs" && mount.Source) {
       bad(`ContainerSpec.Mounts: the tmpfs mount at ${mount.Target} cannot have a Source`);
     }
-    // Engines refuse a volume at a relative path, but Docker's managers accept such a service, so
-    // it is accepted here, too.
+    // Docker's managers accept a volume mount with a relative target, although engines refuse it
+    // later. fleet accepts such a mount too.
     if (!isContainerPath(type === "volume" ? `/${mount.Target}` : mount.Target)) {
       bad(
         `ContainerSpec.Mounts: invalid mount target, must be an absolute path: ${
@@ -225,8 +225,8 @@ function validateResources(task: TaskSpec): void {
     }
   }
   for (const generic of task.Resources?.Reservations?.GenericResources ?? []) {
-    // Docker's managers accept named resources, so they are accepted here, too. The scheduler then
-    // tells the user to ask for a count instead.
+    // Docker's managers accept a spec that requests a generic resource by name, so fleet accepts it
+    // too. The scheduler later refuses the task and tells the user to request a count instead.
     if (generic.NamedResourceSpec) continue;
     if ((generic.DiscreteResourceSpec?.Value ?? 0) <= 0) {
       bad("GenericResources: the count must be above 0");
@@ -242,8 +242,8 @@ function validateUpdate(field: string, config: UpdateConfig | undefined): void {
   if (ratio < 0 || ratio > 1) {
     bad(`${field}.MaxFailureRatio: must be between 0 and 1, not ${ratio}`);
   }
-  // In `RollbackConfig`, `rollback` means `pause`: as in Swarm, a failed rollback is not rolled
-  // back itself.
+  // In `RollbackConfig`, the action `rollback` has the same effect as `pause`. As in Swarm, a
+  // failed rollback does not trigger another rollback.
   const actions = ["pause", "continue", "rollback"];
   if (config.FailureAction && !actions.includes(config.FailureAction)) {
     bad(

@@ -3,11 +3,12 @@ import type { Node } from "./node.ts";
 import type { Task } from "./task.ts";
 
 /**
- * Read access to the cluster's current state. Decisions are functions that get a View and return
- * changes. They must not use the View after an `await`, because the state may have changed by then.
+ * Read access to the cluster's current state. A decision function takes a View and returns the
+ * changes to make. It must not use the View after an `await`, because the state may have changed by
+ * then.
  *
- * The order of objects can differ between managers, so sort them before a decision depends on their
- * order.
+ * The order of objects can differ between managers, so sort the objects if the result depends on
+ * their order.
  */
 export interface View {
   /** Raft index of the last applied change. */
@@ -24,7 +25,7 @@ export interface View {
   nodesNamed(name: string): Iterable<Node>;
   tasksOfService(serviceId: string): Iterable<Task>;
   tasksOfNode(nodeId: string): Iterable<Task>;
-  /** Tasks whose observed state is before `assigned`. */
+  /** Tasks whose observed state has not reached `assigned` yet. */
   waitingTasks(): Iterable<Task>;
   /** Tasks with attachments to networks, in any state. */
   attachedTasks(): Iterable<Task>;

@@ -5,25 +5,35 @@ import { expand } from "./task_template.ts";
 import type { Task } from "./task.ts";
 import { backupFields, JobResult } from "./volume_backup.ts";
 
-/** Records when a slot, such as `shop_db.1`, last started a task with a volume's data. */
+/**
+ * Records that a service slot, such as `shop_db.1`, has used a volume's data. `At` is when the slot
+ * last started a task that mounts the volume.
+ */
 export const VolumeUser = obj({
   Slot: str,
   At: str,
-  /** The stack of the task's service. Absent outside stacks, and in records of earlier versions. */
+  /**
+   * The stack that the task's service belongs to. Absent if the service is not in a stack, or if an
+   * older version of fleet wrote the record.
+   */
   Stack: opt(str),
 });
 export type VolumeUser = Infer<typeof VolumeUser>;
 
-/** The data of a volume on one node. Nodes can have different data under one name, as in Swarm. */
+/**
+ * The data of a volume on one node. As in Swarm, volumes with the same name can hold different data
+ * on different nodes.
+ */
 export const VolumePlace = obj({
   NodeID: str,
-  /** When a task last started with this data; absent if no task has used it yet. */
+  /** When a task that uses this data was last started. Absent if no task has used the data yet. */
   UsedAt: opt(str),
   /** The slots that used the data, newest last. */
   Users: opt(list(VolumeUser)),
   /**
-   * Set if a task started on this node although newer data, or the data that its slot used before,
-   * is on another node. The value is the id of that other node.
+   * Set if a task started on this node without the data that it should have had. The value is the
+   * id of the other node that holds that data: either newer data, or the data that the task's slot
+   * used before.
    */
   NewerOn: opt(str),
   /**
@@ -46,14 +56,17 @@ export type VolumePlace = Infer<typeof VolumePlace>;
 export const VolumeCopy = obj({ NodeID: str, From: str, At: str, Bytes: int });
 export type VolumeCopy = Infer<typeof VolumeCopy>;
 
-/** A move in progress. In the phase `switch` no task may use the data. */
+/**
+ * A move of a volume's data to another node, while the move is in progress. No task may use the
+ * data during the `switch` phase.
+ */
 export const VolumeMove = obj({
   ID: str,
   From: str,
   To: str,
   /**
-   * The name of the volume that the user asked to move. Only set if this volume is moved along with
-   * it because the same tasks use both.
+   * Set if this volume is only being moved because its tasks also use another volume, which the
+   * user asked to move. The value is the name of that other volume.
    */
   With: opt(str),
   Phase: oneOf(["copy", "switch"]),
@@ -73,7 +86,10 @@ export const MoveResult = obj({
   Problem: opt(str),
   /** How long the tasks could not use the data. */
   PauseMs: opt(int),
-  /** Bytes sent in total. `LastBytes` of them were sent after the tasks had stopped. */
+  /**
+   * `Bytes` is the total number of bytes sent. `LastBytes` is the part of that total that was sent
+   * after the tasks had stopped.
+   */
   Bytes: opt(int),
   LastBytes: opt(int),
 });
@@ -92,7 +108,10 @@ export const CopyPlan = obj({
 });
 export type CopyPlan = Infer<typeof CopyPlan>;
 
-/** The cluster's record of all volumes with one name. This name is the record's id. */
+/**
+ * The cluster's record of a volume name. It covers the volumes with that name on all nodes, and the
+ * name is the record's id.
+ */
 export const Volume = obj({
   ...metaFields,
   Places: list(VolumePlace),
@@ -110,7 +129,10 @@ export type Volume = Infer<typeof Volume>;
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,254}$/;
 export const isVolumeName = (text: string): boolean => NAME.test(text);
 
-/** Whether the engine chose the volume's name, for a mount without a source. */
+/**
+ * True if the name looks like the random name that the engine gives to an anonymous volume, that
+ * is, to a volume mount without a source.
+ */
 export const isAnonymous = (name: string): boolean => /^[0-9a-f]{64}$/.test(name);
 
 /**
@@ -124,8 +146,9 @@ export type VolumePolicy = typeof VOLUME_POLICIES[number];
 
 const NODE: Parameters<typeof expand>[2] = { id: "", hostname: "", architecture: "", os: "" };
 /**
- * Placeholders whose value differs between nodes, or between the tasks of a slot. A volume with
- * such a name does not tie tasks to a node, because each node or task has a volume of its own.
+ * Matches template placeholders whose value differs between nodes, or between successive tasks of a
+ * slot. If a volume's name contains such a placeholder, each node or task gets a separate volume,
+ * so the volume does not tie tasks to a node.
  */
 const PASSING = /\.Node\.|\.Task\.(ID|Name)/;
 

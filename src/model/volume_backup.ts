@@ -40,8 +40,8 @@ export const accessOf = (
 });
 
 /**
- * How many snapshots are kept. For example, `Daily` keeps the newest snapshot of each day, for that
- * number of days. If no field is set, all snapshots are kept.
+ * Retention rules for snapshots. For example, `Daily: 7` keeps the newest snapshot of each day for
+ * 7 days. If no field is set, all snapshots are kept.
  */
 export const KeepRules = obj({
   Last: opt(int),
@@ -62,8 +62,8 @@ export const BackupPlan = obj({
   Zone: opt(str),
   Keep: opt(KeepRules),
   /**
-   * Filter for commands set by docker-volume-backup's labels: they only run in containers whose
-   * `docker-volume-backup.exec-label` label has this value.
+   * Restricts the hook commands that docker-volume-backup's labels define. If set, these commands
+   * run only in containers whose `docker-volume-backup.exec-label` label has this value.
    */
   ExecLabel: opt(str),
   /**
@@ -112,7 +112,7 @@ export const JobResult = obj({
   Bytes: opt(int),
   /** Bytes that were added to the repository. */
   Added: opt(int),
-  /** How long containers were frozen, or no task could use the data. */
+  /** How long the job kept tasks from using the data, for example by freezing their containers. */
   PauseMs: opt(int),
   /**
    * A problem that occurred after the data had been saved, for example while removing old
@@ -130,8 +130,9 @@ export const backupFields = {
   GoodBackup: opt(JobResult),
   /**
    * The node whose data the backups contain; empty if unknown. A scheduled backup from any other
-   * node is refused, unless tasks use the volume on several nodes. After a data loss, this keeps
-   * snapshots of a new, empty volume from pushing out the good snapshots.
+   * node is refused, unless tasks use the volume on several nodes. Without this rule, a volume that
+   * lost its data and was recreated empty would be backed up, and the empty snapshots would
+   * eventually replace the good ones.
    */
   BackupOf: opt(str),
   LastRestore: opt(JobResult),
@@ -142,7 +143,10 @@ export const backupFields = {
 export interface Snapshot {
   readonly ID: string;
   readonly Volume: string;
-  /** Host name of the node with the data; absent in snapshots of earlier versions. */
+  /**
+   * Host name of the node that held the data; absent if an older version of fleet made the
+   * snapshot.
+   */
   readonly Node?: string;
   /** Whether another cluster made the snapshot. */
   readonly Foreign?: boolean;
@@ -152,8 +156,8 @@ export interface Snapshot {
 }
 
 /**
- * Start of the message about a locked repository. The rest names the process that holds the lock,
- * and its machine.
+ * The start of the error message for a locked repository. The rest of the message names the process
+ * that holds the lock and the machine that the process runs on.
  */
 export const LOCKED_WORDS = "another run uses the repository";
 
@@ -230,8 +234,8 @@ const VARIABLE =
   /^((AWS|B2|AZURE|GOOGLE|OS|ST)_[A-Z0-9_]+|RESTIC_REST_(USERNAME|PASSWORD)|(HTTPS?|NO)_PROXY)$/;
 
 /**
- * Accepted addresses of repositories. No host may begin with a dash, and no rclone remote may have
- * options, because both could make restic start programs.
+ * Accepted formats of a repository address. A host name must not begin with a dash, and an rclone
+ * remote must not include options. Either could make restic run arbitrary programs.
  */
 const STORAGES = [
   /^\//,

@@ -9,7 +9,10 @@ export interface ListedVolume {
   readonly Available: boolean;
   /** Slots of the tasks that use the data now. */
   readonly Tasks: readonly string[];
-  /** Whether the data cannot be moved to another node, because the service runs on every node. */
+  /**
+   * True if the data belongs to a service that runs on every node. Such data cannot be moved to
+   * another node.
+   */
   readonly Fixed?: boolean;
   readonly UsedAt?: string;
   /** Size on disk; absent if the node did not report it. */
@@ -22,7 +25,7 @@ export interface ListedVolume {
   }[];
   readonly CopyPlan?: CopyPlan;
   readonly CopyProblem?: string;
-  /** When the newest backup that can be restored was made. */
+  /** The creation time of the newest restorable backup. */
   readonly BackupAt?: string;
   /** Why the volume's backup has failed or is overdue. */
   readonly BackupProblem?: string;
@@ -33,8 +36,8 @@ export interface ListedVolume {
 }
 
 /**
- * Leftover data that belongs to no volume. Either it was set aside when other data took its place,
- * or its transfer was interrupted.
+ * Leftover data that belongs to no volume. It is either a volume's former data, which was set aside
+ * when other data replaced it, or the partial result of an interrupted transfer.
  */
 export interface AsideVolume {
   /** `VOLUME@TIME`, or `VOLUME@unfinished` after an interrupted transfer. */

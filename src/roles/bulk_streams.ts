@@ -3,13 +3,15 @@ import { FleetError } from "../base/errors.ts";
 import type { OpenOptions, RpcCaller, RpcDialer, RpcStream } from "../model/rpc.ts";
 
 /**
- * Maximum number of streams on one connection. It is below the receiving node's limit
- * (`src/adapters/rpc/limits.ts`), because that node also counts streams that are still closing.
+ * Maximum number of streams on one connection. The value is below the limit that the receiving node
+ * enforces (`src/adapters/rpc/limits.ts`). The margin is needed because the receiver also counts
+ * streams that are still closing.
  */
 const STREAMS_PER_CONNECTION = 64;
 /**
- * Maximum number of connections to one node, slightly below the number that a node accepts. This is
- * enough for thousands of followed logs, which need one stream each.
+ * Maximum number of connections to one node. The value is slightly below the limit that the
+ * receiving node enforces. Each connection carries many streams, so this is enough to follow
+ * thousands of logs, at one stream per log.
  */
 const MAX_CONNECTIONS = 48;
 /** How long a connection without streams stays open for the next stream. */

@@ -37,8 +37,8 @@ import { serveConnection } from "../api/front/front.ts";
 import type { FrontOptions } from "../api/front/front.ts";
 
 /**
- * After this time the process exits even if parts are still stopping, so that the service manager
- * does not have to kill it.
+ * The time limit for shutting down. After this time, the process exits even if some components are
+ * still stopping, so that the service manager does not have to kill it.
  */
 const STOP_TIMEOUT_MS = 4_500;
 

@@ -121,7 +121,8 @@ function input(): InputStream {
     },
     chunks,
     setRaw: (raw) => Deno.stdin.setRaw(raw),
-    // Synchronous, because the terminal must be back in its normal mode before other code runs.
+    // The read blocks on purpose. Hidden input puts the terminal in raw mode, and no other code may
+    // run until the normal mode is restored.
     readLine: (options = {}) => Promise.resolve(readLine(options)),
   };
 }

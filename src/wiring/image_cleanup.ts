@@ -22,8 +22,8 @@ const LAST_BYTES = 16 * 1024 * 1024;
  */
 const MIN_AGE_MS = 2 * 60 * 60_000;
 /**
- * Replaces `MIN_AGE_MS` when the disk is full or a user requests the cleanup. A push that relies on
- * a file resets the file's age.
+ * The minimum file age that applies instead of `MIN_AGE_MS` when the disk is full or a user
+ * requests the cleanup. When a push reuses an existing file, that file's age is reset to zero.
  */
 const PRUNE_AGE_MS = 10 * 60_000;
 const SWEEP_TIMEOUT_MS = 60_000;
@@ -100,8 +100,9 @@ export class ImageCleanup {
   }
 
   /**
-   * Triggers cleanups while the agent's own disk is full. A failed pull cannot trigger them in this
-   * case: the agent rejects tasks that it cannot write to disk, so it never gets as far as pulling.
+   * Polls the agent's own disk and triggers cleanups while it is full. Normally a failed pull
+   * triggers a cleanup. But when this disk is full, the agent cannot save new tasks and rejects
+   * them before any pull starts.
    */
   async #watchDisk(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {

@@ -83,8 +83,8 @@ export class OwnImages {
   }
 
   /**
-   * If this node's registry is not running, returns the reason for inclusion in the node's
-   * description.
+   * Returns the image support status to publish in this node's description. If the node's registry
+   * is not running, `Problem` gives the reason.
    */
   support(): { readonly Problem?: string } {
     const problem = this.#registry?.problem;
@@ -118,7 +118,10 @@ export class OwnImages {
     return undefined;
   }
 
-  /** Stores a copy of an upload while another node is still receiving it. */
+  /**
+   * Streams an image file from another node while the file is still being uploaded to that node,
+   * and stores a local copy.
+   */
   async #follow(upload: string, signal: AbortSignal): Promise<void> {
     await this.files.put(undefined, this.#cluster!.follow(upload, signal));
   }

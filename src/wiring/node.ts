@@ -27,7 +27,10 @@ import { raftPath, workerPath } from "./node_parts.ts";
 import type { NodeParts } from "./node_parts.ts";
 import { startAgent } from "./node_agent.ts";
 
-/** Time limit for a credential helper. Tasks on all nodes wait for its answer. */
+/**
+ * Time limit for a Docker credential helper to return a registry login. Tasks on any node may be
+ * waiting for that login.
+ */
 const HELPER_TIMEOUT_MS = 20_000;
 
 /** Connects this machine's node to its adapters. */

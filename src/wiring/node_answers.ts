@@ -195,7 +195,8 @@ const isUnspecified = (address: string) => ["", "0.0.0.0", "::"].includes(addres
  * one for the required programs and one for the optional programs.
  */
 function lackingPrograms({ state, manager }: LocalState) {
-  // A node outside a cluster may become a manager, so it is checked for all programs.
+  // A node that is not in a cluster may still become a manager, so check for the programs of both
+  // roles.
   const missing = missingOf(programsOfNode({ isWorker: state === "active" && !manager }));
   const lacking = (programs: readonly Program[]) => ({
     Names: programs.map(({ name }) => name),
@@ -249,7 +250,8 @@ function diskOr(path: string) {
   try {
     return disk(path);
   } catch {
-    // If the engine runs on another machine, its folder does not exist here.
+    // The engine's data folder does not exist on this machine if the engine runs on another
+    // machine.
     return undefined;
   }
 }

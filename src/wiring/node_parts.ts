@@ -14,8 +14,8 @@ import type { OwnVolumes } from "./volumes.ts";
 import type { OverlaySupport } from "../model/node.ts";
 
 /**
- * Parts that the node shares with the rest of the agent's process. The optional ones are set when
- * the node begins to run tasks in a cluster.
+ * Components that the node shares with the rest of the agent process. The optional fields are set
+ * when the node starts running tasks in a cluster.
  */
 export interface Local {
   readonly tracer: Tracer | undefined;

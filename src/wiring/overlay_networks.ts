@@ -23,7 +23,9 @@ import { HardwareAddresses } from "../roles/agent/hardware_addresses.ts";
 import { OffloadProbe } from "../roles/agent/offload_probe.ts";
 import type { OverlaySupport } from "../model/node.ts";
 
-/** Connects the overlay networks of this machine to their adapters. */
+/**
+ * Creates the adapters that implement overlay networks on this machine, and wires them together.
+ */
 export function overlayNetworks(
   host: AgentHost,
   options: AgentOptions,
@@ -81,10 +83,16 @@ export function overlayNetworks(
   return {
     sync,
     facts: () => ({ networks: sync.state(), dns: { ...names.stats } }),
-    /** Runs a fresh check of this machine, for an explicit request from a user. */
+    /**
+     * Checks this machine's support for overlay networks without using a cached result. Used when a
+     * user explicitly asks for the check.
+     */
     support: async (signal: AbortSignal): Promise<OverlaySupport> =>
       withProblems(await check.check(host.dataPathAddr, signal)),
-    /** May reuse a recent check; used for the node's periodic reports. */
+    /**
+     * Like `support`, but may return a recently cached result. Used for the node's periodic
+     * reports.
+     */
     recentSupport: async (signal: AbortSignal): Promise<OverlaySupport> =>
       withProblems(await check.recent(host.dataPathAddr, signal)),
     remembered: (addresses: readonly string[], signal: AbortSignal) =>

@@ -3,9 +3,10 @@ import { layerArchive } from "../adapters/images/layer_archive.ts";
 import { messageOf } from "../base/errors.ts";
 
 /**
- * The hidden command `fleet __pack-layer ID OUTLINE FOLDER`, which writes one of the engine's image
- * layers to standard output as a compressed archive. The agent runs it as a separate process, so
- * that reading and compressing do not block the agent. Returns the exit code.
+ * Implements the hidden command `fleet __pack-layer ID OUTLINE FOLDER`, which writes one of the
+ * engine's image layers to standard output as a compressed archive. OUTLINE is the path of the
+ * layer's `tar-split.json.gz`, and FOLDER holds the layer's files. The agent runs the command as a
+ * separate process, so that reading and compressing do not block the agent. Returns the exit code.
  */
 export async function packLayer(
   [id = "", outline = "", folder = ""]: readonly string[],

@@ -187,7 +187,8 @@ export class OwnRepos implements RepoTools {
       ...own,
       variable: () => undefined,
       cwd: () => here,
-      // Poll less often during many deployments, so that the total rate of requests stays the same.
+      // When many deployments run at once, each polls less often, so that their combined request
+      // rate does not grow.
       sleep: (ms, signal) =>
         own.sleep(ms * Math.max(1, this.#deploying / USUAL_DEPLOYMENTS), signal),
       readFile: async (path) =>
@@ -207,8 +208,9 @@ export class OwnRepos implements RepoTools {
 }
 
 /**
- * Refuses services that mount files from the repository. Those files exist only on this manager,
- * and only until the next commit. @throws FleetError invalid
+ * Refuses services that mount files from the Git repository. Those files exist only on this
+ * manager, and only until the next commit.
+ * @throws FleetError invalid
  */
 function refuseOwnFiles({ services }: StackPlan, root: string): void {
   for (const { name, spec } of services) {

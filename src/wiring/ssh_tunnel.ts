@@ -93,7 +93,7 @@ export async function logIn(login: SshLogin): Promise<number> {
     ...(port === undefined ? [] : ["-p", `${port}`]),
     ...["--", host, ...command],
   ];
-  // Ignore Ctrl-C here: the terminal sends it to ssh as well.
+  // Ignore Ctrl-C in this process and let ssh handle it. The terminal sends the signal to both.
   const ignore = onInterrupt(() => {});
   try {
     const { code } = await new Deno.Command("ssh", {

@@ -4,8 +4,9 @@ import { capture, isAlive, until } from "../adapters/lab_hosts/process.ts";
 Deno.test("a command that ends early, as with a pipe to head, leaves no tunnel", async () => {
   const folder = await Deno.makeTempDir();
   try {
-    // The fake ssh gets an argument LOCAL:REMOTE, and creates a file at the path LOCAL instead of a
-    // socket. It writes its pid first, because it is killed as soon as this file exists.
+    // The fake ssh gets an argument LOCAL:REMOTE, and creates a plain file at the path LOCAL
+    // instead of a socket. The script records its pid before that, because it is killed as soon as
+    // LOCAL exists.
     const ssh = `#!/bin/sh
 echo $$ >"${folder}/pid"
 for word; do case $word in *.sock:*) : >"\${word%%:*}" ;; esac; done

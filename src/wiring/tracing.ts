@@ -21,8 +21,8 @@ export async function tracerOf({ version }: BuildInfo): Promise<Tracer | undefin
 type Handler = (request: Request) => Promise<Response>;
 
 /**
- * Requests that start this node's loops. The loops run for ever, so they must not become part of
- * the request's trace.
+ * Routes that start this node's background loops. The loops run forever, so they must not become
+ * part of the trace of the request that started them.
  */
 const STARTS_LOOPS = new Set(["/swarm/init", "/swarm/join", "/swarm/unlock", "/fleet/restore"]);
 
@@ -52,7 +52,10 @@ export function tracedApi(app: Handler, tracer: Tracer): Handler {
   };
 }
 
-/** Adds spans for preparing and starting the tasks of traced requests. */
+/**
+ * Wraps the executor so that it records a span when it prepares a task and when it starts a task.
+ * This applies only to tasks that result from a traced request.
+ */
 export function tracedExecutor<E extends Executor>(executor: E, nodeId: string, tracer: Tracer): E {
   const controllerOf = executor.controller.bind(executor);
   executor.controller = (task) => {

@@ -19,8 +19,8 @@ const QUIETS: readonly Quiet[] = ["use", "freeze", "unused"];
 export class OwnVolumes {
   readonly #volumes: NodeVolumes;
   /**
-   * Pulls an image for a task that is about to move here. Set by the part of the node that runs
-   * tasks.
+   * Pulls an image for a task that is about to move to this node. The default does nothing; the
+   * code that runs this node's tasks installs the real function.
    */
   fetchImage: (image: string, auth: string | undefined, signal: AbortSignal) => Promise<void> =
     () => Promise.resolve();

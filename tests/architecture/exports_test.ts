@@ -30,8 +30,8 @@ async function unusedExports(files: readonly string[]): Promise<string[]> {
     for (const [, kind = "", name = ""] of text.matchAll(EXPORT)) {
       if (users.get(file)?.has(name)) continue;
       const isType = kind === "type " || kind === "interface ";
-      // If a type's name occurs more than once in its file, the type is used there or shares its
-      // name with a schema.
+      // Skip a type whose name occurs more than once in its own file. Either the file uses the
+      // type, or the file defines a schema with the same name.
       if (isType && words.filter((word) => word === name).length > 1) continue;
       unused.push(`${file}: ${name}`);
     }

@@ -1,5 +1,6 @@
 /**
- * Every block of commands in the guide is run by a test, or has a comment with the reason why not.
+ * Checks that every block of commands in the guide is either run by a test or has a comment that
+ * explains why it is not tested.
  */
 import assert from "node:assert/strict";
 import { fromRoot } from "../../scripts/run.ts";

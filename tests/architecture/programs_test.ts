@@ -24,11 +24,14 @@ const EVERYWHERE = new Set(
 const OF_ITS_KIND = new Set(
   "apk apt-cache apt-get dpkg dpkg-deb pacman zypper rc-service rc-update systemctl".split(" "),
 );
-/** Programs that may be missing: their callers check this themselves. */
+/**
+ * Programs that need not be installed, because the code that runs them first checks that they
+ * exist.
+ */
 const LOOKED_FOR = new Set(["wget", "node", "npm", "npx", "pristine.sh"]);
 /**
- * This name looks like a program, but is a shell function that install.sh and the executable's
- * header share.
+ * This name looks like a program, but is a shell function. Both install.sh and the shell header of
+ * the self-extracting executable use it.
  */
 const SHARED = "machine_trouble";
 
@@ -46,7 +49,7 @@ const BY_NAME = new Map([
   ["src/adapters/docker/task_files.ts", "command"],
   // The user's own DNS program.
   ["src/adapters/acme/dns_hook.ts", "program"],
-  // The docker client; `cli/stack/build.ts` names it.
+  // The `docker` client. The program's name is passed in from `cli/stack/build.ts`.
   ["src/adapters/git/builds.ts", "command"],
   // The credential helper from the user's Docker settings or from the cluster's login.
   ["src/adapters/host/run_helper.ts", "command"],
@@ -56,7 +59,7 @@ const BY_NAME = new Map([
   ["src/adapters/lab_hosts/process.ts", "command!"],
   ["src/adapters/network/run_tool.ts", "command"],
   ["src/adapters/upgrade/swap.ts", "path"],
-  // The docker client; `cli/stack/build.ts` names it.
+  // The `docker` client. The program's name is passed in from `cli/stack/build.ts`.
   ["src/wiring/cli_environment.ts", "command"],
 ]);
 

@@ -19,8 +19,8 @@ const SYNCHRONOUS = [
   "network",
 ];
 /**
- * Files that may be asynchronous: the codec pauses between chunks, so that a large snapshot does
- * not stop the heartbeats.
+ * Files that may contain asynchronous code. The codec needs this exception because it pauses
+ * between the chunks of a large snapshot, so that heartbeats can still be sent.
  */
 const MAY_BE_ASYNC = new Set(["src/core/store/codec.ts"]);
 /** Maximum number of lines per file. A longer file should be split by subject. */

@@ -12,7 +12,10 @@ import { fromRoot, sourceFiles } from "./source_files.ts";
 
 const PAGE = await Deno.readTextFile(fromRoot("docs/reference.md"));
 
-/** Variables that fleet sets for itself or for other programs. The page need not name them. */
+/**
+ * Environment variables that fleet sets for itself or for other programs. docs/reference.md does
+ * not have to list them.
+ */
 const OWN_VARIABLES = new Set([
   ...["DOCKER_BUILDKIT", "DOCKER_CONTEXT", "DOCKER_HOST"],
   "FLEET_EXECUTABLE",

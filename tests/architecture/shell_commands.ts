@@ -26,7 +26,7 @@ export function shellCommands(script: string): Set<string> {
   return found;
 }
 
-/** A simple parser for shell scripts, which only finds the commands. Quoted text becomes `$`. */
+/** A simple shell script parser that only finds commands. It replaces quoted text with `$`. */
 class Reader {
   #at = 0;
   /** End markers of here-documents that begin on the next line. */

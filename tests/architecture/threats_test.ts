@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { fromRoot } from "./source_files.ts";
 
-/** The files and test names in a table cell: `file`: "name"; "name"; `file`: "name". */
+/**
+ * Extracts the test names, each with its files, from a table cell. A cell has this format:
+ * `file`: "name"; "name"; `file`: "name"
+ */
 function named(cell: string): { files: string[]; name: string }[] {
   const found: { files: string[]; name: string }[] = [];
   let files: string[] = [];

@@ -10,7 +10,10 @@ const WARM_UP = 3;
 /** Number of services that are created concurrently. */
 const IN_FLIGHT = 8;
 const ROUTES = ["/v1.41/services", "/v1.41/tasks", "/v1.41/nodes"];
-/** No node meets this constraint, so nothing runs, and both clusters hold 10,000 waiting tasks. */
+/**
+ * A placement constraint that no node meets. It keeps all 10,000 tasks pending, both in fleet and
+ * in Docker Swarm.
+ */
 const NOWHERE = "node.labels.nowhere==yes";
 
 /** One of the two compared systems, with the processes that keep its cluster state in memory. */
@@ -95,7 +98,7 @@ function side(name: string, host: LabHost, socket: string, process: "agent" | "d
   return { name, socket, pid };
 }
 
-/** Creates all services, and waits until their tasks exist and wait for a node. */
+/** Creates all services. Resolves once all their tasks exist and are pending. */
 async function fill(socket: string): Promise<void> {
   const client = Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
   const call = async (path: string, body?: unknown): Promise<unknown> => {

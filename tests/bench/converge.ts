@@ -16,8 +16,8 @@ const DEFAULT_SIZES = ["1000"];
 /** Heap limit that is enough for 10,000 nodes. V8's default limit is too low for them. */
 const HEAP_MIB = 18_000;
 /**
- * Size of V8's young generation per node. It scales with the cluster, as the total would if each
- * agent ran on its own machine.
+ * MiB of V8's young generation per simulated node. In a real cluster, each agent has its own young
+ * generation. Here all agents share one process, so the size is scaled with the number of nodes.
  */
 const YOUNG_MIB_PER_NODE = 0.016;
 
@@ -37,8 +37,8 @@ export async function run(): Promise<void> {
 }
 
 /**
- * Measures each size in a separate process, so that one size does not affect the memory of the
- * next.
+ * Measures one cluster size in a separate process, so that its memory use does not affect the next
+ * measurement.
  */
 async function measureApart(size: string): Promise<ClusterCost> {
   const [nodes = 0, copies = 1] = size.split("x").map(Number).reverse();

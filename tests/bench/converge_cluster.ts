@@ -11,7 +11,7 @@ import { cpuSeconds } from "./figures.ts";
 const MANAGERS = 5;
 const SERVICES = 20;
 const TASKS_PER_NODE = 20;
-/** One node in twenty is in the rack that is lost. */
+/** The benchmark simulates the loss of a rack that holds one node in twenty. */
 const NODES_PER_LOST_NODE = 20;
 /** A quarter of the services are updated; each updates a tenth of its tasks at a time. */
 const UPDATED_SERVICES = SERVICES / 4;
@@ -46,7 +46,10 @@ export interface ClusterCost {
   readonly peakMiB: number;
 }
 
-/** Measures `copies` separate clusters of `nodeCount` nodes each, which all work at the same time. */
+/**
+ * Runs the benchmark on several separate clusters at the same time. `copies` is the number of
+ * clusters, and `nodeCount` is the number of nodes in each.
+ */
 async function measure(nodeCount: number, copies: number): Promise<ClusterCost> {
   const clusters = Array.from({ length: copies }, (_, i) => new Cluster(nodeCount, i + 1));
   const sum = (of: (cluster: Cluster) => number) =>
@@ -169,7 +172,7 @@ class Cluster {
     await this.managers.stop();
   }
 
-  /** Waits until `tally` equals the total number of replicas in `services` services. */
+  /** Waits until `tally` reaches the replicas per service multiplied by `services`. */
   async #reaches(what: string, tally: Tally, services: number): Promise<void> {
     await until(what, () => tally.count === services * this.#replicas, LIMIT_MS, LOOK_MS);
   }

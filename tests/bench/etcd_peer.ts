@@ -15,8 +15,8 @@ export class EtcdPeer {
   }
 
   /**
-   * `tls` encrypts the traffic between members, as fleet always does. Clients use plain HTTP either
-   * way.
+   * Starts the cluster. If `tls` is set, traffic between members is encrypted, as it always is in
+   * fleet. Clients use plain HTTP either way.
    */
   static async start({ tls }: { readonly tls: boolean }): Promise<EtcdPeer> {
     const folder = await Deno.makeTempDir();

@@ -4,7 +4,10 @@ import { median, printTable } from "./figures.ts";
 import { formSwarm, leaveSwarm } from "./swarm_peer.ts";
 
 const ROUNDS = 20;
-/** Rounds for Docker Swarm: fewer, because each takes about ten seconds. */
+/**
+ * Number of rounds for Docker Swarm. It gets fewer rounds than fleet, because each of its rounds
+ * takes about ten seconds.
+ */
 const PEER_ROUNDS = 5;
 const POLL_MS = 5;
 

@@ -79,8 +79,8 @@ export async function run(): Promise<void> {
       );
     }
     await lab.fleet("h1", "service", "rm", "web");
-    // Wait until fleet's containers are gone: they have the same labels as Swarm's, so `elsewhere`
-    // would count them later.
+    // Wait until fleet's containers are gone. They have the same labels as Swarm's containers, so
+    // the `elsewhere` helper would otherwise count them during the Swarm measurement.
     await until("no containers", async () => (await lab.containers("web")).length === 0, 60_000);
     for (const host of lab.lab.hosts) await host.stop("agent");
     await formSwarm(lab.lab, 1);
@@ -132,9 +132,9 @@ export async function run(): Promise<void> {
 }
 
 /**
- * Forces updates of the service until h3 has tasks, too. An update is needed because Swarm does not
- * move tasks to a node that has come back. It is retried because Swarm refuses updates while it is
- * still recording that the node went down.
+ * Force-updates the service until h3 runs some of its tasks. Swarm does not move tasks back to a
+ * recovered node without an update. The update may need several attempts, because Swarm refuses
+ * updates while it is still recording that the node went down.
  */
 async function spreadBySwarm(lab: FleetLab): Promise<void> {
   const update = ["service", "update", "-d", "--force", "--update-parallelism", "0", "web"];

@@ -3,8 +3,8 @@ import { FleetLab } from "../support/fleet_lab.ts";
 import { cpuSeconds, printTable } from "./figures.ts";
 
 /**
- * How long to wait after a start or a join, so that the agent can release the memory that it needed
- * for that step.
+ * How long to wait after an agent starts or joins a cluster, so that the agent can release the
+ * memory that starting or joining needed.
  */
 const CALM_SECONDS = 60;
 const SECONDS = 60;

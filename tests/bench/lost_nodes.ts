@@ -11,9 +11,9 @@ const RESTART_AFTER_MS = 2_000;
 const SERVICE = ["-d", "-q", "--no-resolve-image", "--stop-grace-period", "0s"];
 
 /**
- * Measures the time until the tasks of a lost machine run elsewhere, and the time until a killed
- * agent has started again. Also counts the tasks that were replaced during this restart. Both are
- * measured on an idle machine and under load.
+ * Measures how long it takes until the tasks of a lost machine run elsewhere, and how long a killed
+ * agent takes to start again. Both durations are measured on an idle machine and under load. Also
+ * counts the tasks that were replaced while the agent restarted.
  */
 export async function run(): Promise<void> {
   const rows = [["load", "lost", "median", "max", "tasks replaced"]];
@@ -37,7 +37,8 @@ export async function run(): Promise<void> {
           await ready(lab);
           const after = await onH3(lab);
           replaced += before.filter((id) => !after.includes(id)).length;
-          // Cut the link before starting the timer, because a real power failure takes no time.
+          // Cut the link before starting the timer. This simulates a power failure, which is
+          // instant, so the time that the cut takes must not be measured.
           await lab.host("h3").link("down");
           machine.push(
             await timed(() => until("elsewhere", () => isElsewhere(lab), WAIT_MS, 50)),

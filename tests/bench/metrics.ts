@@ -1,5 +1,6 @@
 /**
- * Measures the duration and size of a metrics scrape. The cluster is simulated by a store alone.
+ * Measures the duration and size of a metrics scrape. No nodes run: the benchmark only fills a
+ * store with a cluster's objects.
  */
 import { registerClusterFigures } from "../../src/adapters/metrics/cluster_figures.ts";
 import { registerProcessFigures } from "../../src/adapters/metrics/node_figures.ts";

@@ -90,9 +90,9 @@ export async function run(): Promise<void> {
 interface Peer {
   readonly name: string;
   readonly port: number;
-  /** File with the root that signed the peer's certificate. */
+  /** Path of the root certificate that signed this proxy's certificate. */
   readonly root: string;
-  /** Changes the peer's configuration, as a new domain would. */
+  /** Changes this proxy's configuration, as adding a domain would. */
   change(i: number): Promise<unknown>;
 }
 

@@ -65,8 +65,8 @@ async function timedStarts(lab: FleetLab): Promise<{ ms: number[]; rssMiB: numbe
 }
 
 /**
- * Writes a snapshot with the tasks of a completed job into the log. The tasks exist, but no loop
- * has to act on them.
+ * Adds a snapshot to the Raft log. The snapshot contains the tasks of a completed job, which fill
+ * the store without giving the manager's control loops any work.
  */
 async function fill(dataDir: string): Promise<void> {
   const key = dataKey(stateFiles(dataDir), { mayCreate: false });

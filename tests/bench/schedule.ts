@@ -14,7 +14,7 @@ import type { Change } from "../../src/model/view.ts";
 
 const SIZES = [[1_000, 1_000], [1_000, 10_000], [1_000, 100_000], [10_000, 100_000]] as const;
 const ROUNDS = 3;
-/** The design's target for 1,000 nodes and 10,000 tasks. */
+/** The design's time limit for scheduling 10,000 tasks on 1,000 nodes. */
 const TARGET_MS = 250;
 const NOW = Date.UTC(2026, 0, 1);
 const CHUNK = 10_000;
@@ -61,7 +61,7 @@ function taskOf(i: number, spec: Task["Spec"]): Task {
   };
 }
 
-/** A store with `nodes` nodes, and `tasks` pending tasks of one service. */
+/** Builds a store with the given numbers of nodes and pending tasks. The tasks share a service. */
 export function storeOf(nodes: number, tasks: number, spec: Task["Spec"]): MemoryStore {
   const store = new MemoryStore();
   let index = 0;

@@ -21,7 +21,7 @@ const EXPECTED = {
 } as const;
 type Path = keyof typeof EXPECTED;
 
-/** The test fails if a code path is slower than expected by this factor. */
+/** The test fails if a code path takes more than this multiple of its expected time. */
 const MAX_SLOWDOWN = 1.5;
 const WARM_UP_ROUNDS = 50;
 const LEAST_ROUNDS = 100;
@@ -46,7 +46,7 @@ function fixedWork(): void {
   equal(sorted.length, 2_000);
 }
 
-/** Prepares each path; the returned functions are measured. */
+/** Sets up each code path under test, and returns the functions to time. */
 async function paths(): Promise<Record<Path, () => unknown>> {
   const waiting = storeOf(1_000, 2_000, {});
   const scheduler = new Scheduler();
@@ -110,7 +110,7 @@ async function paths(): Promise<Record<Path, () => unknown>> {
 Deno.test("no hot path has become slower by half", async () => {
   const work = Object.entries({ fixed: fixedWork, ...await paths() });
   const best = new Map<string, number>();
-  /** The time of each path, as a multiple of the fixed work's time. */
+  /** Returns each code path's best time, as a multiple of the best time of `fixedWork`. */
   const measured = () =>
     Object.entries(EXPECTED).map(([name, expected]) => {
       const ratio = best.get(name)! / best.get("fixed")!;

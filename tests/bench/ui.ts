@@ -1,6 +1,7 @@
 /**
  * Measures the dashboard in Debian's Chromium: download size, time until the first task is drawn,
- * memory use, and the work per frame while tasks change. The cluster is simulated by a store alone.
+ * memory use, and the work per frame while tasks change. No real cluster runs; the data comes from
+ * an in-memory store.
  */
 import type { Page } from "playwright-core";
 import { realClock, realRandom } from "../../src/adapters/host/real_clock.ts";
@@ -35,7 +36,10 @@ export interface UiFigures {
   readonly frames: number;
 }
 
-/** Serves a dashboard with `tasks` tasks on 127.0.0.1. `link` returns a login link. */
+/**
+ * Serves a dashboard on 127.0.0.1 for a fake cluster with the given number of tasks. The returned
+ * `link` function gives a login link.
+ */
 async function serveFakeUi(tasks: number, port: number) {
   const folder = fromRoot("dist/ui");
   await bundleUi(folder);
@@ -141,9 +145,9 @@ async function measureFrames(page: Page, cluster: FakeCluster, ms: number) {
 }
 
 /**
- * The main thread's work for each drawn frame in milliseconds: applying changes, script, style,
- * layout and paint. An event-loop task is attributed to the frame that it draws, or to the next
- * frame if it draws none.
+ * Returns the main thread's work time for each drawn frame, in milliseconds. The work includes
+ * applying changes, scripts, style, layout and paint. Each event-loop task counts towards the frame
+ * that it draws. A task that draws nothing counts towards the next frame.
  */
 function frameWork(events: readonly TraceEvent[]): number[] {
   const whole = events.filter(({ ph }) => ph === "X");

@@ -27,7 +27,7 @@ export async function run(): Promise<void> {
       const fill = `for i in $(seq ${FILES}); do head -c ${each} /dev/urandom >"$1/$i"; done; sync`;
       await must(["sh", "-c", fill, "sh", from]);
       const copy = `${folder}/copy${round}/`;
-      // fleet is measured last, because it removes the data from the source.
+      // Measure fleet last, because `fleet volume move` deletes the source data that rsync needs.
       await must(["sync"]);
       times["rsync over SSH"]!.push(await timed(() => withRsync(lab, from, copy, folder)));
       await must(["rm", "-rf", copy]);

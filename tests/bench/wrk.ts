@@ -7,8 +7,8 @@ export interface Measured {
 }
 
 /**
- * Parses the output of `wrk --latency`. @throws Error with the whole output if it contains no
- * result
+ * Parses the output of `wrk --latency`.
+ * @throws Error if the output contains no result; the message includes the whole output
  */
 export function parseWrk(stdout: string, stderr: string): Measured {
   const rate = /Requests\/sec:\s+([\d.]+)/.exec(stdout)?.[1];

@@ -21,7 +21,10 @@ const MOUNTED = `${SHOP}    volumes: ["/:/host"]\n`;
 Deno.test("accounts have the same rights over TCP, on workers and on all managers", async (t) => {
   const folder = await Deno.makeTempDir({ prefix: "accounts_lab_" });
   const ca = await makeCa();
-  /** Creates a folder for DOCKER_CERT_PATH. The folder of "nobody" contains only the CA. */
+  /**
+   * Creates a folder of TLS files for DOCKER_CERT_PATH. If `name` is "nobody", the folder contains
+   * only the CA's certificate and no client certificate.
+   */
   const certificates = async (name: string, ip?: string) => {
     const path = `${folder}/${name}`;
     await Deno.mkdir(path);
@@ -196,8 +199,8 @@ Deno.test("accounts have the same rights over TCP, on workers and on all manager
       });
 
       await t.step("the compiled executable can use a provider of single sign-on", async () => {
-        // Nothing listens at this address. The error proves that the executable contains the code
-        // for single sign-on.
+        // No provider listens at this address, so the login fails. The error message comes from the
+        // single sign-on code, which proves that the executable includes that code.
         const issuer = "http://127.0.0.1:2399";
         await lab.fleet("h1", "user", "sign-on", "set", "--client-id", "fleet", issuer);
         const answer = await askUi(lab.host("h1"), "/log-in/sign-on", { origin: UI }, "");

@@ -153,8 +153,8 @@ Deno.test("the API on TCP serves only clients with a valid certificate", async (
           keyPem: await Deno.readTextFile(`${dataDir}/node.key`),
         });
         const asNode = await docker(node, ["info"]);
-        // Accept either error: some clients send their certificate only if the server lists the CA
-        // that issued it.
+        // Accept either error. Some clients send their certificate only if the server lists the
+        // issuing CA, so the server may see a wrong certificate or no certificate at all.
         assert.match(
           asNode.stdout + asNode.stderr,
           /certificate is not valid here|a client certificate is necessary/,

@@ -18,7 +18,7 @@ import { until } from "../support/until.ts";
 
 const SECRET = "a-known-secret-value-90210";
 const OTHER_SECRET = "another-known-secret-60606";
-/** Set FLEET_FUZZ_SECONDS for a longer run, and FLEET_FUZZ_SEED for other random frames. */
+/** Set FLEET_FUZZ_SECONDS to fuzz for longer, and FLEET_FUZZ_SEED to vary the random frames. */
 const FUZZ_SECONDS = Number(Deno.env.get("FLEET_FUZZ_SECONDS") ?? 5);
 const SEED = Number(Deno.env.get("FLEET_FUZZ_SEED") ?? 4);
 const HALF_OPEN = 10_000;
@@ -244,8 +244,8 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         const caller = await attack.dial(h1, thief);
         type Row = { Description: { Hostname: string }; ReportedHostname?: string };
         const named = () => lab.get<Row>("h1", `/nodes/${node!.ID}`);
-        // Retry, because the real agent soon reconnects and overwrites the forged name with its
-        // own.
+        // Retry until the forged name is seen. The real agent soon reconnects and overwrites the
+        // forged name with the real name, so a single attempt could miss it.
         await until("the name was heard", async () => {
           const session = caller.open("dispatcher.session", {});
           await session.send({ type: "hello", description: { Hostname: "vault" } });

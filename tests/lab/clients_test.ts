@@ -11,7 +11,10 @@ import { useDockerode } from "./support/dockerode.ts";
 import { KNOWN_CLIENTS, missingFields } from "./support/known_clients.ts";
 import { until } from "../support/until.ts";
 
-/** Debian's Python, because other installations do not find the libraries in Debian's packages. */
+/**
+ * Use Debian's Python, because other Python installations do not find the libraries that Debian's
+ * packages install.
+ */
 const PYTHON = "/usr/bin/python3";
 const SCRIPT_TIMEOUT_MS = 300_000;
 
@@ -182,8 +185,8 @@ async function knownClients(lab: FleetLab): Promise<void> {
 }
 
 /**
- * Checks what Traefik reads: the networks of the service's virtual IPs, and the task's addresses,
- * which must be those of its container.
+ * Checks the API fields that Traefik reads: the network of each of the service's virtual IPs, and
+ * the task's addresses. The task's addresses must match the addresses of its container.
  */
 async function whereTraefikSends(lab: FleetLab): Promise<void> {
   interface Found {

@@ -10,7 +10,10 @@ const FOLDER = new URL("../comparison/cases/", import.meta.url);
 const FEWEST = 150;
 /** Maximum number of problems that a failure lists per file; the rest are only counted. */
 const MOST_NAMED = 8;
-/** If a reason starts with this prefix, the difference that it explains is intermittent. */
+/**
+ * The case files give a reason for each difference between fleet and Docker Swarm. A reason with
+ * this prefix marks a difference that does not occur on every run.
+ */
 const MAYBE = "maybe: ";
 /** If set, the observed outputs are written into the case files, for you to review and explain. */
 const REWRITE = Deno.env.get("REWRITE_COMPARISON") !== undefined;
@@ -19,9 +22,9 @@ const TIMES = Deno.env.get("COMPARISON_TIMES") !== undefined;
 const ONLY = Deno.env.get("COMPARISON_ONLY");
 
 /**
- * Runs each step of the case files against Docker Swarm on one host and fleet on another. The test
- * fails on a difference that is unlisted or unexplained, and on a listed difference that no longer
- * occurs.
+ * Runs each step of the case files against Docker Swarm on one host and fleet on another. The case
+ * files must list and explain every difference in the output. The test also fails if a listed
+ * difference no longer occurs.
  */
 Deno.test("the stock client and plain requests get the same from fleet as from Docker Swarm", async (t) => {
   const lab = await FleetLab.up("compare", 2);

@@ -312,7 +312,8 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         const deploy = ["stack", "deploy", "-d", "--resolve-image", "never", "-c"];
         await lab.fleet("h1", ...deploy, `${folder}/compose.yaml`, "shop");
         await Deno.remove(folder, { recursive: true });
-        // The cluster also stores the compose file of a stack deployed from the command line.
+        // The cluster stores a stack's compose file even if the stack was deployed from the command
+        // line.
         await open(page, "#/stack/shop");
         await page.waitForSelector("tr:has-text('shop_db'):has-text('1 of 1')");
         await page.waitForSelector("tr:has-text('1 (now)'):has-text('root (uid 0)')");
@@ -347,7 +348,8 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
 
       await t.step("the keyboard alone is enough for everything", async () => {
         await open(page, "#/");
-        // Reload the page, because Tab would otherwise continue from the last focused element.
+        // Reload the page to reset the focus. Otherwise the Tab key would continue from the last
+        // focused element.
         await page.reload();
         await page.waitForSelector("[data-link=live]");
         const focused = () =>

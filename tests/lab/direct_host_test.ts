@@ -1,5 +1,6 @@
 /**
- * Tests the fast path that lets packets between containers bypass the bridge. The engine is fake.
+ * Tests the fast path that lets packets between containers bypass the bridge. The tests use a fake
+ * container engine.
  */
 import assert from "node:assert/strict";
 import { inNetworkNamespace } from "./support/in_namespace.ts";

@@ -1,6 +1,6 @@
 /**
- * fleet uses the engine's docker-proxy for SCTP ports over IPv6. These tests use TCP and UDP, which
- * every kernel supports.
+ * Tests how fleet runs the engine's docker-proxy. In production, the proxy relays SCTP ports over
+ * IPv6. These tests use TCP and UDP instead, because not every kernel supports SCTP.
  */
 import assert from "node:assert/strict";
 import { close, writeAll } from "../../src/base/duplex.ts";

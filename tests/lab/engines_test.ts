@@ -191,7 +191,8 @@ async function attachable(lab: FleetLab, host: LabHost): Promise<void> {
   const first = await addressOf("back");
   await reached(lab, [first, await addressOf("front")]);
   await docker("kill", own);
-  // Another container takes the released address, so that the first container gets a new one.
+  // A second container takes the released address, so that the killed container must get a
+  // different address when it restarts.
   const other = lab.lab.hosts.find(({ name }) => name !== host.name)!.name;
   const thief = `thief-${host.name}`;
   const run = ["run", "-d", "--name", thief, "--network", "back", "--ip", first, NETWORK_IMAGE];

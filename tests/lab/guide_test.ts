@@ -17,9 +17,12 @@ const AGENT_ARGS = ["--ui-addr", "127.0.0.1:2380", "--metrics-addr", "127.0.0.1:
 const COMPOSE = `services:
   db: { image: "busybox:latest", command: sleep 100000, stop_grace_period: 1s }
 `;
-/** Shell variables that a block passes on to later blocks of its page. */
+/** Shell variables that a code block in the guide passes on to later blocks on the same page. */
 const KEPT = ["token", "manager"];
-/** Variables that select an agent. They are passed on only by blocks that run locally (`here`). */
+/**
+ * Shell variables that select an agent. A code block passes them on to later blocks only if it runs
+ * on the local machine (its host is `here`).
+ */
 const KEPT_HERE = ["DOCKER_HOST", "FLEET_HOST"];
 
 /** Replaces the guide's example values with this lab's actual values. */
@@ -29,8 +32,8 @@ function asHere(script: string, lab: FleetLab): string {
 }
 
 /**
- * Runs a block on each of its hosts, with the variables that earlier blocks have passed on. Returns
- * the output.
+ * Runs a code block from the guide on each of the block's hosts, and returns the output. The block
+ * sees the shell variables that earlier blocks have passed on.
  */
 async function runBlock(lab: FleetLab, block: Block, folder: string): Promise<string> {
   let said = "";

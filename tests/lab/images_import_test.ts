@@ -8,7 +8,10 @@ import { withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../support/until.ts";
 import { ownClient } from "./support/own_client.ts";
 
-/** Covers the special cases of tar archives, and a layer that needs several gzip members. */
+/**
+ * Builds an image whose layers exercise the special cases of the tar format. One layer is large
+ * enough to be compressed as several gzip members.
+ */
 const DOCKERFILE = `FROM busybox:latest
 RUN mkdir -p /d/gone /d/emptied && cd /d && echo old >gone/a && echo old >emptied/a \\
  && head -c 9000000 /dev/urandom >noise && seq 500000 >größe && ln größe hard && ln -s noise soft \\
@@ -19,7 +22,8 @@ const LISTING =
   "cd /d && find . -type f | sort | xargs md5sum && find . | sort | xargs stat -c '%n %a %u %F'";
 
 Deno.test("images of the classic store are imported without a push by the engine", async (t) => {
-  // The second host pulls into containerd's store. Engine 20.10 ignores the setting.
+  // Enable the containerd image store. Only the second host uses it, because the first host runs
+  // Engine 20.10, which ignores the setting.
   const mixed = Deno.env.get("FLEET_LAB_ENGINE") ? {} : {
     engines: [engineFolder("bookworm"), engineFolder("sid")],
     engineSettings: { features: { "containerd-snapshotter": true } },
@@ -39,7 +43,7 @@ Deno.test("images of the classic store are imported without a push by the engine
       assert.equal(code, 0, stderr);
       return stderr;
     };
-    /** The engine records a digest for each image that it has pushed itself. */
+    /** True if the engine itself has pushed the image, in which case it has recorded a digest. */
     const engineHasPushed = async (image: string) =>
       (await docker("h1", "inspect", "-f", "{{.RepoDigests}}", image)).includes("@");
     const storedDigest = async (name: string) =>

@@ -39,8 +39,8 @@ fleet lab net --loss 1`);
     });
     const lab = Lab.open(NAME);
     const env = lab.host("h1").env();
-    // Each host has its own executable, so that an upgrade in the lab does not replace this
-    // machine's.
+    // Each lab host has its own copy of the fleet executable, so that an upgrade in the lab does
+    // not replace the executable installed on this machine.
     for (const host of lab.hosts) {
       const own = `FLEET_EXECUTABLE=${host.layout.folder}/bin/fleet`;
       const all = await Deno.readTextFile(`/proc/${host.pid("agent")}/environ`);

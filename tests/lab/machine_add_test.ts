@@ -62,13 +62,13 @@ Deno.test("machine add, ls, env, ssh, exec and rm over OpenSSH", async (t) => {
           env: {
             ...lab.host("h1").env(),
             PATH: `${folder}/bin:${Deno.env.get("PATH")}`,
-            // Ignore a release server in the tester's environment, so that the machine gets this
-            // build.
+            // Clear any release server that is set in the developer's environment, so that the new
+            // machine receives the build under test.
             FLEET_RELEASES: "",
           },
           timeoutMs: 300_000,
         });
-      /** Runs a command line from the guide. */
+      /** Runs a `fleet …` command line, given as one string exactly as the user guide shows it. */
       const typed = async (line: string) => {
         const { code, stdout, stderr } = await fleet(...line.split(" ").slice(1));
         assert.equal(code, 0, `${line}: ${stdout}${stderr}`);

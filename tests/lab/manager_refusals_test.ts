@@ -52,8 +52,9 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
       await third.startAgent();
     };
     /**
-     * Starts h3 on data that `spoil` has changed. h3 must refuse to work, with a reason that
-     * matches `words`. Afterwards, h3's original data is restored.
+     * Calls `spoil` to tamper with h3's data directory, and then starts h3. Expects h3 to refuse to
+     * work, with a reason that matches the pattern `words`. Afterwards, restores h3's original
+     * data.
      */
     const spoiled = async (spoil: () => void | Promise<void>, words: RegExp) => {
       // Use SIGKILL, because SQLite would remove its write-ahead log on a clean shutdown.
@@ -159,8 +160,9 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
     await t.step(
       "an old disk image that lacks acknowledged writes, after a restart of all managers",
       async () => {
-        // Copy the data while the agent is running, as a VM snapshot would. The process is not
-        // restarted afterwards, so only the missing writes show that the copy is old.
+        // Copy the data while the agent is running, as a VM snapshot would. The agent is not
+        // restarted before the copy is restored, so the missing writes are the only sign that the
+        // copy is old.
         third.signal("agent", "SIGSTOP");
         await copy(dataDir, image);
         third.signal("agent", "SIGCONT");

@@ -109,8 +109,8 @@ Deno.test("several managers: no acknowledged change is lost", async (t) => {
 
     await t.step("a change that would lose the quorum is refused with the reason", async () => {
       await lab.host("h3").stop("agent", "SIGKILL");
-      // Check on both live managers: only the leader tracks reachability, so a follower has to get
-      // it from the leader.
+      // Check on both live managers. Only the leader tracks which managers are reachable, so this
+      // also tests that the follower gets that information from the leader.
       for (const host of ["h1", "h2"]) {
         await until(
           `${host} misses one manager`,

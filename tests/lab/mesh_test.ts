@@ -210,8 +210,9 @@ networks:
         seen.delete("");
         return seen.size === 2;
       });
-      // The kernel pins each client source port to one task. Find a source port for each task, then
-      // check that the removed task's traffic fails over to the remaining task.
+      // The kernel sends all datagrams from one client source port to the same task. Find a source
+      // port for each of the two tasks. Then remove one task, and check that its traffic fails over
+      // to the other task.
       const ports = new Map<string, number>();
       for (let port = 5001; port < 5020 && ports.size < 2; port++) {
         const task = await ask("h2", port);
@@ -299,7 +300,7 @@ networks:
         ...["--stop-grace-period", "0s", "--no-resolve-image", NETWORK_IMAGE, "perl", "-e", ECHO],
       );
       const tasksAt = async (address: string) => {
-        // Connect the socket, so that it only receives answers from the requested address.
+        // Connect the socket, so that it only accepts replies from the address that it sent to.
         const ask =
           `alarm 2; socket(S,10,2,17); connect(S,pack("S n N a16 N",10,53,0,Socket::inet_pton(10,"${address}"),0)); send(S,"x",0); recv(S,$b,99,0); print "$b\n"`;
         const { stdout } = await lab.host("h1").exec([
@@ -313,15 +314,16 @@ networks:
           async () => await tasksAt(address) === 2,
         );
       }
-      // Send a datagram whose forged source is the published port itself. If it got through, two
-      // tasks could reply to each other in an endless loop.
+      // Send a datagram whose source is forged to be the published port itself. If a task received
+      // it, the reply would go back to that port, and two tasks could answer each other endlessly.
       const forged =
         `socket(S,10,3,17); setsockopt(S,41,7,pack("i",6)); bind(S,pack("S n N a16 N",10,0,0,Socket::inet_pton(10,"::1"),0)); send(S,pack("n4",53,53,9,0)."x",0,pack("S n N a16 N",10,0,0,Socket::inet_pton(10,"::1"),0)) or die $!`;
       const received = async () =>
         Number(await on(lab, "h1", "awk '/^Udp6InDatagrams/ { print $2 }' /proc/net/snmp6"));
       const before = await received();
       await on(lab, "h1", `perl -MSocket -e '${forged}'`);
-      // Two tasks that answer each other would send thousands of datagrams during these requests.
+      // If the forged datagram had started a loop, the tasks would exchange thousands of datagrams
+      // while the following requests run.
       assert.equal(await tasksAt("::1"), 2);
       const heard = await received() - before;
       assert(heard > 0 && heard < 50, `${heard} datagrams`);

@@ -43,8 +43,8 @@ async function hasShortCut(lab: FleetLab, host: string): Promise<boolean> {
 }
 
 /**
- * Bytes of traffic between this host's containers and other hosts that took the fast path around
- * the bridge.
+ * Returns how many bytes have taken the fast path. On this path, traffic between this host's
+ * containers and other hosts bypasses the bridge.
  */
 async function shortCutBytes(lab: FleetLab, host: string): Promise<number> {
   const { stdout } = await lab.host(host).exec(["nft", "list", "table", "netdev", "fleet"]);
@@ -369,8 +369,9 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
 
     let wrong: string[] = [];
     /**
-     * Waits until the networks have the expected state. Ignores the network `other`, because `web`
-     * is an alias of another service there and the comparison cannot handle aliases.
+     * Waits until the networks have the expected state. Ignores the network named "other": on that
+     * network, the name `web` is an alias of a different service, and the comparison cannot handle
+     * aliases.
      */
     const asItShouldBe = () =>
       until(
@@ -430,8 +431,9 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
       (await inside(lab, "client", "h1", `ping -c1 -W1 ${address} >/dev/null`)).code === 0;
 
     await t.step("a task with a new veth pair is reached without an audit", async () => {
-      // fleet audits the kernel's state every 10 s, and has just done so. A repair within 6 s
-      // therefore proves that the agent noticed the new veth pair without an audit.
+      // fleet compares the kernel's state with the desired state every 10 s, and the last such
+      // audit has just run. A repair within 6 s therefore proves that the agent noticed the new
+      // veth pair without waiting for the next audit.
       const from = performance.now();
       const address = await replug("h2");
       await until("the container answers", () => ping(address), 60_000, 50);

@@ -104,8 +104,8 @@ Deno.test("problems of a node with overlay networks are reported or avoided", as
         const early = await subnetOf("early");
         await create("early", "--network", "early", ...h2);
         await lab.converged("early", 1);
-        // Add a name server in the next free subnet, and one in a subnet that a network uses
-        // already.
+        // Add two name servers to h2's resolv.conf. The first is in the subnet that the next
+        // network would get. The second is in the subnet that the network "early" already uses.
         const third = Number(early.split(".")[2]);
         const servers = [`10.0.${third + 1}.9`, `10.0.${third}.9`];
         const lines = servers.map((address) => `nameserver ${address}\\n`).join("");

@@ -120,8 +120,8 @@ Deno.test("exec, attach and cp reach containers of other nodes", async (t) => {
             }
           })();
           try {
-            // The client misses any output from before it attached, so keep writing until it
-            // receives a line.
+            // The client misses any output that is written before it has attached, so keep writing
+            // until the client receives a line.
             await until(`${from} hears it`, async () => {
               await exec([id, "sh", "-c", `echo heard by ${from} > /proc/1/fd/1`]);
               return shown.includes(`heard by ${from}\n`);

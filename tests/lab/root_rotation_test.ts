@@ -122,8 +122,8 @@ async function rotations(t: Deno.TestContext, lab: FleetLab, folder: string): Pr
   await t.step(
     "a rotation survives a change of leader, and can be replaced",
     async () => {
-      // The rotation cannot finish while h3 is frozen. Use a long heartbeat period, so that h3's
-      // tasks are not rescheduled meanwhile.
+      // The rotation cannot finish while h3's agent is suspended with SIGSTOP. Use a long heartbeat
+      // period, so that h3's tasks are not rescheduled meanwhile.
       await lab.fleet("h1", "update", "--dispatcher-heartbeat", "1m");
       lab.host("h3").signal("agent", "SIGSTOP");
       try {

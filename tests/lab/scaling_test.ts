@@ -45,7 +45,7 @@ const serviceOf = (lab: FleetLab, name: string) =>
 
 const replicas = ({ Spec }: ApiService) => Spec.Mode?.Replicated?.Replicas;
 
-/** Sends requests until `during` has ended. Returns all answers other than "ok". */
+/** Sends requests for as long as the callback `during` runs. Returns all answers except "ok". */
 async function askMeanwhile(
   lab: FleetLab,
   url: string,

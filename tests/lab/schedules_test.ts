@@ -5,7 +5,7 @@ import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { until } from "../support/until.ts";
 
-/** Runs a command from the guide on the first host. */
+/** Runs a shell command line on the first host, as a user who follows the docs would type it. */
 async function type(lab: FleetLab, folder: string, line: string): Promise<string> {
   const { code, stdout, stderr } = await lab.host("h1").exec(
     ["sh", "-c", `cd ${folder} && ${line}`],

@@ -1,6 +1,6 @@
 /**
- * Checks that Docker's client still sends the recorded requests for each compose file. The unit
- * tests rely on these recordings. REWRITE=1 regenerates them.
+ * Checks that the requests which Docker's client sends for each compose file still match the
+ * recordings that the unit tests use. Run with REWRITE=1 to regenerate the recordings.
  */
 import assert from "node:assert/strict";
 import { parse } from "yaml";
@@ -42,7 +42,7 @@ Deno.test("the stock client reads what stack config prints", async () => {
   );
   assert.equal(code, 0, stderr);
   const ours = parse(stdout) as { services: Record<string, Record<string, unknown>> };
-  // The client's schema does not contain this key.
+  // Remove `oom_score_adj`, because the compose schema of Docker's client does not include it.
   delete ours.services["web"]!["oom_score_adj"];
   const file = await Deno.makeTempFile({ suffix: ".yaml" });
   try {

@@ -322,8 +322,9 @@ secrets: {pw: {file: pw.txt}}
           const { code, stderr } = await deploy("--detach", "shop");
           assert.equal(code, 0, stderr);
         }
-        // Docker's client lists all objects, removes the services, and then removes each listed
-        // object. It must not fail if fleet has already deleted an unused old version.
+        // Docker's client first lists the stack's objects, then removes the services, and then
+        // removes each listed object. The command must succeed even if fleet has meanwhile deleted
+        // an unused old version of one of those objects.
         const said = await lab.docker("h1", "stack", "rm", "shop");
         assert.match(said, /^Removing config shop_site\.v1$/m);
         assert.equal(await lab.fleet("h1", "config", "ls", "--quiet"), "");

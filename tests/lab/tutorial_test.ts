@@ -15,7 +15,8 @@ Deno.test("an application reaches its PostgreSQL over an overlay network", async
     let said = "";
     const visit = async (host: string) => {
       const { stdout, stderr } = await lab.host("h1").exec([
-        // Repeating a failed request is safe, because a failed request is not counted as a visit.
+        // It is safe for curl to retry, because the application does not count a failed request as
+        // a visit.
         ...[
           "curl",
           "-sS",

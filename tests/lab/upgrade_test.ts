@@ -131,8 +131,9 @@ Deno.test("an upgrade continues after a kill, and rolls back a build that does n
       await t.step(
         "another command continues the upgrade, and containers keep running",
         async () => {
-          // The killed command may already have started the next node's upgrade, in which case a
-          // rerun is refused. Keep retrying, as the error message advises.
+          // The upgrade command that was killed earlier may already have started upgrading the next
+          // node. In that case, a new upgrade command is refused. Keep retrying, as the error
+          // message advises.
           let said = "";
           await until("the upgrade is complete", async () => {
             const { code, stdout } = await lab.try("h2", ...all, "--yes");

@@ -236,7 +236,7 @@ Deno.test("a deployer's services get no secrets, networks and volumes of other s
     [403, 403, 201, 201],
   );
   // An administrator gives a service a secret that deployers may not use. A deployer can still
-  // update the service, and it keeps the secret.
+  // update the service, and the service keeps the secret.
   await root("POST", "/services/create", { ...using(ids.free), Name: "given" });
   const env = (spec: ServiceSpec) => withContainer(spec, { Env: ["B=1"] });
   assert.equal((await update("deployer", "given", env)).status, 200);
@@ -410,8 +410,8 @@ Deno.test("a deployer cannot take a part of another stack's domain", async () =>
   for (const free of ["shop.example.com", "shop.example.com/a", "x.login.b.example.com"]) {
     assert.equal(await create(free), 201, free);
   }
-  // An administrator assigns a domain of another stack to a service. A deployer can still update
-  // the service, which keeps the domain.
+  // An administrator gives a service a domain that belongs to another stack. A deployer can still
+  // update the service, and the service keeps the domain.
   await root("POST", "/services/create", at("shop_x", "shop", "bank.example.com/shop"));
   const env = (spec: ServiceSpec) => withContainer(spec, { Env: ["B=1"] });
   assert.equal((await update("deployer", "shop_x", env)).status, 200);
@@ -529,8 +529,8 @@ Deno.test("a plan does not reveal whether a guess of another stack's secret is r
 });
 
 /**
- * Returns the deployer with a fresh id. fleet records only a limited number of refused requests per
- * id, and other tests have already used up part of that limit for the real id.
+ * Returns the deployer's account with a fresh id. fleet limits how many refused requests it records
+ * per account id, and other tests have already used up part of the real id's allowance.
  */
 const uncounted = (store: MemoryStore) => ({
   ...personOf(store.byName("user", "deployer")!),

@@ -122,8 +122,8 @@ const mutation = fc.oneof(
 type Mutation = typeof mutation extends fc.Arbitrary<infer T> ? T : never;
 
 /**
- * Replaces a part of `value` with `other`, or removes the part. `picks` is the path to that part:
- * each number except the last selects a child, one level at a time.
+ * Replaces a nested part of `value` with `other`, or removes that part. `picks` is the path to the
+ * part. Its last number is ignored, and each of the others selects a child one level deeper.
  */
 function mutate(value: unknown, picks: readonly number[], other: unknown): unknown {
   const [pick = 0, ...rest] = picks;
@@ -147,8 +147,8 @@ interface Sent {
 }
 
 /**
- * Builds a request to an endpoint. `wrong` is the mistake in the request, if any, and `version` the
- * current version of the object that the request changes.
+ * Builds a request to an endpoint. If `wrong` is given, it describes a mistake to put into the
+ * request. `version` is the current version of the object that the request changes.
  */
 function requestOf(endpoint: string, version: number, wrong: Mutation | undefined): Sent {
   const path = endpoint.split(" ")[1]!;

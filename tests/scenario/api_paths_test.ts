@@ -56,7 +56,7 @@ Deno.test("invalid path parameters are refused with a sentence in every route, a
   // fleet passes paths to the engine without decoding them, so control characters stay escaped.
   // deno-lint-ignore no-control-regex
   for (const target of asked) assert.doesNotMatch(target, /[\x00-\x20\x7f]/);
-  // No path may contain an escaped slash or dots: the engine would treat
-  // `/networks/..%2Fcontainers%2Fjson` as `/containers/json`.
+  // No path that reaches the engine may contain `..` or a similar segment, even in escaped form.
+  // The engine would treat `/networks/..%2Fcontainers%2Fjson` as `/containers/json`.
   assert.deepEqual(asked.filter((target) => !isPlainPath(target.split("?", 1)[0]!)), []);
 });

@@ -159,8 +159,8 @@ Deno.test("a login has the rights and the password that the account has at its e
   const { one, two, root, passwords } = await world();
   await root("POST", "/fleet/users/ann/update", { Role: "administrator" });
   const check = passwords.check.bind(passwords);
-  // Changes the account in the middle of the password check. A real check is slow enough for an
-  // administrator's change to race with it.
+  // Arranges for the account to change in the middle of the password check. This can happen in
+  // production, because a real password check is slow.
   const during = (path: string, body: unknown) => {
     passwords.check = async (...args) => {
       const isRight = await check(...args);
@@ -344,8 +344,8 @@ Deno.test("a long answer ends when its certificate loses its rights", async () =
   await root("POST", "/fleet/users/ann/update", { Disabled: true });
   await clock.advance(5_000);
   assert.equal(closed, 1);
-  // The certificate CN=ops has all rights as long as no account `ops` exists. Creating that account
-  // reduces the certificate to a viewer's rights, which aborts the request in progress.
+  // A client certificate with CN=ops has all rights as long as there is no account named `ops`.
+  // Creating that account limits the client to a viewer's rights, which aborts its open request.
   await root("POST", "/fleet/users", { Name: "ops" });
   await clock.advance(5_000);
   assert.equal(closed, 2);

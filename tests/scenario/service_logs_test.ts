@@ -94,8 +94,8 @@ class Log {
 }
 
 /**
- * Creates a cluster with a service `s`. In the result, `task` adds a task to the service and
- * returns the task's log.
+ * Creates a cluster with a service named `s`. The returned `task` function adds a task to that
+ * service and returns the task's log.
  */
 async function cluster(options: { tty: boolean }) {
   const logs = new Map<string, Log>();
@@ -457,8 +457,8 @@ Deno.test("a slow reader makes the tasks' logs wait", async () => {
     for (const ID of ["t1", "t2", "t3"]) {
       task(ID, "running");
       logs.get(ID)!.read = async function* (query, signal) {
-        // Produce far more lines than the test reads, but only for requests with the `follow` value
-        // under test.
+        // If the request's `follow` parameter has the value under test, produce far more lines than
+        // the test reads. Otherwise produce no lines.
         for (let n = 0; query.get("follow") !== `${follow}` ? n < 0 : n < 100_000; n++) {
           if (signal.aborted) return;
           const message = encoder.encode(`${stamp(n % 60)} ${"x".repeat(LINE - 40)}\n`);

@@ -51,7 +51,8 @@ Deno.test("a deployer cannot take over schedules or domains of other stacks by a
   const Ports = [{ TargetPort: 80, PublishedPort: 80 }];
   const stopped = { Mode: { Replicated: { Replicas: 0 } } };
   const cron = { Image: "docker.io/ann/swarm-cronjob:1" };
-  // swarm-cronjob is refused even with zero replicas, because the deployer could scale it up later.
+  // A deployer cannot create a swarm-cronjob service even with zero replicas, because the deployer
+  // could scale the service up later.
   assert.match(await create("shop_cron", stopped, cron), /schedules of all stacks: only admin/);
   const taken = /takes the domains of blog_web.* away: publish other ports, or ask an admin/;
   assert.match(await create("shop_proxy", {}, { Image: "traefik:v3" }), taken);
@@ -60,8 +61,8 @@ Deno.test("a deployer cannot take over schedules or domains of other stacks by a
   const at8080 = { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 8080 }] } };
   assert.equal(await create("shop_web", at8080), "");
   assert.equal((await update("deployer", "shop_web", (s) => withContainer(s, cron))).status, 403);
-  // A deployer may change other settings of a service with this image, if an administrator has
-  // created the service.
+  // If an administrator has created a service with the swarm-cronjob image, a deployer may still
+  // change the service's other settings.
   await root("POST", "/services/create", specOf("shop_jobs", "shop", cron));
   const env = (spec: ServiceSpec) => withContainer(spec, { Env: ["B=1"] });
   assert.equal((await update("deployer", "shop_jobs", env)).status, 200);

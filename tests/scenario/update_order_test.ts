@@ -1,6 +1,6 @@
 /**
- * Tests updates that override the update order, for example with start-first. The managers use this
- * order until the update ends, even if the client disconnects.
+ * Tests service updates that override the service's update order, for example with start-first. The
+ * managers keep using the override until the update ends, even if the client disconnects.
  */
 import assert from "node:assert/strict";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";

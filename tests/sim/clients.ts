@@ -7,8 +7,9 @@ import type { Options } from "./options.ts";
 import type { VirtualTime } from "./virtual_time.ts";
 
 /**
- * Maximum number of writes per key, excluding reads and failed writes. It is high enough to cause
- * conflicts between clients, and low enough to check every possible ordering.
+ * Maximum number of operations per key, not counting reads and failed writes. The limit is high
+ * enough to cause conflicts between clients, and low enough that every possible ordering of the
+ * operations can be checked.
  */
 const OPERATIONS_PER_KEY = 24;
 /** Number of keys that clients use at the same time. */
@@ -20,8 +21,8 @@ interface Key {
   readonly name: string;
   left: number;
   /**
-   * Values that clients have written. A compare-and-set picks its expected value from the last two,
-   * so that it has a chance to succeed.
+   * The values that clients have written to this key. A compare-and-set expects one of the two
+   * newest values, which gives it a chance to succeed.
    */
   readonly values: string[];
 }

@@ -12,7 +12,8 @@ export interface WriteRecord {
   readonly entries?: readonly Entry[];
   readonly hardState?: HardState;
   /**
-   * A snapshot that this member took itself. Afterwards, the log up to `compactTo` can be removed.
+   * A snapshot that this member took itself. Once the snapshot is stored, the log entries up to
+   * `compactTo` can be removed.
    */
   readonly made?: { readonly index: number; readonly conf: ConfState; readonly data: Uint8Array };
   readonly compactTo?: number;

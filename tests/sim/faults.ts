@@ -64,7 +64,7 @@ export class Nemesis {
     return logBetween(this.#world.random, 100, 10_000);
   }
 
-  /** Picks a random member, with a bias towards the leader, where most problems begin. */
+  /** Picks a random member. The choice favours the leader, because most problems begin there. */
   #victim(): SimMember {
     const { random } = this.#world;
     const leader = this.#world.leader();

@@ -19,12 +19,15 @@ export interface HistoryEvent {
 
 export type Verdict =
   | { readonly kind: "linearizable" }
-  /** The history of a key that has no valid linearization. */
+  /** The operations on `key`, listed in `events`, have no valid linearization. */
   | { readonly kind: "violation"; readonly key: string; readonly events: readonly HistoryEvent[] }
-  /** Keys with too many possible orders to try them all. */
+  /** For these keys, the search gave up because there were too many operation orders to try. */
   | { readonly kind: "undecided"; readonly keys: readonly string[] };
 
-/** Maximum search steps per key. A key with few unknown outcomes needs a few hundred. */
+/**
+ * Maximum number of search steps per key. A key needs only a few hundred steps if few of its
+ * operations have an unknown outcome.
+ */
 const MAX_STEPS = 300_000;
 
 /**

@@ -334,7 +334,8 @@ export class SimMember implements Endpoint {
     this.#world.observer.snapshot(this, meta.index, data);
     for (const [index, { done }] of this.#proposals) {
       if (index > meta.index) continue;
-      // The snapshot does not show whether the entry at this index was this proposal.
+      // A snapshot does not reveal which entry was committed at this index, so the proposal's
+      // outcome is unknown.
       done({ kind: "unknown" });
       this.#proposals.delete(index);
     }

@@ -14,8 +14,8 @@ import type { Options } from "./options.ts";
 import type { VirtualTime } from "./virtual_time.ts";
 
 /**
- * Delay in ms before a sender is told whether its snapshot was delivered. Also used for the
- * occasional notice that another message was lost.
+ * Delay in ms before a sender is told whether its snapshot was delivered. When any other message is
+ * lost, the sender is sometimes notified, after the same delay.
  */
 const NOTICE_MS = 50;
 

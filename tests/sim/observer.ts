@@ -24,8 +24,8 @@ interface ObservedMember {
 interface Committed {
   readonly entry: Entry;
   /**
-   * The term of the first member that applied the entry. The entry was committed in this term or
-   * earlier.
+   * When a member is the first to apply the entry, its current term is recorded here. The entry was
+   * committed in this term or earlier.
    */
   readonly term: number;
 }
@@ -94,8 +94,8 @@ export class Observer {
   }
 
   /**
-   * Log matching (Raft paper, 5.3): entries with equal index and term have equal data, and the
-   * entries before them have equal terms.
+   * Checks log matching (Raft paper, 5.3). If two members' entries have the same index and term,
+   * they must have the same data, and their preceding entries must have the same term.
    */
   persisted(member: ObservedMember, entries: readonly Entry[]): void {
     const storage = member.storage!;
@@ -184,7 +184,10 @@ export class Observer {
     this.#votes.set(key, m.to);
   }
 
-  /** Whether a remaining voter has applied a removal of `id` at a log index above `since`. */
+  /**
+   * True if some other voter has applied an entry that removes member `id`, at a log index above
+   * `since`.
+   */
   removed(id: RaftId, since: number): boolean {
     return (this.#removed.get(id) ?? 0) > since;
   }

@@ -53,7 +53,7 @@ export interface Options {
   readonly maxCommittedBytes: number;
   /** Number of entries applied between two snapshots. */
   readonly snapshotEvery: number;
-  /** Number of entries before the snapshot index that compaction retains. */
+  /** How many log entries before the snapshot index are kept when the log is compacted. */
   readonly keepEntries: number;
   /** Mean milliseconds between two operations of one client. */
   readonly thinkMs: number;

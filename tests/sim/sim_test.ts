@@ -8,7 +8,7 @@ import { drawOptions, FAULTS } from "./options.ts";
 import { runSeeds } from "./run.ts";
 import { simulate } from "./simulation.ts";
 
-/** The number of seeds within which each broken core must be detected. */
+/** The simulator must detect each deliberately broken Raft core within this many seeds. */
 const MUTATION_SEEDS = 600;
 /**
  * Number of seeds for the quick test in `deno task ok`. `deno task test` runs 500 seeds through

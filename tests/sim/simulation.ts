@@ -15,11 +15,14 @@ import type { Fault, Options } from "./options.ts";
 import { TICK_MS } from "./options.ts";
 import { VirtualTime } from "./virtual_time.ts";
 
-/** Time limit for all members to catch up after healing, in virtual milliseconds. */
+/** Time limit for all members to catch up after the faults end, in virtual milliseconds. */
 const HEAL_BOUND_MS = 60_000;
-/** Virtual milliseconds for clients to learn the outcome of their last operations. */
+/** How long clients get to learn the outcome of their last operations, in virtual milliseconds. */
 const DRAIN_MS = 3_000;
-/** Interval between checks that may stop a removed member's process, in virtual milliseconds. */
+/**
+ * How often the simulation considers stopping the process of a removed member, in virtual
+ * milliseconds.
+ */
 const RETIRE_MS = 2_000;
 /** How often an image of every disk is saved, in virtual milliseconds. */
 const IMAGE_MS = 500;
@@ -43,9 +46,14 @@ export interface Result {
   readonly messages: number;
   readonly lost: number;
   readonly faults: ReadonlyMap<Fault, number>;
-  /** Number of keys left unchecked because their operations have too many possible orders. */
+  /**
+   * Number of keys whose history was not checked for linearizability, because their operations have
+   * too many possible orders.
+   */
   readonly undecided: number;
-  /** Virtual milliseconds from healing until all members had all entries. */
+  /**
+   * How long all members took to get all entries after the faults ended, in virtual milliseconds.
+   */
   readonly healMs: number;
   /** Number of members that noticed that they had lost acknowledged data. */
   readonly regressed: number;
@@ -207,7 +215,7 @@ class Simulation {
       if (!member || this.#healing) return;
       const removed = this.#observer.removed(id, member.joinedIndex);
       // A removed member may not know of its removal, and must do no harm while it still runs. To
-      // test this, keep it running for a random number of checks.
+      // test this, stop the member with a probability of only 30%, and otherwise try again later.
       if (removed && chance(this.#random, 0.3)) {
         member.crash(true);
         this.#members.delete(id);
@@ -244,8 +252,8 @@ class Simulation {
     if (this.#restored.size > 0 || old.length === 0 || !leader) return;
     const image = pick(this.#random, old);
     const disk = image.disks.get(member.id)!;
-    // `known` is the newest image that is at least `MIN_IMAGE_AGE_MS` old. That is long enough for
-    // its commit index to have reached all members.
+    // `known` is the newest disk image that is at least `MIN_IMAGE_AGE_MS` old. By now, all members
+    // have had time to learn the commit index that was recorded with that image.
     const known = old.at(-1)!;
     const lost =
       disk.lastIndex() < Math.min(known.committed, known.disks.get(member.id)!.lastIndex());
@@ -297,8 +305,8 @@ class Simulation {
   }
 
   /**
-   * The members in the leader's configuration, except those that noticed a loss of acknowledged
-   * data. Without a leader, all members.
+   * Returns the members in the leader's configuration, except those that noticed a loss of
+   * acknowledged data. Returns all members if there is no leader.
    */
   #current(): SimMember[] {
     const leader = this.#leader();

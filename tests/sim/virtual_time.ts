@@ -39,8 +39,8 @@ export class VirtualTime implements Clock {
   }
 
   /**
-   * Runs the events that are due by the time `until`. Stops early when `stop`, which is called
-   * after each event, returns true.
+   * Runs all events that are due at or before the time given by `until`. Calls the `stop` callback
+   * after each event, and returns early if the callback returns true.
    */
   runUntil(until: number, stop: () => boolean = () => false): void {
     for (let event = this.#heap[0]; event && event.at <= until; event = this.#heap[0]) {

@@ -3,7 +3,7 @@ import type { Operation, Output } from "../sim/machine.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 
 const KEYS = 3;
-/** At most one in this many operations of a client is a deletion. */
+/** Each client deletes at most once in this many operations. */
 const DELETE_EVERY = 10;
 /**
  * Request timeout. After a timeout, the outcome is recorded as unknown: the operation may or may
@@ -87,8 +87,9 @@ export class ApiClients {
     await this.#record(client, { kind: "delete", key }, async () => {
       const answer = await this.#request(host, "DELETE", `/configs/${key}`);
       if (answer.status === 204) return { output: true };
-      // Status 404 does not prove that no config has this name. The API first looks up the config's
-      // id, and another client may replace the config before the API deletes it.
+      // Status 404 does not prove that no config has this name. The API first resolves the name to
+      // an id and then deletes by id, and another client may replace the config between these
+      // steps.
       return answer.status === 404 ? "refused" : "unknown";
     });
   }
@@ -140,9 +141,9 @@ export class ApiClients {
 
   async #get(host: string, key: string): Promise<Config | "none" | undefined> {
     const answer = await this.#request(host, "GET", `/configs/${key}`);
-    // Ignore responses from a manager without a quorum, because they may be stale. Such a response
-    // is marked as stale. If it is a 404, it is recognized by its message, which does not end with
-    // "not found".
+    // Ignore responses from a manager without a quorum, because they may be stale. Normally,
+    // `answer.stale` identifies them. A 404 is judged by its message instead: only a manager with a
+    // quorum ends the message with "not found".
     if (answer.status === 404 && /not found"/.test(answer.text)) return "none";
     if (answer.status !== 200 || answer.stale) return undefined;
     return JSON.parse(answer.text) as Config;

@@ -62,8 +62,9 @@ export async function tryToJoin(
 const FORGED_TERM = 99;
 
 /**
- * Sends messages to `to` as if `from` were the leader: an append with a later term, and a snapshot
- * in which `from` is the only member. Returns the error with which `to` refuses them.
+ * Sends the node `to` two messages that pretend that the node `from` is the leader. One is an
+ * append with a later term, and the other is a snapshot in which `from` is the only member. Returns
+ * the error with which the receiver refuses the messages.
  * @throws when the messages are accepted
  */
 export async function pretendToLead(

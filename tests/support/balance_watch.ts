@@ -33,8 +33,9 @@ export async function sample(
     readonly network: string;
     readonly service: string;
     /**
-     * What to watch: `names` resolves `tasks.SERVICE`; `name` resolves `service` itself, which can
-     * also name a standalone container; `rules` reads the kernel's load-balancing rules.
+     * What to watch. With `"names"`, DNS is queried for `tasks.SERVICE`. With `"name"`, DNS is
+     * queried for `service` itself, which may also be the name of a standalone container. With
+     * `"rules"`, the kernel's load-balancing rules are read.
      */
     readonly what: "names" | "name" | "rules";
     /** A service with a container on the host. DNS queries are sent from this container. */
@@ -46,8 +47,8 @@ export async function sample(
   const inspect = `{{.State.Pid}} {{(index .NetworkSettings.Networks "${network}").Gateway}}`;
   const { stdout } = await lab.host(host).docker(["inspect", asker.id, "--format", inspect]);
   const [container, gateway] = stdout.trim().split(" ");
-  // Enter the host's pid namespace first, because the pid that the engine reports is valid only
-  // there.
+  // Enter the host's pid namespace before the container's network namespace. The container's pid,
+  // as reported by the engine, is valid only in the host's pid namespace.
   const inside = what !== "rules" ? ["nsenter", "-t", container!, "-n"] : [];
   const child = new Deno.Command("nsenter", {
     args: [

@@ -35,9 +35,9 @@ export interface EngineRequest {
 type Serve = Pick<NodeExchanges, "serve">;
 
 /**
- * A leader, another manager and a node with the task `t1`, connected over loopback. Used to test
- * exchanges, which are requests to a task's container on another node. The test supplies the
- * engine's responses.
+ * A test setup with a leader, a second manager, and a node that runs the task `t1`, all connected
+ * over loopback. It is used to test exchanges: requests that a manager sends to a task's container
+ * on another node. Each test supplies the engine's responses.
  */
 export class ExchangeWorld implements AsyncDisposable {
   readonly requests: string[] = [];

@@ -73,8 +73,8 @@ export function linesOf(block: Block): string[] {
 }
 
 /**
- * Whether a test's source contains a line of the guide. Each word in `where` is a wildcard that
- * matches any text without spaces or quotes.
+ * True if a test's source code contains `line`, a command from the guide. `where` lists the
+ * placeholders in that line. Each placeholder matches any text without spaces or quotes.
  */
 export function hasLine(source: string, line: string, where: readonly string[]): boolean {
   const escape = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");

@@ -228,7 +228,7 @@ function shuffled(names: readonly string[], random: SeededRandom): string[] {
 
 /** Waits until every manager has the same configs with the same versions. */
 async function sameEverywhere(lab: FleetLab): Promise<void> {
-  // Wait, because a request that timed out for its client can still take effect.
+  // Poll instead of comparing once: a write can still take effect after its client has timed out.
   await until("all managers have the same", async () => {
     const views = await Promise.all(HOSTS.map(async (host) => {
       const configs = await lab.get<{ ID: string }[]>(host, "/configs");

@@ -22,7 +22,7 @@ const COMMAND_MS = 60_000;
  * Changes services, networks and nodes at random, and causes faults on nodes. Periodically undoes
  * the faults and waits until the networks are in the expected state. That state is computed
  * independently of fleet's code.
- * @returns the number of comparisons
+ * @returns how many times the networks were checked against the expected state
  */
 export async function networkChaos(
   name: string,
@@ -173,7 +173,7 @@ class Chaos {
     if (name === undefined) return undefined;
     this.#networks.delete(name);
     // Retry, because the network stays in use until the tasks of removed services have stopped. If
-    // that never happens, the tasks may be on an unreachable node: undo the faults and try again.
+    // all retries fail, the tasks may be on an unreachable node, so undo the faults and try again.
     const passing = /in use|connect|leader/i;
     const remove = () => this.#tryOften(["network", "rm", name], passing, COMMAND_MS);
     await remove().catch(async () => {

@@ -44,7 +44,7 @@ export class OneMachine {
     open: undefined as Error | undefined,
     /** Thrown when a log is written. */
     write: undefined as Error | undefined,
-    /** Writing the state file with this name throws {@link FULL}. */
+    /** The name of a state file. Any write to that file throws {@link FULL}. */
     file: "",
     /** Thrown when the agent starts. */
     agent: undefined as Error | undefined,
@@ -100,7 +100,8 @@ export class OneMachine {
     const watched = promise.finally(() => over = true);
     watched.catch(() => {});
     for (let i = 0; i < MAX_STEPS && !over; i++) {
-      // Let file operations proceed, because they take real time, not virtual time.
+      // Yield to the real event loop, because file operations complete in real time, not in virtual
+      // time.
       await new Promise((resolve) => setImmediate(resolve));
       await this.clock.advance(10);
     }
@@ -234,7 +235,7 @@ export class OneMachine {
     return { call, close: () => {} } as unknown as RpcCaller;
   }
 
-  /** Answers a call in the role of the other cluster's manager. */
+  /** Answers a call on behalf of the other cluster's simulated manager. */
   #answer(route: string, { csr, addr }: { csr: string; addr: string }): unknown {
     this.calls.push(route);
     switch (route) {

@@ -85,8 +85,9 @@ export class OrchestrationChecker {
     const tasks = [...this.#store.tasksOfService(serviceId)].filter((task) =>
       placeOf(task) === place && !isTerminal(task.Status.State) && !this.#strays.has(task.ID)
     );
-    // Treat the slot as moving until only one task is left. Checking `Relocate` is not enough: the
-    // flag disappears together with the old task, and by then the new task may itself be moving.
+    // Treat the slot as moving until only one task is left. Checking for the `Relocate` flag is not
+    // enough: only the old task has the flag, so the flag disappears with that task. By then, the
+    // new task may itself be moving.
     if (tasks.length < 2) this.#moving.delete(slot);
     else if (tasks.some(({ Relocate }) => Relocate)) this.#moving.add(slot);
     const programs = tasks.filter(hasProgram);
@@ -174,8 +175,9 @@ function placeOf(task: Task): string {
 }
 
 /**
- * Describes how a service's tasks differ from its spec; empty if there is no difference. Tasks on
- * the nodes in `dead` do not count as running, so other nodes must have taken them over.
+ * Describes how a service's tasks differ from its spec; empty if there is no difference. `dead`
+ * holds the ids of dead nodes. Tasks on those nodes are ignored, so the service only matches its
+ * spec once they have been replaced on other nodes.
  */
 export function deviations(
   store: MemoryStore,

@@ -275,7 +275,7 @@ export function clusterWith(services: readonly ServiceSpec[]): TestCluster {
   return cluster;
 }
 
-/** Gives a node more resources than all services of a test can request. */
+/** Gives a node more resources than all of a test's services can request together. */
 export function giveRoom(cluster: TestCluster, name: string): void {
   // Keep the node's named GPUs, because tasks may have claimed them.
   const many = { DiscreteResourceSpec: { Kind: "gpu", Value: 64 } };
@@ -290,8 +290,9 @@ export function giveRoom(cluster: TestCluster, name: string): void {
 }
 
 /**
- * For each number in `picks`, advances the selected task by one agent step, then runs the leader's
- * decision logic once. If the number is a multiple of 7, the clock also advances by 500 ms.
+ * Runs one turn for each number in `picks`. The number selects a task, which advances by one agent
+ * step. Then the leader's control logic runs once. If the number is a multiple of 7, the clock also
+ * advances by 500 ms.
  */
 export async function takeTurns(
   cluster: TestCluster,

@@ -106,8 +106,8 @@ export class RealManagers implements AsyncDisposable {
   }
 
   /**
-   * Starts the manager `id`. Its log begins with the prepared store. With `joined`, the log is
-   * empty, because the manager joins the running cluster.
+   * Starts the manager `id` with a log that holds the store built by {@link prepare}. If `joined`
+   * is given, the manager instead starts with an empty log and joins the running cluster.
    */
   async start(
     id: string,

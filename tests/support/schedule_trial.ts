@@ -79,10 +79,10 @@ export interface TrialResult {
 }
 
 /**
- * Simulates 30 hours around a daylight saving change. Leaders often fail right after deciding on a
- * due run, new leaders' clocks are off by up to 2 s, and sometimes the cluster is down for hours.
- * Throws unless every due time produces either one run or one remark that the run was skipped or
- * missed.
+ * Simulates a scheduled job for 30 hours around a daylight saving change. Leaders often fail right
+ * after deciding whether to start a run. Each new leader's clock is off by up to 2 s, and sometimes
+ * the cluster is down for hours. Throws unless every due time produces exactly one record: either a
+ * run, or a note that the run was skipped or missed.
  */
 export async function scheduleTrial(seed: number): Promise<TrialResult> {
   const random = new SeededRandom(seed);
@@ -153,7 +153,8 @@ export async function scheduleTrial(seed: number): Promise<TrialResult> {
 
 /**
  * Checks one change to a service. `Schedule.After` is a watermark: all due times up to it have been
- * handled. Each due time that the watermark moves past must have produced a run or a remark.
+ * handled. When the watermark moves past a due time, the schedule must record either a run or a
+ * note that the run was skipped or missed.
  */
 function account(
   due: readonly number[],

@@ -30,8 +30,8 @@ const MAX_ROUNDS = 500;
 const MAX_CHANGES = 200;
 
 /**
- * The leader's decision logic with a real store, virtual time and simulated agents. Every change
- * goes through a transaction and the log's encoding.
+ * Runs the leader's control loops with a real store, virtual time and simulated agents. Every
+ * change goes through a transaction, and is encoded as it would be in the raft log.
  */
 export class TestCluster {
   readonly store = new MemoryStore();
@@ -165,7 +165,10 @@ export class TestCluster {
     return [...tasks].sort((a, b) => a.ID < b.ID ? -1 : 1);
   }
 
-  /** Runs every part of the decision logic once; returns false when none changed anything. */
+  /**
+   * Runs the constraint enforcer, orchestrator, scheduler and reaper once each. Returns true if any
+   * of them changed the store.
+   */
   look(): boolean {
     this.#wakeAtMs = Infinity;
     let changed = false;
@@ -195,7 +198,7 @@ export class TestCluster {
     }
   }
 
-  /** Runs the decision logic and the agents until nothing changes any more. No time passes. */
+  /** Runs the control loops and the agents until nothing changes any more. No time passes. */
   async settleWithAgents(outcome: (task: Task) => Work = () => "runs"): Promise<void> {
     for (let round = 0;; round++) {
       assert(round < MAX_ROUNDS, "control loops and agents do not come to rest");
@@ -207,15 +210,16 @@ export class TestCluster {
   }
 
   /**
-   * Milliseconds until a part of the decision logic wants to run again; Infinity when none does.
+   * Returns the milliseconds until the earliest wake-up that a control loop has requested, or
+   * Infinity if no wake-up is pending.
    */
   untilWakeMs(): number {
     return this.#wakeAtMs - this.nowMs;
   }
 
   /**
-   * Advances the time by `ms`. Calls `work` at the beginning, whenever the decision logic wants to
-   * run again, and at the end.
+   * Advances the time by `ms`. Calls `work` at the beginning, at each wake-up that a control loop
+   * requests, and at the end.
    */
   async advance(
     ms: number,

@@ -6,8 +6,8 @@ export const SERVICES = 1_000;
 export const TASKS = 10;
 
 /**
- * A thousand services with ten tasks each. If `without` is given, the task with that number is
- * omitted.
+ * Builds a desired state with 1,000 services of ten tasks each. The optional `without` parameter is
+ * the index of a task to omit.
  */
 export function thousandServices(without?: number): DesiredState {
   const services = new Map<string, ServiceAssignment>();

@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { until as untilTrue } from "../../src/adapters/lab_hosts/process.ts";
 import { messageOf } from "../../src/base/errors.ts";
 
-/** Long enough for a change of leader or the start of a container on a busy machine. */
+/** Default timeout. Long enough for a leader change or a container start on a busy machine. */
 const PATIENCE_MS = 60_000;
 /**
- * The pause after each check lasts twice as long as the check did, up to this limit. Most checks
- * spawn a process, so polling without a pause would starve other tests of CPU.
+ * Maximum pause between checks. Below this limit, each pause is twice as long as the preceding
+ * check took. Most checks spawn a process, so polling without a pause would starve other tests of
+ * CPU.
  */
 const MAX_PAUSE_MS = 400;
 

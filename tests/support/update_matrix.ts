@@ -9,7 +9,7 @@ const REPLICAS = 2;
 const COMPLETIONS = 4;
 const SETTLE_MS = 120_000;
 
-/** Number of events that were played so far. */
+/** Number of times that `playEvent` has injected a fault so far. */
 let rounds = 0;
 
 /** Injects a fault during the updates. Resolves to a function that undoes the fault. */
@@ -96,8 +96,8 @@ export async function playEvent(lab: FleetLab, event: string): Promise<void> {
   await all(SERVICES, (service) => failedAsTold(lab, service, survivor, event));
   await jobsDone(lab, survivor);
   await all(["job-r", "job-g"], (name) => lab.fleet(survivor, "service", "rm", name));
-  // The program must differ each time, because an update that changes nothing produces no update
-  // status.
+  // Use a different command in each round. An update with the same command would change nothing,
+  // and so would produce no update status.
   const program = `sleep ${100_000 + ++rounds}`;
   await all(SERVICES, ({ name }) => update(lab, name, program, survivor));
   await allRunning(lab, survivor);
@@ -138,8 +138,8 @@ async function failedAsTold(
   if (action === "rollback") {
     return await lab.converged(name, global ? 3 : REPLICAS, SETTLE_MS, host);
   }
-  // Killing the leader stops no containers, so tasks that the paused update has not reached must
-  // still be running.
+  // Killing the leader does not stop any containers. So the tasks that were not yet replaced when
+  // the update paused must still be running.
   if (action === "pause" && order === "start-first" && event === "leader killed") {
     const running = (await lab.running(name, host)).length;
     if (running >= 1) return;

@@ -9,7 +9,10 @@ import type { LoadPlace } from "./http_load.ts";
 export interface SocketsResult {
   /** Number of sockets that were open at the end. */
   readonly open: number;
-  /** When each dropped socket was closed, in ms since all sockets were opened. */
+  /**
+   * For each socket that was dropped, the time of the drop. Measured in ms from the moment when the
+   * last socket finished opening.
+   */
   readonly cutAfterMs: readonly number[];
 }
 
@@ -43,8 +46,8 @@ async function run(folder: string, count: number, site: string, root: string, ad
     return socket;
   };
   const all: Deno.TlsConn[] = [];
-  // Open only a few sockets at once. The server behind the site starts a shell for each socket, and
-  // refuses too many at once.
+  // Open the sockets in small groups. The site's server starts a shell for each socket, and refuses
+  // connections if too many arrive at once.
   while (all.length < count) {
     const group = Math.min(OPENED_AT_ONCE, count - all.length);
     all.push(...await Promise.all(Array.from({ length: group }, (_, i) => open(all.length + i))));
@@ -84,7 +87,10 @@ export interface OpenSockets {
   stop(): Promise<SocketsResult>;
 }
 
-/** Opens the sockets from a host; `stop` ends them and returns the result. */
+/**
+ * Opens `count` WebSockets to `site` from a lab host. Call `stop` on the returned object to close
+ * the sockets and get the result.
+ */
 export async function openSockets(
   place: LoadPlace,
   { count, site, root, addresses }: {

@@ -38,8 +38,8 @@ const INGRESS: NetworkAssignment = {
 };
 
 /**
- * The first machine's desired state for a service with a virtual address and four published ports.
- * `phase` returns the state of each task.
+ * Returns the first machine's desired state for a service that has a virtual address and four
+ * published ports. `phase` maps a task's address to the task's state.
  */
 function state(phase: (address: string) => "serving" | "draining" | "gone"): DesiredState {
   const endpoints = TASKS.filter((address) => phase(address) !== "gone").map((

@@ -8,8 +8,8 @@ import { Dialog, Empty, Name, Table, WhenLoaded } from "../parts/basics.tsx";
 const PAGE = "#/images";
 
 /**
- * The images that the cluster stores. `asked` is the open dialog: `prune`, or `remove` for the
- * image `id`.
+ * The page that lists the images stored in the cluster. The `asked` prop says which dialog is open:
+ * `prune` or `remove`. For `remove`, the `id` prop identifies the image.
  */
 export function Images({ asked, id }: { asked: string; id: string }) {
   const [changes, setChanges] = useState(0);

@@ -105,7 +105,7 @@ function LogView(
     );
   }, [lines, text, task]);
   const drawn = found.slice(-room);
-  /** Forces a scroll to the bottom, regardless of the current position. */
+  /** When true, the next render scrolls to the bottom, regardless of the current position. */
   const jump = useRef(true);
   const isAtEnd = () => {
     const { scrollHeight = 0, scrollTop = 0, clientHeight = 0 } = box.current ?? {};
@@ -262,8 +262,9 @@ function secondsOf(localTime: string): string | undefined {
 }
 
 /**
- * The default start of a range that has only an end: one day before that end, or one day ago if the
- * end is in the future. Undefined if the field is empty.
+ * Returns the default start time for a range in which the user has set only the end time. The
+ * default is one day before the end time, or one day ago if the end time is in the future. Returns
+ * undefined if `localTime` is empty.
  */
 function dayBefore(localTime: string): string | undefined {
   const ms = Math.min(Date.now(), Date.parse(localTime)) - DAY_MS;
@@ -314,8 +315,8 @@ function follow(
     const until = secondsOf(to);
     const query = "stdout=1&stderr=1&timestamps=1&details=1&" +
       (until === undefined ? "follow=1&" : `until=${until}&`) +
-      // With an end time, request all lines, because `tail` counts back from now and not from the
-      // end time.
+      // If the range has an end time, request all lines. A numeric `tail` would not work, because
+      // it counts back from now and not from the end time.
       (until !== undefined
         ? "tail=all"
         : since === undefined

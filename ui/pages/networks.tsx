@@ -23,7 +23,10 @@ function usersOf(store: Store, network: NetworkRow): readonly ServiceRow[] {
   );
 }
 
-/** All networks. `asked` is the open dialog: `create`, or `remove` for the network `id`. */
+/**
+ * The page that lists all networks. `asked` selects the dialog to show: `create` for a new network,
+ * or `remove` to remove the network with the given `id`.
+ */
 export function Networks({ asked, id }: { asked: string; id: string }) {
   const store = useStore();
   const networks = store.list("network");

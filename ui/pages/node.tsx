@@ -43,7 +43,7 @@ interface Usage {
 }
 const USAGE_PERIOD_MS = 5_000;
 
-/** A node's page. `asked` names the action whose dialog is open. */
+/** Shows a node's page. The `asked` prop is the name of the action whose dialog is open. */
 export function Node({ id, asked }: { id: string; asked: string }) {
   const store = useStore();
   const node = store.tables.node.get(id);

@@ -11,7 +11,10 @@ export function daysLeft(node: NodeRow): number | undefined {
   return Math.floor((node.certificate - Date.now()) / 86_400_000);
 }
 
-/** All nodes. `asked` is `add` while the dialog for adding a node is open. */
+/**
+ * The page that lists all nodes. The `asked` prop comes from the URL; the value "add" opens the
+ * dialog for adding a node.
+ */
 export function Nodes({ asked }: { asked: string }) {
   const store = useStore();
   const nodes = store.list("node");

@@ -25,11 +25,12 @@ const WHAT: Readonly<Record<Role, string>> = {
 };
 
 /**
- * The page of all accounts. `asked` names the open dialog, and `id` the person that it applies to.
+ * The page that lists all accounts. The `asked` prop names the dialog to show, and `id` identifies
+ * the person that the dialog is about.
  */
 export function People({ asked, id }: { asked: string; id: string }) {
   const [changes, setChanges] = useState(0);
-  // Reload the accounts whenever a dialog opens or closes, because they may have changed.
+  // Reload the accounts whenever a dialog opens or closes, in case an account has changed.
   const loaded = useLoaded(`${changes} ${asked}`, (signal) => getJson<ShownUser[]>(PATH, signal));
   const onClose = () => {
     setChanges((before) => before + 1);
@@ -69,8 +70,8 @@ export function People({ asked, id }: { asked: string; id: string }) {
 }
 
 /**
- * Component key for the form that edits a person's rights. It resets the form when a reload shows
- * that the rights have changed.
+ * Returns the component key for the form that edits a person's rights. If reloading the accounts
+ * brings different rights, the key changes, which resets the form.
  */
 const rightsOf = ({ ID, Role, Stacks, SignOn, Disabled }: ShownUser) =>
   JSON.stringify([ID, Role, Stacks, SignOn, Disabled]);

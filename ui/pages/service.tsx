@@ -14,7 +14,9 @@ import type { ServiceRow } from "../../src/api/ui/rows.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { STOPPED } from "../../src/model/stopped.ts";
 
-/** Actions that the role `maintainer` allows. The others need the role `deployer`. */
+/**
+ * The actions that the `maintainer` role may perform. All other actions need the `deployer` role.
+ */
 const UPKEEP: ReadonlySet<ServiceAction> = new Set<ServiceAction>([
   ...["scale", "restart", "rollback", "stop", "start"] as const,
 ]);

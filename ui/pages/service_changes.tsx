@@ -234,8 +234,9 @@ interface Typed {
 
 function Change(props: Props) {
   const { service, full, running, onClose } = props;
-  // Store only the edited fields, so that the untouched ones keep showing other people's changes.
-  // `opened` is a field's value when the user started editing it.
+  // Store only the fields that the user has edited, so that the other fields keep updating when
+  // someone else changes the service. `opened` is the value that a field had when the user started
+  // editing it.
   const [typed, setTyped] = useState<{ readonly [K in keyof SpecFields]?: Typed }>({});
   const newest = fieldsOf(full.Spec);
   const fields = { ...newest };

@@ -77,9 +77,9 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     setError("");
     try {
       const After = openedAt.current;
-      // The agent refuses this deployment if someone has deployed another version meanwhile. A
-      // second attempt may overwrite that version, because by then the page shows the changes
-      // relative to it.
+      // The agent refuses this deployment if someone else has deployed a version later than
+      // `After`. Update `openedAt` so that a second attempt may overwrite that version. This is
+      // safe because by then the page shows the user the changes relative to that version.
       openedAt.current = newest?.version ?? 0;
       await send("POST", `/api/fleet/stacks/${name}/deploy`, {
         File: text,

@@ -10,8 +10,9 @@ import { Running } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
 
 /**
- * All stacks. `asked` is `new` while the editor for a new stack is open. Otherwise, it names the
- * open dialog for the Git repository `name`.
+ * The page that lists all stacks. If the `asked` prop is `new`, the page shows the editor for a new
+ * stack instead. Other values of `asked` select a dialog for the Git repository given by the `name`
+ * prop.
  */
 export function Stacks({ asked, name }: { asked: string; name: string }) {
   const store = useStore();
@@ -69,8 +70,9 @@ function sum(store: ReturnType<typeof useStore>, { services }: StackRow) {
 }
 
 /**
- * A stack's page. `asked` is the open form: `edit` or `remove`. The editor starts from the compose
- * file with the number `version`, or from the newest file if `version` is empty.
+ * A stack's page. The `asked` prop says which form is open: `edit` or `remove`. The `version` prop
+ * selects which version of the compose file the editor loads. If it is empty, the editor loads the
+ * newest version.
  */
 export function Stack(
   { name, asked, version }: { name: string; asked: string; version: string },

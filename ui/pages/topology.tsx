@@ -10,10 +10,7 @@ import type { Store } from "../store.ts";
 
 /** Above this number of tasks, each task is drawn as a small box without text. */
 const MANY_TASKS = 400;
-/**
- * Number of nodes whose tasks are drawn at first, before the browser reports which nodes are in
- * view.
- */
+/** Until the browser reports which nodes are in view, tasks are drawn for only this many nodes. */
 const FIRST_NODES = 16;
 
 const NOWHERE: NodeRow = {

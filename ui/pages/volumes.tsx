@@ -18,8 +18,8 @@ const close = () => backTo(PAGE);
 const keyOf = ({ NodeID, Name: name }: ListedVolume) => `${NodeID}/${encodeURIComponent(name)}`;
 
 /**
- * The volumes of services on all nodes. `asked` names the open dialog (`move`, `copies` or
- * `remove`), which applies to the volume `name` on `node`.
+ * The page that lists the volumes of services on all nodes. `asked` says which dialog is open:
+ * `move`, `copies` or `remove`. `name` and `node` identify the volume that the dialog acts on.
  */
 export function Volumes(
   { asked, node, name }: { asked: string; node: string; name: string },

@@ -14,7 +14,10 @@ const MAX_PLACES = 12;
 /** Maximum number of problems that include a task's last log lines. */
 const MAX_LOGS = 4;
 const LAST_LINES = 5;
-/** For each role, a function that checks whether the session has that role's rights on `stack`. */
+/**
+ * Maps each role to a function that returns true if the logged-in user has that role's rights on
+ * `stack`.
+ */
 const MAY: Readonly<Record<Role, (stack: string) => boolean>> = {
   viewer: () => true,
   maintainer: mayMaintain,

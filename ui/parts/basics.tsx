@@ -53,7 +53,7 @@ export function Dot({ tone, label }: { tone: string; label?: string }) {
   );
 }
 
-/** A bar that shows `value` as a fraction of `of`, with a text label. */
+/** A bar that is filled to the fraction `value / of`, with a text label. */
 export function Bar(
   { value, of, label, tone = "ok" }: { value: number; of: number; label: string; tone?: string },
 ) {
@@ -141,8 +141,8 @@ export interface DialogProps {
 }
 
 /**
- * Asks for confirmation of a change and shows its effect. Then performs the change, and shows any
- * error.
+ * A dialog that describes a change and asks the user to confirm it. After confirmation, the dialog
+ * performs the change and shows any error.
  */
 export function Dialog(
   props: DialogProps,
@@ -216,8 +216,8 @@ export function unreadable({ name }: File): string {
 }
 
 /**
- * Attributes for inputs that must be taken verbatim. Without them, phone keyboards capitalize the
- * first letter.
+ * Attributes for input fields whose text must stay exactly as typed. Without these attributes,
+ * phone keyboards capitalize the first letter.
  */
 export const VERBATIM = { spellcheck: false, autocapitalize: "none" } as const;
 

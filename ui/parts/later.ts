@@ -26,8 +26,8 @@ export function stopWaiting(component: Component): void {
 }
 
 /**
- * Draws the next batch of queued components. Call it whenever something else is drawn, because one
- * larger frame is cheaper than two frames.
+ * Draws the next batch of queued components. Call this whenever something else is being drawn,
+ * because drawing both in one frame is cheaper than using two frames.
  */
 export function drawSome(): void {
   drawnAt = performance.now();

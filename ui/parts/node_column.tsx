@@ -20,8 +20,8 @@ interface ColumnProps {
 }
 
 /**
- * A node with its tasks. In a large cluster most nodes are out of view, and their tasks change all
- * the time. Nodes out of view are drawn later, a few at a time.
+ * Shows a node and its tasks. In a large cluster, tasks change all the time and most columns are
+ * off screen. To save work, off-screen columns are redrawn later, a few at a time.
  */
 export class NodeColumn extends Component<ColumnProps> {
   readonly #element = createRef<HTMLElement>();

@@ -12,7 +12,10 @@ export function nodeLabel(id: string): string {
   return id === "" ? "no node yet" : store.tables.node.get(id)?.name ?? shortId(id);
 }
 
-/** Tasks with the reasons for their states. Older tasks of a slot are shown as its history. */
+/**
+ * A table of tasks that shows the reason for each task's state. Older tasks in a slot are shown as
+ * history below the slot's newest task.
+ */
 export function TaskTable(
   { tasks, caption, withNode = true }: {
     tasks: readonly TaskRow[];

@@ -128,7 +128,8 @@ export async function renewalTime(
 }
 
 /**
- * A random time in the window that the authority suggests (RFC 9773, 4.2), in epoch milliseconds.
+ * Picks a random time to renew a certificate, within the renewal window that the authority suggests
+ * (RFC 9773, 4.2). The result is in epoch milliseconds.
  */
 async function plannedRenewal(
   requests: SignedRequests,
@@ -177,7 +178,8 @@ async function prove(
     await post(challenge.url, {});
     await untilState(() => post(address), "valid", signal);
   } finally {
-    // The order succeeds even if the TXT record cannot be removed, because the record does no harm.
+    // Ignore a failure to remove the TXT record. A leftover record does no harm, so it must not
+    // fail the order.
     await remove?.().catch(() => {});
   }
 }

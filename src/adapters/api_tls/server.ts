@@ -11,9 +11,10 @@ import { TlsDuplex } from "./tls_duplex.ts";
 /** Time limit for the TLS handshake, counted from when the connection is accepted. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 /**
- * Connection limits, in total and per source address. They apply separately to connections that are
- * still in the handshake and to connections without a certificate. At the limit, a new connection
- * evicts an old one ({@link BoundedBySource}).
+ * Limits on unauthenticated connections, in total and per source address. Two groups are counted
+ * separately: connections still in the TLS handshake, and established connections without a client
+ * certificate. When a group is at a limit, a new connection evicts an old one
+ * ({@link BoundedBySource}).
  */
 const MAX_HALF_OPEN = 256;
 const MAX_HALF_OPEN_PER_SOURCE = 64;
@@ -31,8 +32,8 @@ const LINGER_MS = 1_000;
 const NODE_UNITS = new Set(["swarm-manager", "swarm-worker"]);
 
 /**
- * Paths of the server's PEM files. `docker --tlsverify` uses the same kinds of files for the
- * client.
+ * Paths of the server's PEM files: a CA, a certificate and a key. A client that runs
+ * `docker --tlsverify` needs the same three kinds of files.
  */
 export interface TlsFiles {
   /** The CA that signs users' certificates. */

@@ -123,7 +123,10 @@ export class TlsDuplex {
     this.#tell();
   }
 
-  /** Sends pending data, and closes when the client has closed its side, or after `timeoutMs`. */
+  /**
+   * Sends any pending data, then waits for the client to close its side. Closes the connection when
+   * the client has done so, or after `timeoutMs` at the latest.
+   */
   async finish(timeoutMs: number): Promise<void> {
     this.#socket?.end();
     const timer = setTimeout(() => this.close(), timeoutMs);

@@ -4,7 +4,10 @@ import { unpemAll } from "../crypto/pem.ts";
 /** One signing server, as given by `--external-ca`. */
 export interface ExternalCaSpec {
   readonly URL?: string;
-  /** `profile` and `label` for each request. A profile in {@link SignRequest} takes precedence. */
+  /**
+   * The `profile` and `label` options to send with each signing request. A profile set in
+   * {@link SignRequest} takes precedence.
+   */
   readonly Options?: Readonly<Record<string, string>>;
   readonly CACert?: string;
 }

@@ -23,7 +23,10 @@ interface Cost {
   readonly p: number;
 }
 const FIRST_COST: Cost = { logN: 16, r: 8, p: 1 };
-/** Takes about half a second of CPU time and 128 MiB, which even small machines can spare. */
+/**
+ * The scrypt cost for new backups. Deriving a key takes about half a second of CPU time and 128 MiB
+ * of memory, which even small machines can spare.
+ */
 const COST: Cost = { logN: 17, r: 8, p: 2 };
 /** Limits for the cost in a file's header. A file with a higher cost is damaged or malicious. */
 const MAX_MEMORY_BYTES = 1024 * 1024 * 1024;

@@ -30,8 +30,8 @@ export function createKeyAndCsr(): { keyPem: string; csrPem: string } {
 }
 
 /**
- * Creates a signing request with a CA's subject and key, so that an external CA can cross-sign that
- * CA's certificate.
+ * Creates a signing request with the subject and key of the CA in `caPem`. An external CA can use
+ * the request to cross-sign the certificate in `caPem`.
  * @throws FleetError invalid
  */
 export function createCaCsr(caPem: string, caKeyPem: string): string {
@@ -92,7 +92,8 @@ export function parseCsr(csrPem: string): Uint8Array {
     const signature = fromBinary(child(csr, 2).value as string).subarray(1);
     const { identifier, digest } = signatureAlgorithm(key);
     if (!verify(digest, toDer(info), key, signature)) throw new Error("its signature is wrong");
-    // The signature does not cover the outer structure, so compare it with the only valid encoding.
+    // The signature does not cover the request's outer structure. To check that structure, rebuild
+    // the only valid encoding from the parts, and compare it with the input.
     const whole = toDer(sequence(info, identifier, bits(toBinary(signature))));
     if (toBinary(whole) !== toBinary(der)) throw new Error("its structure is wrong");
     return spki;

@@ -47,7 +47,8 @@ export function toDer(value: Asn1): Uint8Array {
 
 /** @throws when the bytes are not valid DER */
 export function fromDer(bytes: Uint8Array): Asn1 {
-  // Bit strings are keys and signatures here, so their contents must not be decoded further.
+  // The bit strings that fleet reads hold keys and signatures, so the parser must not try to decode
+  // their contents as nested ASN.1.
   const options = { strict: true, parseAllBytes: true, decodeBitStrings: false };
   return (asn1.fromDer as unknown as (bytes: string, options: object) => Asn1)(
     toBinary(bytes),

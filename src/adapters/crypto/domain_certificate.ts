@@ -42,7 +42,8 @@ export interface WebRoot {
  */
 export function createWebRoot(nowMs: number): WebRoot {
   const { key, keyPem, publicKeyDer } = newKey();
-  // A browser may trust the roots of several clusters: the time in the name distinguishes them.
+  // Put the creation time in the name, so that a browser that trusts the root certificates of
+  // several clusters can tell them apart.
   const name = nameOf(["commonName", `fleet ${new Date(nowMs).toISOString().slice(0, 16)}`]);
   const cert = signCertificate({
     subject: name,

@@ -50,7 +50,8 @@ async function handshake(options: {
     ...(options.client ? { cert: options.client.certPem, key: options.client.keyPem } : {}),
   });
   try {
-    // With TLS 1.3, a client only learns that it was refused when it reads.
+    // With TLS 1.3, a client does not learn that the server refused it until the client tries to
+    // read.
     await new Promise<void>((resolve, reject) => {
       socket.once("data", () => resolve());
       socket.once("error", reject);

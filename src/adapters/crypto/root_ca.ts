@@ -44,8 +44,8 @@ export function createRootCa(nowMs: number): { certPem: string; keyPem: string }
 }
 
 /**
- * Dates, subject and public key of a root. Subject and key appear in Docker's TLSInfo, and a root
- * rotation compares them.
+ * The validity period, subject and public key of a root certificate. The subject and key appear in
+ * Docker's TLSInfo, and are compared during a root rotation.
  */
 export interface RootFacts {
   readonly notBeforeMs: number;
@@ -97,9 +97,10 @@ function namesOf(root: X509Certificate) {
 }
 
 /**
- * Cross-signs the new root: returns a certificate with the new root's subject, key and dates,
- * signed by the old root. A node with a certificate from the new root includes the cross-signed
- * certificate in its chain, so that peers that trust only the old root still accept the node.
+ * Cross-signs the new root: returns a certificate that has the new root's subject, key and dates
+ * but is signed by the old root. Nodes whose certificates come from the new root add the
+ * cross-signed certificate to their chain. Peers that trust only the old root can then still verify
+ * those nodes.
  * @throws FleetError invalid
  */
 export function crossSign(options: {
@@ -124,9 +125,9 @@ export function crossSign(options: {
 }
 
 /**
- * Checks the cross-signed certificate that an external CA returned for the new root.
- * @throws FleetError unavailable if the certificate is wrong, because the fault lies with the
- * external CA
+ * Checks the cross-signed certificate that an external CA returned for the new root. A wrong
+ * certificate is the external CA's fault, so the error kind is `unavailable` rather than `invalid`.
+ * @throws FleetError unavailable if the certificate is wrong
  */
 export function checkCrossSigned(answerPem: string, newRootPem: string, oldRootPem: string): void {
   const [answer, fresh, old] = [answerPem, newRootPem, oldRootPem]

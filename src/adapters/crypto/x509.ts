@@ -114,8 +114,8 @@ export function extension(id: string, critical: boolean, value: Asn1): Asn1 {
 }
 
 /**
- * The extensions of a CA certificate. The CA may sign certificates, and a chain may have up to
- * `pathLength` intermediate CAs between this CA and a node.
+ * Returns the extensions of a CA certificate. They allow the CA to sign certificates, with at most
+ * `pathLength` intermediate CAs between this CA and a node's certificate.
  */
 export function caExtensions(pathLength: number): Asn1[] {
   return [

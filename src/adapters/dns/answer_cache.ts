@@ -1,6 +1,6 @@
 import { fnv32 } from "../../base/fnv.ts";
 
-/** The cache is cleared when it reaches this many answers, which take at most 7 MiB. */
+/** The cache is cleared when it holds this many answers. A full cache takes at most 7 MiB. */
 const MAX_ANSWERS = 4_096;
 /** Longer questions are not cached. They are rare, because a name has at most 255 bytes. */
 const MAX_QUESTION_BYTES = 512;
@@ -41,7 +41,7 @@ export class AnswerCache<T> {
   }
 }
 
-/** A hash of 30 bits, which V8 stores without allocating memory. */
+/** Hashes a client's question to 30 bits, so that V8 can store the hash without allocating. */
 function hashOf(asker: string, question: Uint8Array): number {
   let hash = fnv32(asker);
   for (let i = ID_BYTES; i < question.length; i++) {

@@ -3,7 +3,7 @@ import { AnswerCache } from "./answer_cache.ts";
 
 const [WEB, API] = ["10.0.1.10", "10.0.1.11"];
 
-/** A question with this id and these bytes after it. */
+/** Builds a fake DNS query: the two-byte `id`, followed by the bytes in `rest`. */
 const question = (id: number, ...rest: number[]) => new Uint8Array([id >> 8, id & 255, ...rest]);
 
 Deno.test("a cached answer serves the same question of the same client, whatever the question's id", () => {

@@ -56,7 +56,8 @@ export class DatagramBatches {
     const vectors = BATCH * HEADER_BYTES;
     const names = vectors + BATCH * VECTOR_BYTES;
     const datagrams = names + BATCH * NAME_BYTES;
-    // One buffer, so that the addresses in the structures are offsets from one start address.
+    // Put all structures in one buffer, so that each pointer in them can be computed as the
+    // buffer's address plus an offset.
     const memory = new ArrayBuffer(datagrams + BATCH * DATAGRAM_BYTES);
     this.#headers = new Uint8Array(memory, 0, vectors);
     this.#headerFields = new DataView(memory, 0, vectors);
@@ -85,8 +86,9 @@ export class DatagramBatches {
   }
 
   /**
-   * Finds the file descriptor of this process's UDP socket with this IPv4 address and port, because
-   * Deno does not expose descriptors. The descriptor is valid until the socket is closed.
+   * Returns the file descriptor of this process's UDP socket that is bound to this IPv4 address and
+   * port. Deno does not expose descriptors, so this method has to search for it. The descriptor is
+   * valid until the socket is closed.
    */
   descriptorOf(address: string, port: number): number | undefined {
     const { getsockname, getsockopt } = this.#libc.symbols;

@@ -16,7 +16,10 @@ function open(): Socket {
   return { conn, port: (conn.addr as Deno.NetAddr).port };
 }
 
-/** Calls `run` with a server socket that Deno does not read, its descriptor, and two clients. */
+/**
+ * Calls `run` with a server socket, the socket's file descriptor, and two client sockets. Deno
+ * itself never reads from the server socket.
+ */
 async function withSockets(
   run: (batches: DatagramBatches, fd: number, server: Socket, clients: Socket[]) => Promise<void>,
 ): Promise<void> {
@@ -52,7 +55,8 @@ Deno.test("each datagram of a batch gets its own answer or none", async () => {
     const seen: (readonly [number[], Peer])[] = [];
     batches.answerWaiting(fd, (datagram, from) => {
       seen.push([[...datagram], from]);
-      // Datagrams of even length get no answer: here the second one and the empty one.
+      // Datagrams of even length get no answer. In this test, those are the second datagram and the
+      // empty datagram.
       return datagram.length % 2 ? new Uint8Array([...datagram, 100]) : undefined;
     }, notSent);
     const [fromA, fromB] = [a, b].map(({ port }) => ({ address: HOST, port })) as [Peer, Peer];

@@ -8,14 +8,17 @@ import { answers, isRefusal, withId } from "./wire.ts";
 
 const DNS_PORT = 53;
 /**
- * How long one server has to answer before the next is asked. Three servers take 4.5 seconds, and
- * clients give up after five.
+ * How long to wait for one name server before asking the next. Three timeouts add up to 4.5
+ * seconds, just under the 5 seconds after which clients give up.
  */
 const SERVER_TIMEOUT_MS = 1_500;
 /** Maximum number of concurrent queries, as in Docker's resolver. Further queries get SERVFAIL. */
 const MAX_FORWARDED = 1_024;
 const MAX_MESSAGE_BYTES = 65_535;
-/** How long an unresponsive server is tried last, so that it does not delay further queries. */
+/**
+ * A server that fails to answer moves to the end of the server list for this long, so that it does
+ * not delay later queries.
+ */
 const SILENT_MS = 30_000;
 /** Unresponsive servers to remember; beyond this, the oldest is forgotten. */
 const MAX_SILENT = 64;
@@ -32,7 +35,10 @@ export interface ForwarderOptions {
  */
 export class Forwarder {
   #underWay = 0;
-  /** Maps each unresponsive server to the monotonic time until which it is tried last. */
+  /**
+   * Maps each unresponsive server to a monotonic time. Until that time, the server is asked only
+   * after the others.
+   */
   readonly #silent = new Map<string, number>();
   readonly #port: number;
 
@@ -45,9 +51,9 @@ export class Forwarder {
   }
 
   /**
-   * Returns the first answer other than SERVFAIL or REFUSED or, failing that, the first such
-   * refusal. The answer carries the original question's id. Returns undefined when no server
-   * answered, `signal` was aborted or too many questions are in progress.
+   * Returns the first answer that is not SERVFAIL or REFUSED. If every answer is one of those
+   * errors, returns the first answer. The answer carries the original question's id. Returns
+   * undefined if no server answered, `signal` was aborted or too many questions are in progress.
    */
   async ask(
     servers: readonly string[],

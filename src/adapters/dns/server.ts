@@ -14,7 +14,10 @@ import type { Listener, Reply } from "./udp_listener.ts";
 import { decodeQuery, encodeAnswer, encodeError, idOf, shuffleRecords, withId } from "./wire.ts";
 import type { Query, Record } from "./wire.ts";
 
-/** Open TCP connections per address of this server; any more are closed at once. */
+/**
+ * Maximum number of open TCP connections per listening address. Further connections are closed at
+ * once.
+ */
 const MAX_TCP_CONNECTIONS = 256;
 /** A TCP connection without traffic for this long is closed (RFC 7766 6.2.3). */
 const TCP_IDLE_MS = 10_000;
@@ -38,7 +41,7 @@ export interface DnsServerOptions {
 
 export interface DnsStats {
   readonly queries: number;
-  /** Answered from the table, including negative answers. */
+  /** Number of queries answered from the cluster's name table, including negative answers. */
   readonly answered: number;
   readonly forwarded: number;
   /** Answered with SERVFAIL: no other server answered, or too many questions were in progress. */
@@ -54,9 +57,9 @@ export interface ListenFailure {
 
 /**
  * The node's name server. It listens on the gateway address of every overlay network on this node,
- * over UDP and TCP. Names of the cluster are answered from the table, depending on which container
- * asks. All other questions go to the name servers of the container's service, if the service has
- * any, or to the host's resolvers.
+ * over UDP and TCP. Queries for cluster names are answered from the name table, and the answer
+ * depends on which container asks. All other queries are forwarded to the name servers configured
+ * for that container's service or, if the service has none, to the host's resolvers.
  */
 export class DnsServer {
   #table: () => NameTable = () => ({ networks: [] });
@@ -87,8 +90,8 @@ export class DnsServer {
   }
 
   /**
-   * Sets the function that returns the table of names. `table` is called when the next question
-   * arrives, so several changes between two questions cost no more than one.
+   * Sets the function that supplies the name table. The function is not called until the next query
+   * arrives, so the table is built only once however often it changes between two queries.
    */
   setTable(table: () => NameTable): void {
     this.#table = table;
@@ -97,9 +100,11 @@ export class DnsServer {
   }
 
   /**
-   * Listens on exactly these addresses. Returns the addresses that failed; the next call retries
-   * them. Calls must not overlap. Existing listeners are kept. If a bridge was recreated with the
-   * same address, call this once without that address to drop the stale listener.
+   * Makes the server listen on exactly these addresses. Returns the addresses that failed, which
+   * the next call retries. Calls must not overlap.
+   *
+   * An address that already has a listener keeps that listener. So if a bridge was recreated with
+   * the same address, first call this method without the address to close the stale listener.
    */
   async listenOn(addresses: readonly string[]): Promise<ListenFailure[]> {
     for (const [address, listener] of this.#listeners) {
@@ -212,7 +217,7 @@ export class DnsServer {
     return this.#fresh(known, message);
   }
 
-  /** Returns a promise only for a question that is forwarded to other servers. */
+  /** Answers a query synchronously, unless it must be forwarded. Only then returns a promise. */
   #reply(transport: "udp" | "tcp", message: Uint8Array, asker: string): Reply {
     this.#counts.queries++;
     const decoded = decodeQuery(message);
@@ -258,7 +263,7 @@ export class DnsServer {
     return { ...found, addresses };
   }
 
-  /** A copy of a known answer with the id of `message`. */
+  /** Returns a copy of an encoded answer, with its id set to the id of the query `message`. */
   #fresh({ bytes, anyOrder }: Known, message: Uint8Array): Uint8Array {
     const answer = withId(bytes, idOf(message));
     // Many clients only use the first address, so a random order spreads the load.
@@ -294,7 +299,7 @@ export class DnsServer {
   }
 }
 
-/** An encoded answer from the table. */
+/** An answer from the name table, encoded in DNS wire format. */
 interface Known {
   readonly bytes: Uint8Array;
   /** Whether the records can be sent in any order. */

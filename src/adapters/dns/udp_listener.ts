@@ -9,8 +9,9 @@ export interface Listener {
 }
 
 /**
- * Answers queries on this address and port. Each time Deno's socket receives a query, `batches`
- * reads the other queued queries in bulk. Without `batches`, all queries go through Deno's socket.
+ * Answers DNS queries on this address and port. If the `batches` argument is given, then each time
+ * Deno's socket delivers a query, any further queued queries are read in bulk. Otherwise, Deno's
+ * socket delivers every query individually.
  */
 export function listenUdp(
   address: string,

@@ -53,7 +53,10 @@ const RCODES = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, RE
 
 /** The limit without EDNS (RFC 1035 4.2.1). */
 const PLAIN_UDP_BYTES = 512;
-/** The size that DNS Flag Day 2020 recommends. Such an answer is not fragmented over VXLAN. */
+/**
+ * The maximum UDP answer size that DNS Flag Day 2020 recommends. An answer of this size is not
+ * fragmented over VXLAN.
+ */
 const MAX_UDP_BYTES = 1232;
 
 /** Decodes a message; never throws. */
@@ -129,8 +132,9 @@ export function encodeAnswer(
 }
 
 /**
- * Inserts the question section into a message that has `records` answer records. Replaces the empty
- * name of each record with a compression pointer to the question's name.
+ * Inserts the question section into a message. `records` is the number of answer records in the
+ * message. The empty name of each record is replaced with a compression pointer to the name in the
+ * question.
  */
 function withQuestion(message: Uint8Array, question: Uint8Array, records: number): Uint8Array {
   const whole = new Uint8Array(message.length + question.length + records);
@@ -186,7 +190,8 @@ export function shuffleRecords(answer: Uint8Array, random: Random): void {
   const first = questionEnd(answer)!;
   let at = first;
   for (let i = 0; i < count; i++) {
-    // The name is a pointer here, which is a byte longer than an empty name.
+    // `RECORD_HEAD` assumes an empty name. These records have a compression pointer as their name,
+    // which is one byte longer.
     const end = at + RECORD_HEAD + 1 + word(answer, at + RECORD_HEAD - 1);
     records.push(answer.slice(at, end));
     at = end;

@@ -55,7 +55,8 @@ Deno.test("an answer repeats id, question and EDNS; an oversized one is flagged 
   const cut = packet.decode(Buffer.from(bytes));
   assert.ok(bytes.length <= 512 && bytes.length > 512 - 16, `${bytes.length} bytes`);
   assert.equal(cut.flag_tc, true);
-  // Clients that never ask again over TCP use the records that fit (Alpine up to 3.17).
+  // A truncated answer keeps the records that fit, because some clients (Alpine up to 3.17) never
+  // retry over TCP and use only those records.
   assert.deepEqual(
     cut.answers?.map(({ data }) => data),
     records.slice(0, 30).map(({ data }) => data),

@@ -25,18 +25,22 @@ import type { WantedMount } from "./volume_check.ts";
 
 const DEFAULT_GRACE_MS = 10_000;
 /**
- * A stop request times out this long after the grace period has ended. The shutdown is then
- * retried.
+ * The timeout of a stop request is the container's grace period plus this margin. After a timeout,
+ * the shutdown is retried.
  */
 const STOP_MARGIN_MS = 30_000;
 const FACTS_TIMEOUT_MS = 10_000;
 /**
- * Exit code of a killed program; also reported for containers that were removed or did not start.
+ * The exit code of a killed process. fleet also reports this code for containers that were removed
+ * or did not start.
  */
 const KILLED = 137;
 /** How long to wait for a port that is in use by other tasks, which must drain and stop first. */
 const PORT_WAIT_MS = 60_000;
-/** How many times a stopped container is checked, in case it is being restarted. */
+/**
+ * How many times a stopped container is inspected to see whether it is running again, as it would
+ * be after `docker restart`.
+ */
 const RESTART_LOOKS = 8;
 const RESTART_LOOK_MS = 250;
 
@@ -55,7 +59,10 @@ export interface ContainerParts {
    * @throws Error saying why a network cannot be used
    */
   readonly networks: (task: Task, signal: AbortSignal) => Promise<ContainerNetworks>;
-  /** Limits on parallel calls: the engine slows down when it has too much to do at once. */
+  /**
+   * Concurrency limits for creating, starting and stopping containers. The engine slows down when
+   * it handles too many calls at once.
+   */
   readonly creating: Limited;
   readonly starting: Limited;
   readonly stopping: Limited;
@@ -113,7 +120,8 @@ export class ContainerController implements Controller {
           this.#fresh = true;
         } catch (error) {
           if (!(error instanceof EngineError && error.status === 409)) throw error;
-          // The container was created before a crash, or a foreign container has taken the name.
+          // The name is in use. Either this task's container was created before a crash, or an
+          // unrelated container has the same name.
           const found = await this.#inspect(signal);
           if (!found) throw error;
           return await this.#connectMissing(networks, found);
@@ -347,8 +355,8 @@ export class ContainerController implements Controller {
   }
 
   /**
-   * Inspects the task's container, by id once known, otherwise by name; undefined when there is
-   * none.
+   * Inspects the task's container, by id if the id is known and otherwise by name. Returns
+   * undefined if the container does not exist.
    */
   async #inspect(signal: AbortSignal, making = false): Promise<Inspection | undefined> {
     const { engine, events } = this.#parts;

@@ -4,7 +4,7 @@ import { withoutLength } from "../../model/network.ts";
 export interface ContainerNetworks {
   /** The engine's network mode; absent for the engine's default. */
   readonly mode?: string;
-  /** Networks to join; the first one is also the `mode`. */
+  /** The networks to join. The first network is also used as the network mode (`mode`). */
   readonly endpoints: readonly ContainerEndpoint[];
   /** Name servers for names that the engine's own resolver does not know. */
   readonly dns: readonly string[];
@@ -25,9 +25,10 @@ export interface ContainerEndpoint {
  */
 export interface OverlayNetworks {
   /**
-   * Waits until a network is ready on this node; returns the address of its name server.
-   * @throws Error when the network cannot be used, or another program on this node uses a published
-   * port of the service
+   * Waits until a network is ready on this node, and returns the address of the network's name
+   * server.
+   * @throws Error if the network cannot be used, or if one of the service's published ports is
+   * taken by another program on this node
    */
   ready(networkId: string, name: string, signal: AbortSignal, serviceId?: string): Promise<string>;
 }

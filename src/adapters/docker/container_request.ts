@@ -21,9 +21,9 @@ export interface MountedFile {
 type Json = Record<string, unknown>;
 
 /**
- * Builds the body of `POST /containers/create` for a task as Swarm's agent does, and also applies
- * the labels `fleet.devices` and `fleet.privileged`. If `several` is true, the body lists all
- * networks; otherwise it lists only the first.
+ * Builds the body of `POST /containers/create` for a task, as Swarm's agent does. Also applies the
+ * settings from the labels `fleet.devices` and `fleet.privileged`. If the parameter `several` is
+ * true, the body lists all of the task's networks. Otherwise it lists only the first network.
  */
 export function containerRequest(
   task: Task,
@@ -33,7 +33,8 @@ export function containerRequest(
   several = false,
 ): Json {
   const spec = task.Spec.ContainerSpec ?? {};
-  // Engines before 25 accept only one network here; the others are connected before the start.
+  // Engines before version 25 accept only one network in this request. With those engines, the
+  // other networks are connected separately before the container starts.
   const endpoints = several ? networks.endpoints : networks.endpoints.slice(0, 1);
   const isPlain = endpoints.every(({ address, driverOptions }) =>
     address === undefined && driverOptions === undefined

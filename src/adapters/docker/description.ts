@@ -6,15 +6,15 @@ import type { HostUser } from "./task_files.ts";
 export interface EngineInfo {
   readonly Name: string;
   readonly OSType: string;
-  /** As the kernel names it: x86_64, aarch64. */
+  /** The CPU architecture as the kernel names it, such as x86_64 or aarch64. */
   readonly Architecture: string;
   readonly NCPU: number;
   readonly MemTotal: number;
   readonly ServerVersion: string;
-  /** The daemon's `--label`s, `key=value`. */
+  /** The labels set with the daemon's `--label` option, each as `key=value`. */
   readonly Labels: readonly string[] | null;
   readonly Plugins?: Readonly<Record<string, readonly string[] | null>>;
-  /** The daemon's `--node-generic-resource`s. */
+  /** The resources set with the daemon's `--node-generic-resource` option. */
   readonly GenericResources?: readonly GenericResource[] | null;
   /** `name=selinux`, `name=userns` and others. */
   readonly SecurityOptions?: readonly string[] | null;

@@ -11,8 +11,8 @@ import type { Inspection } from "./inspection.ts";
 const NO_END = new Map([["1", "HUP"], ["10", "USR1"], ["12", "USR2"], ["28", "WINCH"]]);
 
 /**
- * If the first signal is SIGKILL, it came from `docker kill`: a restart sends the stop signal
- * first.
+ * SIGKILL's signal number. If SIGKILL is the first signal that a container receives, it came from
+ * `docker kill`, because a restart would send the container's stop signal first.
  */
 const KILL = "9";
 

@@ -29,7 +29,7 @@ Deno.test("signals that ask a program to reload, or say that a terminal has anot
 });
 
 Deno.test("docker stop and docker restart are recognised whatever stop signal the image has", async () => {
-  // The stop signals of HAProxy's and Apache's official images.
+  // HAProxy's official image uses SIGUSR1 as its stop signal, and Apache's uses SIGWINCH.
   assert.equal(await endOf([10], "SIGUSR1"), "restart");
   assert.equal(await endOf([28], "SIGWINCH"), "restart");
   for (const name of ["HUP", "sighup", "1"]) assert.equal(await endOf([1], name), "restart", name);

@@ -2,7 +2,10 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { isPlainPath } from "../../base/plain_path.ts";
 import { abortable } from "./abortable.ts";
 
-/** The API of Engine 20.10; older ones lack calls that fleet needs. */
+/**
+ * The oldest supported API version, that of Engine 20.10. Older engines lack calls that fleet
+ * needs.
+ */
 const OLDEST_API = [1, 41] as const;
 /**
  * The newest API version that fleet was written for; requests to newer engines use this version.
@@ -15,7 +18,7 @@ const DEFAULT_SOCKET = "/var/run/docker.sock";
  */
 const MAX_IDLE_CONNECTIONS = 16;
 const IDLE_TIMEOUT_MS = 30_000;
-/** An engine that hangs for this long counts as unreachable. */
+/** The engine counts as unreachable if API version negotiation takes longer than this. */
 const NEGOTIATION_TIMEOUT_MS = 10_000;
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 /** How many nested causes of an error are included in its message. */
@@ -47,11 +50,12 @@ export interface EngineApi {
   /** Path of the socket, for messages. */
   readonly socket: string;
   /**
-   * Sends one request; `path` must not include the API version prefix. The caller must read or
-   * cancel the body.
-   * @throws EngineError for a status of 400 and above, FleetError unavailable when the engine does
-   * not answer, forbidden without permission on the socket, invalid for a path that the engine
-   * would resolve to another one
+   * Sends one request. `path` must not include the API version prefix. The caller must read or
+   * cancel the response body.
+   * @throws EngineError if the status is 400 or above
+   * @throws FleetError unavailable if the engine does not answer
+   * @throws FleetError forbidden if this process has no permission to use the socket
+   * @throws FleetError invalid if the engine would resolve `path` to a different path
    */
   request(method: string, path: string, options?: EngineCall): Promise<Response>;
   /** Version of the API that requests use, such as `1.44`. @throws FleetError as {@link request} */
@@ -93,8 +97,8 @@ export class Engine implements EngineApi {
   readonly socket: string;
   readonly #client: Deno.HttpClient;
   /**
-   * Path prefix of the negotiated API version; negotiated again after the engine was unreachable or
-   * reported another version.
+   * The path prefix for the negotiated API version. The version is negotiated again after the
+   * engine has been unreachable or has reported a different version.
    */
   #version: Promise<string> | undefined;
   /** The engine's newest API version, as its last answer reported it. */
@@ -139,10 +143,11 @@ export class Engine implements EngineApi {
   }
 
   /**
-   * Sends a request to `target` as given, and returns error responses instead of throwing. With
-   * `negotiated`, prefixes `target` with the negotiated API version.
-   * @throws FleetError unavailable when the engine does not answer, forbidden without permission on
-   * the socket, invalid for a path that the engine would resolve to another one
+   * Sends a request to `target` as given, and returns error responses instead of throwing. If
+   * `init.negotiated` is set, `target` is prefixed with the negotiated API version.
+   * @throws FleetError unavailable if the engine does not answer
+   * @throws FleetError forbidden if this process has no permission to use the socket
+   * @throws FleetError invalid if the engine would resolve `target` to a different path
    */
   async raw(
     target: string,
@@ -346,8 +351,8 @@ function causes(error: unknown): string {
 }
 
 /**
- * Negative if `a` is older than `b`, positive if it is newer. NaN, which compares false with
- * everything, if one of them is not a version.
+ * Returns a negative number if `a` is older than `b`, and a positive number if `a` is newer.
+ * Returns NaN if either is not a version, so that any `<` or `>=` test of the result is false.
  */
 function compareVersions(a: readonly number[], b: readonly number[]): number {
   return (a[0] ?? NaN) - (b[0] ?? NaN) || (a[1] ?? NaN) - (b[1] ?? NaN);

@@ -11,7 +11,8 @@ import type { EngineEvent } from "./event_stream.ts";
 const EVENTS = ["start", "die", "destroy", "health_status", "oom"];
 
 /**
- * All watchers are also woken at this interval, because an engine that goes down can lose events.
+ * All watchers are woken at this interval even if no event arrives, because events can be lost when
+ * the engine goes down.
  */
 const SAFETY_LOOK_MS = 30_000;
 
@@ -50,9 +51,10 @@ export class ContainerEvents {
   }
 
   /**
-   * A counter for invalidating cached inspections. It is incremented on every event, and whenever
-   * events may have been missed. Starts announced with {@link expectStart} do not increment it, so
-   * a caller that starts a container must discard its cached inspection itself.
+   * A counter that tells callers when their cached `docker inspect` results are stale. It is
+   * incremented on every event, and whenever events may have been missed. The exception is a
+   * container start announced with {@link expectStart}: the caller that starts the container must
+   * discard the cached result itself.
    */
   get count(): number {
     return this.#count;

@@ -31,11 +31,14 @@ import type { TaskFiles } from "./task_files.ts";
  */
 const MAX_CREATING = 4;
 const MAX_STARTING = 4;
-/** Stops mostly wait for the program to exit, so more of them can run in parallel. */
+/**
+ * Maximum number of parallel stop calls. This limit is higher because a stop call spends most of
+ * its time waiting for the program to exit.
+ */
 const MAX_STOPPING = 16;
 /**
- * After this time, a call releases its slot in the limits above. Such a call is waiting for
- * something other than the engine, such as an NFS server.
+ * An engine call that runs longer than this stops counting towards the concurrency limits above.
+ * Such a slow call is waiting for something other than the engine, such as an NFS server.
  */
 const CALL_HOLD_MS = 30_000;
 const INFO_TIMEOUT_MS = 10_000;
@@ -52,11 +55,11 @@ export interface DockerExecutorOptions {
   readonly files: TaskFiles;
   /** The node's overlay networks; without them, tasks that need one are rejected. */
   readonly overlays?: OverlayNetworks;
-  /** Returns the overlay network support to report in the node's description. */
+  /** Reports how well this node supports overlay networks, for the node's description. */
   readonly overlaySupport?: (signal: AbortSignal) => Promise<OverlaySupport>;
-  /** Returns the support for cluster images to report in the node's description. */
+  /** Reports how well this node supports cluster images, for the node's description. */
   readonly imageSupport?: () => ImageSupport;
-  /** Returns the support for moving and copying volumes to report in the node's description. */
+  /** Reports whether this node can move and copy volumes, for the node's description. */
   readonly volumeSupport?: () => VolumeSupport;
   /** Gives access to the cluster's images and its registry logins. */
   readonly imageSources?: ImageSources;

@@ -52,9 +52,10 @@ export async function cleanImages(
 }
 
 /**
- * Removes an image, even if the disk is completely full. On a full disk, a classic engine fails
- * each attempt because it cannot save its list of image names, but still drops one of the image's
- * names. So retry once per name: when no name is left, the engine deletes the layers.
+ * Removes an image, even if the disk is completely full. On a full disk, an engine with the classic
+ * image store cannot save its list of image names, so the removal fails. Each failed attempt still
+ * drops one of the image's names, and the engine deletes the layers once no name is left. This
+ * function therefore retries once per name.
  */
 async function removeImage(
   engine: EngineApi,

@@ -41,7 +41,7 @@ function meaningOf(problem: PullProblem, registry: string, login: string | undef
     case "unreachable":
       return "the registry cannot be reached: ";
     case "platform":
-      // The scheduler recognises these words and chooses another node.
+      // The scheduler looks for the text `NO_VARIANT` in the error, and then chooses another node.
       return `it ${NO_VARIANT} this machine: `;
     case "other":
       return "";
@@ -92,8 +92,8 @@ export interface ImageSources {
     signal: AbortSignal,
   ): Promise<{ readonly auth: string; readonly name: string } | undefined>;
   /**
-   * Asks the cluster to fetch the image if necessary, and returns whether this node can pull it
-   * from the cluster. `image` must include a digest.
+   * Asks the cluster to fetch the image from its registry if necessary. Returns true if this node
+   * can then pull the image from the cluster. `image` must include a digest.
    */
   share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean>;
   /** Called with the image name whenever an image is pulled or tagged on this node for a task. */
@@ -107,7 +107,10 @@ const NO_SOURCES: ImageSources = {
   share: () => Promise.resolve(false),
 };
 
-/** Pulls images to the node, one pull at a time per image and credentials. */
+/**
+ * Pulls images to the node. Concurrent requests for the same image with the same credentials share
+ * one pull.
+ */
 export class Images {
   readonly #engine: EngineApi;
   readonly #now: () => number;
@@ -215,9 +218,9 @@ export class Images {
   }
 
   /**
-   * Pulls an external image by digest through the cluster, which fetches each image from its
-   * registry only once. Returns the image's local name, or undefined if the engine must pull from
-   * the registry directly.
+   * Pulls an image that has a digest and comes from an external registry, using the cluster as a
+   * cache. The cluster fetches each image from the registry only once. Returns the image's local
+   * name, or undefined if the engine must pull from the registry directly.
    */
   async #fromCluster(
     image: string,
@@ -242,11 +245,14 @@ export class Images {
   }
 
   /**
-   * Returns the image name to create a container with. `found` is the local name that `ensure`
-   * returned. If `found` differs from `image`, this method prefers the `name:tag` part of `image`,
-   * and creates that tag if it is missing. It falls back to `found` if the tag belongs to a
-   * different image. Call this just before creating the container, because tags can move at any
-   * time.
+   * Returns the image name to use when creating a container. `found` is the image's local name, as
+   * returned by `ensure`.
+   *
+   * If `found` differs from `image`, the result is the `name:tag` part of `image`, and the tag is
+   * created if it is missing. If that tag already belongs to a different image, the result is
+   * `found`.
+   *
+   * Call this just before creating the container, because tags can move at any time.
    */
   async familiarName(image: string, found: string, signal: AbortSignal): Promise<string> {
     if (found === image) return found;
@@ -266,8 +272,8 @@ export class Images {
   }
 
   /**
-   * Pulls with the login that came with the service. If there is none, or the registry no longer
-   * accepts it, the cluster's login is used.
+   * Pulls the image with the registry login that came with the service. Falls back to the cluster's
+   * login if the service has no login, or if the registry rejects the service's login.
    * @throws PullError
    */
   async #pullWithLogin(image: string, given: string | undefined, { signal, report }: Pull) {
@@ -344,8 +350,8 @@ export class Images {
 }
 
 /**
- * Classifies a failed pull by the engine's message, because the status is 500 for nearly every
- * cause.
+ * Classifies a failed pull by the engine's error message. The HTTP status says little, because it
+ * is 500 for nearly every cause.
  */
 export function pullProblem({ status, message }: { status: number; message: string }): PullProblem {
   if (/unauthorized|access denied|denied:|no basic auth|authentication required/i.test(message)) {

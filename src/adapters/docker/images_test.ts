@@ -92,7 +92,7 @@ Deno.test("an image with a digest comes from the cluster, and gets its usual tag
     await images.familiarName(image, await images.ensure(image, undefined, never), never);
   assert.equal(await nameFor(`app:2@${DIGEST}`), "app:2");
   assert.deepEqual(engine.pulls.map(({ image }) => image), [copy]);
-  // Another image already has this name.
+  // The tag `app:3` already belongs to another image, so the name of the cluster's copy is used.
   engine.images.add("app:3");
   assert.equal(await nameFor(`app:3@${DIGEST}`), copy);
   assert.deepEqual([shared.length, engine.pulls.length], [1, 1], "the node already has the image");

@@ -29,7 +29,8 @@ Deno.test("a command's exit code is known although the engine reports it after t
 });
 
 Deno.test("the end of a long output has no part of the engine's headers", async () => {
-  // Keeping only the last 8,192 characters would cut through the second header.
+  // The output is sized so that its last 8,192 characters would begin in the middle of the second
+  // frame header, unless the headers are removed first.
   const header = "\x01\0\0\0\0\0\x1f\x20";
   const text = `${header}${"a".repeat(10)}${header}${"b".repeat(8_189)}`;
   const engine = engineWith(text, [{ Running: false, ExitCode: 1 }]);

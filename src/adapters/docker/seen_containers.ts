@@ -34,7 +34,7 @@ export class SeenContainers {
 
   constructor(engine: EngineApi) {
     this.#engine = engine;
-    // No logger, because the executor already logs when the engine is unreachable.
+    // Use a silent logger: the executor already logs a message when the engine is unreachable.
     this.#events = new ContainerEvents(engine, silentLogger, { events: CHANGES });
   }
 

@@ -25,7 +25,7 @@ interface Content {
  */
 export interface TaskFolders {
   isFor(task: Task): boolean;
-  /** Creates the folder inside the task's own folder. */
+  /** Creates the extra folder under `inside`, which is the folder that holds the task's files. */
   prepare(task: Task, inside: string): Promise<MountedFile>;
 }
 
@@ -71,9 +71,9 @@ export class TaskFiles {
   }
 
   /**
-   * Writes the task's secrets and configs. Idempotent. `root` is the host user that the container's
-   * root maps to. That user's ids are added to the owner ids in the spec, so that they are correct
-   * inside the container.
+   * Writes the task's secrets and configs. Idempotent. `root` is the host user to which the
+   * container's root user is mapped. Each file's uid and gid from the spec are offset by those of
+   * `root`, so that the file has the right owner inside the container.
    * @throws FleetError not-found when a secret or config has not arrived, unavailable without a
    * tmpfs, invalid for an owner that is not a number or a template that cannot be expanded
    */
@@ -84,7 +84,8 @@ export class TaskFiles {
     const folder = `${this.#folder}/${task.ID}`;
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
     if (root.uid !== 0) {
-      // The container runtime opens the files as the mapped root user, so give this user access.
+      // The container's root user is mapped to another user on the host. The container runtime
+      // opens the files as that host user, so that user needs access.
       await Deno.chmod(this.#folder, 0o711);
       await Deno.chown(folder, root.uid, root.gid);
     }

@@ -65,7 +65,10 @@ async function findVolume(
   }
 }
 
-/** The difference in options; undefined when there is none, or when it cannot be determined. */
+/**
+ * Describes how the existing volume's driver or options differ from those of the mount. Returns
+ * undefined if they match or cannot be compared.
+ */
 function differenceOf({ VolumeOptions }: WantedMount, volume: Volume): string | undefined {
   const { Name, Options = {} } = VolumeOptions?.DriverConfig ?? {};
   const driver = Name || LOCAL;

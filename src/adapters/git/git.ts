@@ -68,9 +68,9 @@ export async function checkOut(
       await run("reset", "--quiet", "--hard", commit);
     };
     await get().catch(async (error: unknown) => {
-      // Start from scratch: a killed git leaves lock files and perhaps incomplete objects. Delete
-      // the working tree too, or files of earlier commits would look untracked and never be
-      // removed.
+      // Delete everything and retry, because a killed git process leaves lock files and perhaps
+      // incomplete objects. The working tree must go too: otherwise files from earlier commits
+      // would look untracked and never be removed.
       if (signal.aborted) throw error;
       for (const old of [data, folder]) {
         await Deno.remove(old, { recursive: true }).catch(() => {});
@@ -121,8 +121,8 @@ async function withKeys<T>(
 const none = Promise.resolve(undefined);
 
 /**
- * A credential helper, which gives git the login. git calls it only for the server of the
- * repository's address, even after a redirect.
+ * A git credential helper that supplies the user name and token. git calls the helper only for the
+ * server in the repository's URL, never for another server that it is redirected to.
  */
 const HELPER =
   `!f() { test "$1" = get && printf 'username=%s\\npassword=%s\\n' "$GIT_LOGIN_USER" "$GIT_LOGIN_TOKEN"; }; f`;

@@ -50,7 +50,9 @@ export async function withoutSops(
   }
 }
 
-/** The file's key, encrypted once for each recipient. */
+/**
+ * Returns the encrypted copies of the file's data key. There is one copy for each age recipient.
+ */
 function sealedKeys(text: string): string[] {
   const { sops } = parseDocument(text).toJS() as { sops?: { age?: { enc?: string }[] | null } };
   return (sops?.age ?? []).flatMap(({ enc }) => enc ?? []);
@@ -131,8 +133,9 @@ function metadataCut({ items, flow }: YAMLMap, at: number, text: string): Edit {
 const nameOf = (key: unknown): string => isScalar(key) ? String(key.value) : String(key);
 
 /**
- * Decrypts the values of `node` and its descendants, and adds them to `edits`. `path` is
- * authenticated together with each value. In sops, list items share the path of their list.
+ * Decrypts the values in `node` and its descendants, and appends an edit for each value to `edits`.
+ * sops authenticates each value together with its `path` in the document. The items of a list all
+ * use the path of the list itself.
  */
 function editNode(node: unknown, path: string, decrypt: Decrypt, edits: Edit[]): void {
   if (isMap(node)) {

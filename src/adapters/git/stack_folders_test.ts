@@ -19,7 +19,8 @@ Deno.test("each folder with a compose file is a stack, and its subfolders belong
     ["wiki in apps/wiki", "media in media"],
   );
   assert.deepEqual(names(["compose.yaml", "web/compose.yaml"]), ["home in "]);
-  // Two folders with the same name: neither may replace the other's stack.
+  // Two folders with the same name would give the same stack name. Neither folder may overwrite the
+  // stack of the other.
   assert.deepEqual(names(["a/web/compose.yaml", "b/web/compose.yaml"]), ["web in a/web !"]);
 });
 

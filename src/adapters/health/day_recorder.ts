@@ -7,7 +7,7 @@ import type { EngineApi } from "../docker/engine.ts";
 import { LABEL } from "../docker/labels.ts";
 import { disk } from "./machine.ts";
 
-/** Each service takes 12 KB of memory, so the figures need at most 2.3 MB. */
+/** The figures of one service take 11.5 KB of memory, so this limit caps the total at 2.3 MB. */
 const MAX_SERVICES = 200;
 const MAX_CONTAINERS = 500;
 const TIMEOUT_MS = 60_000;
@@ -48,7 +48,8 @@ class Ring {
   last = 0;
 
   set(step: number, figures: Figures): void {
-    // Clear the slots of skipped steps, which still hold yesterday's figures.
+    // If samples were missed since the last call, their slots in the ring still hold yesterday's
+    // figures. Clear those slots.
     for (let gap = Math.max(this.last + 1, step - DAY_STEPS + 1); gap < step; gap++) {
       this.#write(gap, undefined);
     }
@@ -102,8 +103,8 @@ export class DayRecorder {
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   /**
-   * The node's own figures cover the disk that holds `folder` and the network card that has
-   * `address`.
+   * `folder` and `address` select what is measured for the node itself: the disk that holds the
+   * folder, and the network card that has the address.
    */
   constructor(
     engine: EngineApi,
@@ -115,8 +116,8 @@ export class DayRecorder {
 
   start(): void {
     const next = () => {
-      // Wait at least half a step. A timer can fire slightly early, and the same step would then be
-      // measured twice.
+      // Sleep until the next five-minute step begins, but for at least half a step. Without this
+      // minimum, a timer that fires slightly early would cause the same step to be measured twice.
       const rest = DAY_STEP_MS - Date.now() % DAY_STEP_MS;
       this.#timer = setTimeout(() => {
         this.look(Date.now()).catch(() => {
@@ -179,8 +180,8 @@ export class DayRecorder {
     const step = Math.round(wallMs / DAY_STEP_MS);
     const { free, total } = disk(this.#options.folder);
     const own = rates(before.machine, machine);
-    // Record no traffic if the network card has changed, because its counters are unrelated to the
-    // previous ones.
+    // Record no traffic if the node's address has moved to another network card, because the two
+    // cards' counters cannot be compared.
     const traffic = card !== undefined && card === before.card ? {} : { Received: -1, Sent: -1 };
     this.#node.set(step, { ...own, ...traffic, Memory: usedMemory(), Disk: total - free });
     for (const [service, sum] of sums) this.#ringOf(service, step)?.set(step, sum);

@@ -3,7 +3,7 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 /** Machines of the same cluster answer much faster than this. */
 const REACH_TIMEOUT_MS = 3_000;
 const PROBE_TIMEOUT_MS = 700;
-/** Single datagrams can get lost, so {@link probe} sends each up to this many times. */
+/** Datagrams can get lost, so {@link probe} tries each datagram up to this many times. */
 const PROBE_ATTEMPTS = 3;
 /** The {@link echo} server closes after this long without a datagram. */
 const ECHO_IDLE_MS = 5_000;

@@ -47,14 +47,15 @@ export async function inboundConnections(pid: number): Promise<number> {
     return countInbound([...parseSockets(four), ...parseSockets(six)]);
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return 0;
-    // The process ended while its file was read: ESRCH, EINVAL.
+    // Errors 3 (ESRCH) and 22 (EINVAL) mean that the process ended while its file was being read.
     if (error instanceof Error && /os error (3|22)\b/.test(error.message)) return 0;
     throw error;
   }
 }
 
 /**
- * Matches ::1 and 127.0.0.0/8, also IPv4-mapped. In the kernel's byte order, 127 (7F) comes last.
+ * Matches ::1 and 127.0.0.0/8, including the IPv4-mapped form of the latter. The kernel prints an
+ * IPv4 address with its bytes reversed, so 127 (7F) comes last.
  */
 function isLoopback(address: string): boolean {
   return /^[0-9A-F]{6}7F$/i.test(address) || /^0{16}FFFF0000[0-9A-F]{6}7F$/i.test(address) ||

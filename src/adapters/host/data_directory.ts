@@ -68,7 +68,7 @@ export function lockDirectory(path: string): { release(): void } {
     file.truncateSync(0);
     file.writeSync(new TextEncoder().encode(`${Deno.pid}\n`));
   } catch {
-    // The pid cannot be written on a full disk, but the lock works.
+    // Writing the pid fails on a full disk. Ignore the error, because the lock works without it.
   }
   return {
     release: () => {

@@ -55,8 +55,8 @@ export class DataKeys {
 
   /**
    * Removes the databases if their key is missing or damaged. Called after the node has left its
-   * cluster, when unreadable databases would only prevent it from joining another. The key is lost,
-   * for example, when a node leaves while it is locked.
+   * cluster, because unreadable databases would prevent the node from joining another cluster. The
+   * key can be lost, for example, when a locked node leaves.
    */
   forgetUnreadable(remove: (path: string) => void): void {
     try {
@@ -94,8 +94,8 @@ export class DataKeys {
   }
 
   /**
-   * Runs `work` after all earlier calls have ended. A failure is logged, and both keys are kept
-   * until the next attempt.
+   * Runs `work` after all earlier calls have ended. If `work` fails, the error is logged, and the
+   * old and new keys are both kept until the next attempt.
    */
   #then(work: () => Promise<unknown>): Promise<void> {
     this.#working = this.#working.then(work).then(() => {}, (error: unknown) => {

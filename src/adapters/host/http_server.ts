@@ -3,7 +3,7 @@ import { formatHostPort, parseHostPort } from "../../base/addresses.ts";
 import type { HostPort } from "../../base/addresses.ts";
 
 export interface HttpServerOptions {
-  /** The command line flag that started the server, for messages. */
+  /** The command line flag that configured this server. Error messages quote it. */
   readonly flag: string;
   /** `host:port`. */
   readonly address: string;
@@ -20,8 +20,11 @@ export interface HttpServer {
 }
 
 /**
- * @throws FleetError invalid (address), conflict (port in use), forbidden, not-found (the machine
- * does not have the address)
+ * Starts an HTTP or HTTPS server.
+ * @throws FleetError invalid if the address is malformed
+ * @throws FleetError conflict if the port is in use
+ * @throws FleetError forbidden if this process may not bind the port
+ * @throws FleetError not-found if this machine does not have the address
  */
 export function serveHttp(options: HttpServerOptions): HttpServer {
   const { flag, address, tls, fetch, onError } = options;

@@ -11,7 +11,7 @@ const decoder = new TextDecoder();
 /** The user at the other end of a connection, as named in the audit log. */
 export interface PeerUser {
   readonly name: string;
-  /** Call this when the connection is closed, because the kernel can then reuse its descriptor. */
+  /** Call this when the connection closes, to record that the kernel may reuse its descriptor. */
   gone(): void;
 }
 
@@ -85,7 +85,10 @@ export class PeerUsers {
     return undefined;
   }
 
-  /** Checks all descriptors. Returns the new connection's descriptor if exactly one is new. */
+  /**
+   * Scans all open descriptors of this process for connections to the socket. If exactly one
+   * connection is new, returns its descriptor.
+   */
   #findAmongAll(): number | undefined {
     if (!this.#libc) return undefined;
     this.scans++;
@@ -139,7 +142,7 @@ function openLibc() {
       getsockopt: { parameters: ["i32", "i32", "i32", "buffer", "buffer"], result: "i32" },
     });
   } catch {
-    // Without these functions of glibc, the users of the socket stay unknown.
+    // The glibc functions could not be loaded, so connecting users cannot be identified.
     return undefined;
   }
 }

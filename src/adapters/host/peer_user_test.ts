@@ -26,7 +26,8 @@ Deno.test("each connection's user is found without checking all other connection
   try {
     for (let i = 0; i < CONNECTIONS; i++) await connect();
     assert.equal(users.scans, 1, "the one at the start");
-    // Descriptors are reused, sometimes before `gone` is called for their old connection.
+    // Make new connections reuse the file descriptors of closed connections. In every second round,
+    // the reuse happens before `gone` is called for the closed connection.
     for (let i = 0; i < 50; i++) {
       const user = close((i * 7) % open.length);
       if (i % 2 === 0) user.gone();

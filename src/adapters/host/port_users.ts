@@ -13,11 +13,12 @@ const MAX_PROCESSES = 50_000;
 
 /**
  * Finds the programs that listen on these ports of this machine. Returns a map from `protocol/port`
- * to `name (pid 7)`; unused ports are omitted. SCTP ports are not checked, because the kernel lists
- * them elsewhere.
+ * to a description such as `name (pid 7)`. Unused ports are omitted. SCTP ports are not checked,
+ * because the kernel lists them separately from TCP and UDP ports.
  *
- * The agent (pid `own`) is reported as `fleet itself`, but only for TCP ports outside the routing
- * mesh (`isMesh`), that is, for the API and the dashboard.
+ * `own` is the agent's pid. The agent's UDP ports and routing mesh ports (see `isMesh`) are
+ * omitted. Its other TCP ports, which serve the API and the dashboard, are reported as
+ * `fleet itself`.
  */
 export async function portUsers(
   ports: readonly UsedPort[],

@@ -54,8 +54,8 @@ export class SealableFiles implements StateFiles {
   }
 
   /**
-   * Sets, changes or removes the unlock key. Returns false if nothing changes: the files are
-   * locked, or the key is the same.
+   * Sets, changes or removes the unlock key. Does nothing and returns false if the files are locked
+   * or the key is unchanged.
    */
   setUnlockKey(unlockKey: Uint8Array | undefined): boolean {
     if (this.locked || sameBytes(unlockKey, this.#unlockKey)) return false;
@@ -90,8 +90,8 @@ export class SealableFiles implements StateFiles {
 
   remove(name: string): void {
     this.#files.remove(name);
-    // Keys are removed only when the node leaves its cluster. The other keys then need no
-    // encryption any more, and become plain files again.
+    // A key file is removed only when the node leaves its cluster. The remaining keys then no
+    // longer need encryption, so they are written back as plain files.
     if (!isSealable(name)) return;
     this.#files.remove(SEALED_FILE);
     const { [name]: _, ...rest } = this.#keys ?? {};

@@ -15,13 +15,14 @@ export interface ServiceManagerOptions {
 }
 
 /**
- * Keep-alives per watchdog period. systemd restarts a process that is silent for a whole period.
+ * Number of keep-alives to send per watchdog period. systemd restarts a process that sends no
+ * keep-alive for a whole period.
  */
 const BEATS = 3;
 
 /**
- * Reports this process's state to systemd (sd_notify(3)). Does nothing without NOTIFY_SOCKET, that
- * is, under any other supervisor.
+ * Reports this process's state to systemd (sd_notify(3)). Does nothing if NOTIFY_SOCKET is unset,
+ * which is the case under any other supervisor.
  */
 export class ServiceManager {
   readonly #options: ServiceManagerOptions;

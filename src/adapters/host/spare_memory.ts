@@ -18,28 +18,28 @@ const WORTH_BYTES = 12 * 1024 * 1024;
  */
 const MAX_HEAP_BYTES = 64 * 1024 * 1024;
 /**
- * The longest acceptable pause: managers elect another leader if the leader pauses for a second. On
- * a machine where a release takes longer, memory is released only after a start, a join or a change
- * of role.
+ * The longest time for which a release of memory may block the process. If a leader is blocked for
+ * a second, the other managers elect a new leader. On a machine where a release exceeds this limit,
+ * memory is released only after a start, a join or a change of role.
  */
 const MAX_PAUSE_MS = 250;
 
 /** Measures and releases the process's memory; tests replace it. */
 export interface ProcessMemory {
   /**
-   * `heapUsed` is the size in bytes of all objects, including garbage. `heapTotal` is all memory
-   * that V8 holds for them, including buffers outside the heap, such as the output of child
-   * processes. An idle agent allocates a few megabytes of these buffers per minute, and V8 rarely
-   * collects them unless the heap grows.
+   * Returns the memory usage in bytes. `heapUsed` is the size of all objects, including garbage.
+   * `heapTotal` is all the memory that V8 holds for these objects. It includes buffers outside the
+   * heap, such as those with the output of child processes. An idle agent allocates a few megabytes
+   * of such buffers per minute, and V8 rarely collects them unless the heap grows.
    */
   usage(): { readonly heapUsed: number; readonly heapTotal: number };
   release(): void;
 }
 
 /**
- * Gives memory back to the system once an agent is idle again: after a start, a join, a change of
- * role or a burst of requests. Otherwise V8 and the C library would keep that memory until the
- * process ends. It amounts to as much as 60 MiB after the first start of a new build.
+ * Returns unused memory to the operating system once the agent is idle after a start, a join, a
+ * change of role or a burst of requests. Otherwise V8 and the C library would keep that memory
+ * until the process ends. After the first start of a new build, up to 60 MiB can be returned.
  */
 export class SpareMemory {
   readonly #clock: Clock;

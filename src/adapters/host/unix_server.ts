@@ -61,8 +61,8 @@ export async function serveUnixSocket(
 }
 
 /**
- * Creates the socket with mode 0600. Otherwise, any user could connect before the caller changes
- * the mode.
+ * Creates the socket with mode 0600. With the default mode, any user could connect in the moment
+ * before the caller sets the final permissions.
  */
 function listenForNobody(path: string): Deno.UnixListener {
   const before = Deno.umask(0o177);

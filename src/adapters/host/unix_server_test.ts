@@ -8,7 +8,7 @@ Deno.test("only the socket's user and group can use it, even while it is created
   const chmod = Deno.chmod;
   const modes: number[] = [];
   const look = () => void modes.push(Deno.statSync(path).mode! & 0o777);
-  // Check the socket's mode just before it is changed for the first time.
+  // Intercept `chmod` to record the mode with which the socket was created.
   Deno.chmod = (file, mode) => {
     look();
     return chmod(file, mode);

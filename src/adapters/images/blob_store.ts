@@ -7,13 +7,14 @@ import { largePieces } from "./large_pieces.ts";
 /** Size in bytes of each read from a file. */
 const READ_BYTES = 1024 * 1024;
 /**
- * Size in bytes of each write. Engines send chunks of only 32 KiB, which are batched because each
- * write wakes another thread, as well as the nodes that are copying the upload.
+ * Size in bytes of each write to an upload's file. Engines send chunks of only 32 KiB. The chunks
+ * are batched because every write wakes an I/O thread and the readers that stream the upload to
+ * other nodes.
  */
 const WRITE_BYTES = 1024 * 1024;
 /**
- * After this many bytes, an upload is synced to disk while more bytes arrive. Otherwise the end of
- * a push would wait until all nodes have synced the whole layer.
+ * An upload is synced to disk in the background each time it has grown by this many bytes.
+ * Otherwise a push would have to wait at the end while every node syncs the whole layer.
  */
 const SYNC_BYTES = 16 * 1024 * 1024;
 /** Maximum number of open uploads, including interrupted ones. */
@@ -22,7 +23,7 @@ const MAX_UPLOADS = 64;
 const KEEP_UPLOAD_MS = 60 * 60_000;
 /** An upload that has been idle for this long may be dropped to make room for a new upload. */
 const IDLE_MS = 60_000;
-/** Space that images leave free for the node's other programs. */
+/** Disk space that is reserved for the node's other programs; images must not use it. */
 const MIN_FREE_BYTES = 256 * 1024 * 1024;
 
 interface Upload {
@@ -51,7 +52,7 @@ export class BlobStore {
   readonly #onFull: () => void;
   readonly #uploads = new Map<string, Upload>();
   /**
-   * The time since which at least one upload has been open without a break. Meaningless while no
+   * The time when the number of open uploads last rose from zero to one. Meaningless while no
    * upload is open.
    */
   #busySinceMs = 0;
@@ -59,7 +60,7 @@ export class BlobStore {
   readonly #ending = new Map<string, Promise<void>>();
 
   /**
-   * `freeBytes` returns the free space of the disk with this path. `onFull` is called when an
+   * `freeBytes` returns the free space on the disk that contains `path`. `onFull` is called when an
    * upload fails for lack of space.
    */
   constructor(
@@ -189,8 +190,8 @@ export class BlobStore {
       end(upload, "abandoned");
       const isFull = error instanceof DiskFullError || /os error 28/.test(messageOf(error));
       if (!isFull) throw error;
-      // Remove the upload: other programs need the space, and an upload cannot continue after a
-      // partly written piece.
+      // Remove the upload to free its disk space for other programs. The upload could not be
+      // resumed anyway, because its last chunk may be only partly written.
       await this.abandon(id);
       this.#onFull();
       throw new DiskFullError();
@@ -366,7 +367,7 @@ function end(upload: Upload, how: NonNullable<Upload["end"]>): void {
 
 class DiskFullError extends FleetError {
   constructor() {
-    // Not "unavailable": engines would try the push again, which does not help.
+    // The error kind is not "unavailable", because that would make engines retry the push in vain.
     super("conflict", `the disk of ${Deno.hostname()} is full: no space is left for images`);
   }
 }

@@ -90,8 +90,8 @@ export class ClassicStore {
 }
 
 /**
- * Returns the digests that the engine recorded for a layer when it pushed the layer to the cluster
- * or pulled it from there.
+ * Returns the digests that the engine recorded for a layer when it pushed the layer to, or pulled
+ * the layer from, the cluster's registry.
  */
 async function engineDigests(database: string, layerId: string): Promise<string[]> {
   try {

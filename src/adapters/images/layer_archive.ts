@@ -1,7 +1,7 @@
 /**
  * Rebuilds a layer's tar archive from Docker's classic image store. The engine keeps a layer as a
- * folder of files and an outline, `tar-split.json.gz`. The outline has one line of JSON for each part
- * of the archive: either raw bytes, such as a tar header, or the name of a file in the folder.
+ * folder of files and an outline, `tar-split.json.gz`. The outline has one line of JSON for each
+ * part of the archive: either raw bytes, such as a tar header, or the name of a file in the folder.
  */
 import { createHash } from "node:crypto";
 import { FleetError } from "../../base/errors.ts";
@@ -10,7 +10,7 @@ import { FleetError } from "../../base/errors.ts";
 export interface StoredLayer {
   /** The digest of the uncompressed archive, which Docker calls the diff id. */
   readonly id: string;
-  /** Path of the outline. */
+  /** Path of the layer's `tar-split.json.gz`, which lists the parts of the archive in order. */
   readonly outline: string;
   /** Path of the folder with the layer's files. */
   readonly folder: string;
@@ -26,13 +26,16 @@ interface Part {
 
 const FILE_PART = 1;
 const READ_BYTES = 256 * 1024;
-/** The longest line of an outline. The engine writes at most 1 MiB of raw bytes into a line. */
+/**
+ * Maximum length of a line in `tar-split.json.gz`. The engine puts at most 1 MiB of raw bytes into
+ * a line, and encodes them in base64, so this limit is ample.
+ */
 const MAX_LINE = 4 * 1024 * 1024;
 
 /**
- * Yields the archive. Each piece is only valid until the next one is requested. Files are read
- * synchronously, because a layer can have 100,000 small files. So do not call this in the agent
- * process.
+ * Yields the layer's tar archive in pieces. Each piece is only valid until the next piece is
+ * requested. Do not call this in the agent process: it reads files synchronously, to stay fast on
+ * layers with 100,000 small files.
  * @throws FleetError corrupt if the archive does not match the layer's id. This is only known after
  * the last piece.
  */
@@ -75,7 +78,8 @@ function* contentOf(
   buffer: Uint8Array,
 ): Generator<Uint8Array> {
   if (size === 0) return;
-  // The outline stores a name that is not UTF-8 in base64. Deno cannot open such a file.
+  // If a file's name is not valid UTF-8, `tar-split.json.gz` stores it in base64 instead of in
+  // `name`. Deno cannot open such a file.
   if (name === undefined) throw new FleetError("invalid", `a name in ${folder} is not UTF-8`);
   // Images are untrusted, so their symlinks must not lead to files on the host.
   const path = Deno.realPathSync(`${folder}/${name}`);

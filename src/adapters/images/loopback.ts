@@ -7,7 +7,10 @@ import { IMAGE_REGISTRY } from "../../model/image.ts";
 import { serveStreaming } from "./streaming_server.ts";
 import type { StreamingServer } from "./streaming_server.ts";
 
-/** The registry of this node. `problem` says why it cannot be reached; undefined if it can. */
+/**
+ * This node's image registry. `problem` says why the registry cannot be reached, and is undefined
+ * if the registry is reachable.
+ */
 export interface LoopbackRegistry {
   readonly problem: string | undefined;
   close(): Promise<void>;

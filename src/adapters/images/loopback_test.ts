@@ -29,7 +29,8 @@ Deno.test("an upload in chunks is not read faster than it is stored", { ignore }
     for await (const piece of body!) {
       stored += piece.length;
       if (stored >= 32 * MIB) break;
-      // Like a write to a file, this call lets the sender get ahead.
+      // Wait for the file system, as a real upload would when it writes to a file. The delay lets
+      // the sender get ahead of the receiver.
       await Deno.stat("/");
     }
     enough.resolve(sent - stored);
@@ -40,7 +41,7 @@ Deno.test("an upload in chunks is not read faster than it is stored", { ignore }
   for (const part = chunks(MIB); stored < 32 * MIB; sent += MIB) {
     await writeAll(client, part).catch(() => {});
   }
-  // The kernel's buffers hold some MiB, too.
+  // The limit leaves room for the several MiB that the kernel's socket buffers hold.
   const waiting = await enough.promise;
   assert.ok(waiting < 48 * MIB, `${waiting} bytes wait in buffers`);
 });

@@ -160,8 +160,8 @@ async function authorize(
 const clients = new Map<string, Deno.HttpClient | undefined>();
 
 /**
- * A client that trusts the engine's own certificates for this registry; undefined if the engine has
- * none.
+ * Returns an HTTP client that trusts the CA certificates that the engine has for this registry.
+ * Returns undefined if the engine has no such certificates.
  */
 function clientFor(registry: string): Deno.HttpClient | undefined {
   if (clients.has(registry)) return clients.get(registry);

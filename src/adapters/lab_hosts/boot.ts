@@ -50,8 +50,8 @@ export function bootArgv(host: HostLayout, hosts: readonly HostLayout[]): string
 }
 
 /**
- * The environment of programs inside a host. If the host has a custom engine, its folder precedes
- * the machine's engine on the PATH.
+ * Returns the environment for programs inside a lab host. If the host has its own Docker Engine
+ * version, that engine comes before the real machine's engine on the PATH.
  */
 export function hostEnvironment(
   lab: LabLayout,
@@ -96,7 +96,8 @@ export async function ownExecutable(
     await Deno.stat(own);
   } catch {
     await Deno.mkdir(`${host.folder}/bin`, { recursive: true });
-    // A hard link saves space. It is safe, because an upgrade renames a new file over the link.
+    // A hard link saves space. The original file is safe, because an upgrade never writes through
+    // the link: it replaces the link by renaming a new file.
     await Deno.link(file, own).catch(() => Deno.copyFile(file, own));
   }
   return [own];

@@ -33,14 +33,16 @@ export interface AgentStart {
 /** A long timeout, because the first engine to start on a machine loads with a cold disk cache. */
 const START_TIMEOUT_MS = 120_000;
 /**
- * At shutdown, the engine allows 10 s for its containers and 5 s more for itself. A busy disk makes
- * it slower still.
+ * How long to wait for a daemon to exit. At shutdown, the engine takes up to 10 s for its
+ * containers and 5 s more for itself. The timeout is much longer, because a busy disk slows the
+ * shutdown further.
  */
 const STOP_TIMEOUT_MS = 60_000;
 const LOG_TAIL = 2_000;
 const POLL_MS = 10;
 /**
- * A daemon is considered dead if it was running and is then missing in this many checks in a row.
+ * Once a daemon has been seen running, it is considered dead if this many consecutive checks do not
+ * find its process.
  */
 const ENDED_LOOKS = 3;
 
@@ -76,8 +78,8 @@ export class LabHost {
   }
 
   /**
-   * Environment variables that point docker and fleet to this host: to the agent, or to the engine
-   * if the lab has no agents.
+   * Returns the environment variables that point the `docker` and `fleet` CLIs at this host.
+   * `docker` talks to the host's agent, or directly to the engine if the lab has no agents.
    */
   env(): Record<string, string> {
     const { fleetSocket, engineSocket } = this.layout;
@@ -86,8 +88,8 @@ export class LabHost {
   }
 
   /**
-   * Creates the network connection, the namespaces and the first process; the engine is started
-   * separately.
+   * Connects the host to the lab's network, creates its namespaces and starts its init process.
+   * Does not start the engine.
    */
   async boot(signal?: AbortSignal): Promise<void> {
     const { folder, name } = this.layout;
@@ -132,7 +134,7 @@ export class LabHost {
     return capture(["docker", "-H", `unix://${this.layout.engineSocket}`, ...args], options);
   }
 
-  /** Loads an image archive (`imageArchive`). */
+  /** Loads an archive built by `imageArchive` into this host's engine. */
   async loadImage(archive: Uint8Array): Promise<void> {
     const { code, stderr } = await this.docker(["load", "--quiet"], { stdin: archive });
     if (code !== 0) {
@@ -204,8 +206,9 @@ export class LabHost {
    */
   async killEngine(): Promise<void> {
     const spared = new Set([this.#first(), this.pid("agent")]);
-    // Containers survive their shims, so they are found by their cgroup. The `sleep` that process 1
-    // waits for is spared, because process 1 would start it again and again.
+    // Containers keep running when their shims are killed, so find the containers' processes by
+    // cgroup. Spare the `sleep` that the host's init process waits for, because init would restart
+    // it after every kill.
     await killAll(() => [
       ...this.processes().filter((pid) => !spared.has(pid) && !isKeeper(pid)),
       ...processesInCgroup(this.layout.cgroup),
@@ -249,7 +252,7 @@ export class LabHost {
     await setPort(this.#lab, this.layout, state);
   }
 
-  /** The pid of a running daemon in the machine's pid namespace. */
+  /** Returns a running daemon's pid as seen from the real machine, outside the lab host. */
   pid(daemon: Daemon): number | undefined {
     try {
       const inner = Number(Deno.readTextFileSync(`${this.layout.folder}/${daemon}.pid`));

@@ -20,8 +20,8 @@ const encoder = new TextEncoder();
 
 /**
  * Builds an image in the format of `docker save`, for `docker load`. The same options always give
- * the same bytes, so the image has the same id on all hosts; `docker import` would give each its
- * own id.
+ * the same bytes, so the image has the same id on all hosts. With `docker import`, the id would
+ * differ from host to host.
  */
 export function imageArchive(options: ImageOptions): Uint8Array {
   const layer = tar(options.files);

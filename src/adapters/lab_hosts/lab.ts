@@ -28,7 +28,7 @@ const UP_LOCK_TIMEOUT_MS = 500;
 export interface LabOptions {
   readonly name: string;
   readonly hosts: number;
-  /** The command that starts fleet; without it only engines start. */
+  /** The command that starts fleet. If it is omitted, the hosts run only Docker Engine. */
   readonly binary?: readonly string[];
   /**
    * More arguments for `fleet agent`; `{address}` stands for the host's address, `{folder}` for the
@@ -36,8 +36,8 @@ export interface LabOptions {
    */
   readonly agentArgs?: readonly string[];
   /**
-   * Files to create in the lab's folder, by name, once the hosts' addresses are known; only root
-   * can read them.
+   * Returns files to create in the lab's folder, as a map from name to content. Called once the
+   * hosts' addresses are known. Only root can read the files.
    */
   readonly files?: (addresses: readonly string[]) => Promise<Readonly<Record<string, string>>>;
   /** More settings for every engine's `daemon.json`. */
@@ -158,7 +158,10 @@ export class Lab {
     await separate(this.layout, [this.host(a).layout, this.host(b).layout], false);
   }
 
-  /** Pairs of hosts that are cut off from each other, and hosts that are disconnected. */
+  /**
+   * Lists the current network faults: pairs of hosts that cannot reach each other, and single hosts
+   * that are disconnected.
+   */
   async cuts(): Promise<readonly (readonly string[])[]> {
     return await cuts(this.layout, this.hosts.map(({ layout }) => layout));
   }

@@ -37,13 +37,13 @@ export interface HostLayout {
 export interface LabLayout {
   readonly name: string;
   readonly folder: string;
-  /** Identifies everything in the kernel that belongs to this lab. */
+  /** A short id that marks this lab's kernel objects, such as its network devices. */
   readonly id: string;
   /** The network namespace of the bridge that connects the hosts. */
   readonly switchNamespace: string;
-  /** The machine's end of the veth pair to this bridge. */
+  /** The machine's end of the veth pair that connects the machine to the lab's bridge. */
   readonly uplink: string;
-  /** The machine's own address on this network, and the hosts' default gateway. */
+  /** The machine's own address on the lab's network. The hosts use it as their default gateway. */
   readonly gateway: string;
   readonly subnet: string;
   readonly cgroup: string;
@@ -131,7 +131,11 @@ export function hostLayout(
   };
 }
 
-/** @throws FleetError invalid when the lab's path is too long, or is hidden inside the hosts */
+/**
+ * Checks that the lab's folder is usable.
+ * @throws FleetError invalid if the path is too long for a unix socket, or lies under a folder such
+ * as /run that each lab host covers with its own mount
+ */
 export function checkFolder(name: string): void {
   const socket = `${labFolder(name)}/h${MAX_HOSTS}/docker.sock`;
   if (new TextEncoder().encode(socket).length > MAX_SOCKET_PATH) {
@@ -145,7 +149,7 @@ export function checkFolder(name: string): void {
   }
 }
 
-/** @throws FleetError invalid when hosts cannot start the engine in this folder */
+/** @throws FleetError invalid if lab hosts cannot run `bin/dockerd` from `folder` */
 export async function checkEngine(folder: string): Promise<void> {
   const program = `${folder}/bin/dockerd`;
   if (!folder.startsWith("/") || /[:\n]/.test(folder) || HIDDEN.test(folder)) {

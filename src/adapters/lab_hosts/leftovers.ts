@@ -37,8 +37,8 @@ export function processesInside(links: ReadonlySet<string>): number[] {
 }
 
 /**
- * Finds a host's process by its pid inside the host (`inner`), and returns its pid on the machine.
- * `namespace` is the host's network namespace.
+ * Translates `inner`, a pid as seen inside a lab host, to the same process's pid on the real
+ * machine. `namespace` is the lab host's network namespace.
  */
 export function findInner(namespace: string, inner: number): number | undefined {
   const wanted = namespaceLink(namespace);
@@ -127,7 +127,10 @@ export async function anythingLeft(name: string): Promise<boolean> {
     await exists(`/sys/class/net/${uplinkName(id)}`) || processesOf(name).length > 0;
 }
 
-/** Removes a cgroup and its descendants from every hierarchy, except those that have processes. */
+/**
+ * Removes a cgroup and its descendants from every cgroup hierarchy. Cgroups that still contain
+ * processes are left in place.
+ */
 export function removeCgroup(cgroup: string): void {
   const visit = (path: string): void => {
     let entries: Deno.DirEntry[];

@@ -17,7 +17,10 @@ export interface CaptureOptions {
 }
 
 const MAX_DEPTH = 8;
-/** Long enough for a change of leader and the start of containers on a busy machine. */
+/**
+ * The default timeout of {@link until}. It is long enough for a busy machine to elect a new leader
+ * and start containers.
+ */
 const UNTIL_MS = 60_000;
 
 /**

@@ -6,8 +6,8 @@ const LOOKS = 2_000;
 const MOST_MISSED = LOOKS / 20;
 
 Deno.test("a process's environment can be read while it starts other programs", async () => {
-  // The shell re-executes itself in a loop. Without retries, one read in five would find an empty
-  // or incomplete environment.
+  // The shell re-executes itself in a loop. If `hasInEnvironment` did not retry, one read in five
+  // would find an empty or incomplete environment.
   const script = 'exec sh -c "$0" "$0"';
   const child = new Deno.Command("sh", {
     args: ["-c", script, script],

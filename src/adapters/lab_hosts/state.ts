@@ -20,13 +20,14 @@ export interface LabState {
 }
 
 /**
- * One lock for the whole machine, because labs in different state folders share the machine's
- * subnets.
+ * The lock that is held while a lab chooses its subnet. The lock is machine-wide, because labs in
+ * different state folders share the machine's subnets.
  */
 const CLAIM_LOCK = "/run/lock/fleet-lab.lock";
 const CLAIM_TIMEOUT_MS = 10_000;
 /**
- * Timeout for a lab's lock. Removal must wait for the lab's creation, which takes a few seconds.
+ * How long to wait for a lab's lock. Creating a lab holds the lock for a few seconds, and a command
+ * that removes the lab must be able to wait that long.
  */
 const USE_TIMEOUT_MS = 20_000;
 

@@ -69,7 +69,8 @@ export async function separate(
 }
 
 /**
- * Pairs of hosts that {@link separate} has cut off from each other, and single running hosts that
+ * Lists the lab's current network cuts. An entry with two elements is a pair of hosts that
+ * {@link separate} has cut off from each other. An entry with one element is a running host that
  * {@link setPort} has disconnected.
  */
 export async function cuts(

@@ -13,7 +13,7 @@ import { PREFIX } from "./registry.ts";
 
 /** Maximum number of services with their own time series; the rest share {@link OTHERS}. */
 const MAX_SERVICES = 2_000;
-/** Maximum number of nodes that get a time series for their certificate. */
+/** Maximum number of nodes that get their own time series in the certificate metrics. */
 const MAX_NODES = 2_000;
 const OTHERS = "(others)";
 
@@ -151,7 +151,7 @@ function serviceOf(task: Task, own: ReadonlySet<string>): string {
 
 /**
  * Counts the scheduler's decisions. Call the returned function with all changes that this manager
- * applies; it counts them only while this manager leads.
+ * applies. Changes are counted only while this manager is the leader.
  */
 export function schedulerCounters(
   registry: Registry,

@@ -11,8 +11,8 @@ import { ReceiveBuffers } from "./receive_buffers.ts";
 /** Maximum number of listening sockets. Each combination of address and port needs one. */
 const MAX_SOCKETS = 4_096;
 /**
- * Maximum number of concurrent flows. Each has its own socket to the task. Beyond this, a new flow
- * replaces the least recently used one.
+ * Maximum number of concurrent flows. A flow is one client's traffic, and has its own socket to a
+ * task. At the limit, a new flow replaces the least recently used flow.
  */
 const MAX_FLOWS = 4_096;
 /** Maximum length of a socket's send queue; further datagrams are dropped. */

@@ -149,7 +149,8 @@ Deno.test("datagram relay: datagrams of all lengths pass unchanged", async () =>
 });
 
 Deno.test("datagram relay: answers come from the address that was asked", async () => {
-  // IPv4 addresses, because a machine may have only one IPv6 address; the relay treats both alike.
+  // This test needs two local addresses. It uses IPv4, because a machine may have only one IPv6
+  // address. The relay treats both address families alike.
   const addresses = ["127.0.0.1", "127.0.0.2"];
   await withRelay(async ({ published }) => {
     using client = new Client("127.0.0.1");
@@ -187,8 +188,8 @@ Deno.test("datagram relay: a flow ends when it is idle, or when a new one exceed
     relay.serve([port]);
     assert.equal(await one.ask(published), "127.0.0.2 x");
     assert.equal(await other.ask(published), "127.0.0.1 x");
-    // At most two flows are allowed, so the third client's flow ends the first client's. The first
-    // client then gets another task.
+    // The relay allows only two flows, so it evicts the first client's flow to make room for the
+    // third client. The first client's next datagram starts a new flow, to a different task.
     assert.equal(await third.ask(published), "127.0.0.2 x");
     assert.equal(await one.ask(published), "127.0.0.1 x");
   }, { maxFlows: 2 });

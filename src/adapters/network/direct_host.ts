@@ -39,7 +39,7 @@ export class DirectHost {
   readonly #engine: EngineApi;
   /** The last known veth pairs, by network, then by container. */
   #known = new Map<string, ReadonlyMap<string, ContainerCable>>();
-  /** The veth pairs that the rules use, by bridge, then by container. */
+  /** The veth pairs that the nftables rules refer to, keyed by bridge and then by container. */
   #plugged = new Map<string, Map<string, ContainerCable>>();
   #networks: readonly DesiredNetwork[] = [];
   #attempts = ATTEMPTS;
@@ -68,7 +68,8 @@ export class DirectHost {
         return;
       }
       if (attempt < this.#attempts) continue;
-      // The next `apply` will probably fail too, so disable retries until a call succeeds.
+      // The next `apply` will probably fail too, so give each later call only one attempt, until a
+      // call succeeds.
       this.#attempts = 1;
       // Remove the previous rules, too: they may name a device that no longer exists.
       await runTool(["nft", "-f", "-"], signal, NO_DIRECT_RULES);
@@ -160,8 +161,8 @@ export class DirectHost {
 }
 
 /**
- * Extends the lifetime of the rules. Returns the kernel's listing of them, without counters; empty
- * when there are no rules.
+ * Postpones the expiry of the shortcut's nftables rules. Returns the kernel's listing of the rules
+ * without counters, or an empty string if there are no rules.
  */
 async function renew(signal: AbortSignal): Promise<string> {
   return (await runTool(["nft", "-s", "-f", "-"], signal, RENEW_DIRECT_RULES)).stdout;

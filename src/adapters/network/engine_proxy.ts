@@ -52,7 +52,8 @@ interface Process {
   readonly startedAt: number;
   readonly stop: AbortController;
   /**
-   * Why the port is not served. The previous process's error is kept while a new process starts.
+   * The reason why the port is not being served, if any. A restarted process inherits the previous
+   * process's error until it has finished starting.
    */
   problem: string | undefined;
   ended: boolean;
@@ -60,9 +61,9 @@ interface Process {
 
 /**
  * Serves published ports over IPv6 with `docker-proxy`, the program that Docker Engine uses for its
- * own ports. It also supports SCTP, for which Deno has no sockets. `docker-proxy` forwards clients
- * to the same port of this node over IPv4. The kernel load-balances that port, so the proxy needs
- * no restart when the tasks change.
+ * own ports. `docker-proxy` also supports SCTP, for which Deno has no sockets. It forwards clients
+ * to the same port of this node over IPv4. The kernel load-balances the IPv4 port, so the proxy
+ * needs no restart when the tasks change.
  */
 export class EngineProxy {
   readonly #options: EngineProxyOptions;
@@ -164,7 +165,8 @@ export class EngineProxy {
     const onAbort = () => void letGo();
     signal.addEventListener("abort", onAbort, { once: true });
     const reader = child.stdout.getReader();
-    // If the script itself is killed, stop reading: the program may keep the output pipe open.
+    // Stop reading when the wrapper script exits. If the script was killed, `docker-proxy` may
+    // still be running and keep the output pipe open.
     const watched = child.status.then(() => reader.cancel()).catch(() => {});
     try {
       const decoder = new TextDecoder();
@@ -197,7 +199,7 @@ export class EngineProxy {
   }
 }
 
-/** Derives from a process's output the reason why it exited. */
+/** Explains why a `docker-proxy` process exited, based on its output. */
 function reasonOf(told: string, { protocol }: RelayedPort): string {
   if (told.startsWith("0\n")) return `${PROGRAM} has ended; it will be restarted`;
   const reason = told.replace(/^1\n/, "").trim().split("\n")[0] || `${PROGRAM} does not start`;

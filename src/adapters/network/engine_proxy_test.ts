@@ -70,7 +70,8 @@ Deno.test("engine proxy: each port has one process, which forwards to this node'
   await withProgram(LISTENS, async ({ proxy, starts }) => {
     assert.deepEqual([...proxy.serve([port(9000), port(9001)])], []);
     await until("both processes have started", async () => (await starts()).length === 2);
-    // A change of tasks starts no new process, because the kernel chooses among the tasks.
+    // When a port's tasks change, no new proxy process starts. It is the kernel, not the proxy,
+    // that picks a task for each connection.
     assert.deepEqual(
       [...proxy.serve([{ ...port(9000), reals: ["10.0.0.3"] }, port(9001)])],
       [],

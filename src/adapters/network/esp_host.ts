@@ -15,8 +15,8 @@ const PROBE = ["src", "127.0.0.1", "dst", "127.0.0.1", "proto", "esp", "spi", "0
 export class EspHost {
   readonly #run: typeof runTool;
   /**
-   * Whether the kernel has passed the check for encryption. A failed check is repeated at the next
-   * call, because the missing module may have been loaded.
+   * True once a check has shown that the kernel can encrypt. A failed check is repeated on the next
+   * call, because the missing kernel module may have been loaded in the meantime.
    */
   #can = false;
 
@@ -55,8 +55,8 @@ export class EspHost {
   }
 
   /**
-   * Why the kernel cannot encrypt; undefined when it can. The check tries to add an ESP state. A
-   * success is cached; a failure is not.
+   * Checks whether the kernel can encrypt, by trying to add an ESP state. Returns the reason if it
+   * cannot, and undefined if it can. Only a successful check is cached.
    */
   async problem(signal: AbortSignal): Promise<string | undefined> {
     if (this.#can) return undefined;

@@ -123,7 +123,8 @@ export class IpvsHost {
   async #save(signal: AbortSignal) {
     try {
       const output = await runTool(["ipvsadm", "-Sn"], signal);
-      // Without the module, some versions of `ipvsadm` print this error, but exit with success.
+      // If the IPVS kernel module is missing, some versions of `ipvsadm` print one of these errors
+      // but still exit with success.
       const failed = /Can't initialize ipvs|Protocol not available/i.test(output.stderr);
       return { ...output, success: output.success && !failed };
     } catch (error) {
@@ -158,10 +159,13 @@ async function prepare(folder: string): Promise<void> {
   }
 }
 
-/** Sets fleet's timeout for idle connections, unless somebody has changed the kernel's default. */
+/**
+ * Sets the IPVS timeout for idle connections to fleet's value, but only if the timeout is still at
+ * the kernel's default.
+ */
 async function keepIdleConnections(signal: AbortSignal): Promise<void> {
   const { stdout } = await runTool(["ipvsadm", "-l", "--timeout"], signal);
   if (Number(/\): (\d+) /.exec(stdout)?.[1]) !== IDLE_S.kernels) return;
-  // A value of 0 leaves the other two timeouts unchanged.
+  // `--set` also takes the TCP FIN and UDP timeouts. A value of 0 leaves them unchanged.
   await runTool(["ipvsadm", "--set", String(IDLE_S.ours), "0", "0"], signal);
 }

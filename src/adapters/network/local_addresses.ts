@@ -8,10 +8,10 @@ const LINK_LOCAL = /^fe[89ab]/i;
 type Interface = Pick<Deno.NetworkInterfaceInfo, "name" | "family" | "address" | "scopeid">;
 
 /**
- * The machine's IPv6 addresses to listen at, sorted. Link-local addresses end with `%` and the
- * index of their interface (RFC 4007), because several interfaces may have the same link-local
- * address. Interfaces with only link-local addresses are left out: they are veth devices of
- * containers, and no client connects there.
+ * Returns the sorted IPv6 addresses of this machine that the agent should listen on. A link-local
+ * address gets the suffix `%` plus its interface index (RFC 4007), because several interfaces may
+ * share the same link-local address. Interfaces that have only link-local addresses are skipped:
+ * these are the veth devices of containers, and no client connects through them.
  */
 export function localIpv6(interfaces: readonly Interface[]): string[] {
   const isLinkLocal = ({ family, address }: Interface) =>

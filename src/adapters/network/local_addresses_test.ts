@@ -58,9 +58,9 @@ async function echoAt(hostname: string): Promise<void> {
 Deno.test("local addresses: each address of this machine can be listened at", async () => {
   const addresses = () => localIpv6(Deno.networkInterfaces());
   for (const hostname of addresses()) {
-    // Labs on this machine add and remove interfaces at any time. The kernel lists a new address at
-    // once, but the address is unusable for a second or two, until duplicate address detection
-    // ends.
+    // Retry, because labs on this machine can add and remove interfaces at any time. The kernel
+    // lists a new address at once, but the address is unusable for a second or two, until duplicate
+    // address detection ends.
     await until(`${hostname} answers, or is gone`, async () => {
       if (addresses().includes(hostname)) await echoAt(hostname);
       return true;

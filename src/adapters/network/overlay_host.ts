@@ -29,7 +29,8 @@ import { restoreBridge } from "./restore_bridge.ts";
 const BRIDGE_NAME = "com.docker.network.bridge.name";
 const GATEWAY_MODE = "com.docker.network.bridge.gateway_mode_ipv4";
 /**
- * The gateway mode that makes an engine with its own nftables rules accept packets from outside.
+ * The gateway mode that opens a network to packets from outside the node. It is needed when the
+ * engine's firewall uses nftables.
  */
 const OPEN_MODE = "nat-unprotected";
 /** Matches the output of `nft list tables` when the engine uses nftables for its firewall. */
@@ -87,7 +88,10 @@ export class OverlayHost {
   #forgetsSoon = false;
   #engineFilters = false;
 
-  /** @param isMesh whether the agent itself listens at a TCP port, for the mesh or for DNS */
+  /**
+   * @param isMesh returns true for a TCP port on which the agent itself listens, either for the
+   * routing mesh or for DNS
+   */
   constructor(
     engine: EngineApi,
     ipvs: IpvsHost,
@@ -171,7 +175,8 @@ export class OverlayHost {
   }
 
   /**
-   * Encrypts traffic between nodes for the networks that ask for it; returns the number of changes.
+   * Sets up encryption between nodes for the networks that have encryption enabled. Returns the
+   * number of changes that it made.
    */
   async applyEncryption(
     networks: readonly DesiredNetwork[],
@@ -187,9 +192,9 @@ export class OverlayHost {
   }
 
   /**
-   * Whether conntrack still has TCP connections to one of the addresses. Always false if the
-   * timeouts could not be shortened, because waiting for the entries to expire would then take too
-   * long.
+   * True if conntrack still has an entry for a TCP connection to any of the addresses. Always false
+   * unless {@link shortenMemory} has succeeded: with the default timeouts, the caller would wait
+   * too long for the entries to expire.
    */
   async remembers(addresses: readonly string[], signal: AbortSignal): Promise<boolean> {
     if (!this.#forgetsSoon) return false;
@@ -306,7 +311,10 @@ export class OverlayHost {
     return mtuAt(address, await this.#show(["ip", "-j", "-4", "addr", "show"], signal));
   }
 
-  /** Whether a name server at `to` answers over UDP, asked from the local address `from`. */
+  /**
+   * Sends a UDP query from the local address `from` to the name server at `to`. Returns true if the
+   * server answers.
+   */
   answers(from: string, to: string, signal: AbortSignal): Promise<boolean> {
     return answers(from, to, signal);
   }

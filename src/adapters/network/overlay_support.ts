@@ -9,7 +9,8 @@ import { NO_VXLAN } from "./render.ts";
 import { runTool } from "./run_tool.ts";
 
 /**
- * A node reports at most this many subnets and this many routes to managers; real nodes have fewer.
+ * The maximum number of subnets that a node reports to the managers. The same limit applies to
+ * routes. Real nodes stay below the limit.
  */
 const MAX_SUBNETS = 64;
 /**

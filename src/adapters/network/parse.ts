@@ -149,7 +149,7 @@ export function parseRoutes(text: string): { readonly own: string[]; readonly ro
     readonly dst: string;
     readonly dev?: string;
     readonly gateway?: string;
-    /** A router of another address family. */
+    /** Set instead of `gateway` if the router's address family differs from the route's. */
     readonly via?: unknown;
     readonly nexthops?: readonly unknown[];
     /** Absent for unicast routes. Routes of other types, such as `blackhole`, lead nowhere. */
@@ -163,9 +163,10 @@ export function parseRoutes(text: string): { readonly own: string[]; readonly ro
 }
 
 /**
- * Returns, as CIDRs, the addresses of this machine, of its routers, and of the targets of host
- * routes. Many clouds give a machine a host route to its router instead of a subnet. The arguments
- * list all addresses, and all routes of the main table.
+ * Returns this machine's addresses, its routers' addresses and the targets of its host routes, each
+ * as a /32 CIDR. Host routes are included because many clouds give a machine a host route to its
+ * router instead of a subnet. `addresses` is the listing of all addresses, and `routes` is the
+ * listing of all routes in the main table.
  */
 export function parseNeighbourhood(addresses: string, routes: string): string[] {
   const found = new Set<string>();
@@ -196,7 +197,10 @@ export function normalizeRuleset(text: string): string {
   return JSON.stringify(items, (key, value) => key === "handle" ? undefined : value);
 }
 
-/** iproute2 prints nothing instead of an empty list, and `{}` for rows that it left out. */
+/**
+ * Parses a JSON list from iproute2. iproute2 prints no output at all for an empty list, and prints
+ * `{}` in place of each row that it filtered out.
+ */
 function rows<T>(text: string): T[] {
   if (text.trim() === "") return [];
   return (JSON.parse(text) as T[]).filter((row) => Object.keys(row as object).length > 0);

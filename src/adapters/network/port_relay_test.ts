@@ -118,7 +118,8 @@ Deno.test("relay: a closed port refuses new connections and keeps existing ones"
     relay.serve([port]);
     const connection = await Deno.connect({ hostname: LOCAL, port: port.published });
     await writeAll(connection, words("first "));
-    // The answer on a later connection proves that the relay has accepted the first one.
+    // Make a second connection and wait for its answer. This proves that the relay has already
+    // accepted the first connection.
     await ask(port.published, words("later"));
     relay.serve([]);
     await assert.rejects(ask(port.published, words("x")), /refused|reset/i);

@@ -4,9 +4,10 @@ const BUFFER = 65_536;
 const SLAB = 64;
 
 /**
- * Receive buffers for datagrams, allocated many at a time to save memory. In a large allocation, a
- * page uses memory only once it is written to, and a typical datagram fills one or two pages. A
- * separately allocated buffer is zeroed, so it uses its full 64 KiB.
+ * A pool of receive buffers for datagrams. To save memory, many buffers are cut from one large
+ * allocation. A page of a large allocation uses physical memory only once it is written to, and a
+ * typical datagram fills only one or two pages. A separately allocated buffer would be zeroed, and
+ * so would use its full 64 KiB.
  */
 export class ReceiveBuffers {
   readonly #free: Uint8Array<ArrayBuffer>[] = [];

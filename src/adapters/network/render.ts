@@ -20,9 +20,10 @@ export function batchLines(operation: Operation): BatchLine[] {
     case "add-vxlan": {
       const { vxlan, vni, port, local, mtu, bridge: master, gateway } = operation.spec;
       return [
-        // `proxy` answers ARP requests for known addresses, so that nothing has to be flooded. The
-        // MAC address is set explicitly because udev would replace a random address
-        // (MACAddressPolicy), and that change makes the kernel drop the neighbour entries.
+        // With `proxy`, the device answers ARP requests for known addresses, so that they need not
+        // be flooded. The MAC address is set explicitly. Otherwise the kernel would pick a random
+        // address and udev would replace it (MACAddressPolicy), which makes the kernel drop the
+        // device's neighbour entries.
         ip(
           `link add ${vxlan} address ${
             vxlanMac(gateway)
@@ -61,8 +62,8 @@ export function batchLines(operation: Operation): BatchLine[] {
     }
     case "remove-forwarding": {
       const { mac, device, vtep } = operation;
-      // Delete the entry that the bridge has learned, too. Otherwise a new container with this
-      // address on this node would get no packets until it has sent a packet itself.
+      // Also delete the forwarding entry that the bridge has learned. Otherwise, if a new container
+      // on this node reused the MAC address, it would receive no packets until it sent a packet.
       return [
         bridge(`fdb del ${mac} dev ${device} dst ${vtep} self`),
         bridge(`fdb del ${mac} dev ${device} master`),
@@ -71,7 +72,10 @@ export function batchLines(operation: Operation): BatchLine[] {
   }
 }
 
-/** Parses the errors that `ip` and `bridge` print with `-force`, keyed by 1-based batch line. */
+/**
+ * Parses the errors that `ip` and `bridge` print when they run a batch with `-force`. Returns each
+ * error under the number of the batch line that failed, counting from 1.
+ */
 export function batchFailures(stderr: string): Map<number, string> {
   const failures = new Map<number, string>();
   let said: string[] = [];

@@ -299,8 +299,8 @@ Deno.test("a certificate without its key proves nothing", async () => {
       stdout: "piped",
       stderr: "piped",
     }).output();
-    // The server closes the connection right after its alert, and openssl sometimes misses the
-    // alert.
+    // The server closes the connection right after sending its TLS alert, so openssl sometimes
+    // reports an unexpected end of file instead of the alert.
     assert.match(
       new TextDecoder().decode(attempt.stderr),
       /alert decrypt error|unexpected eof while reading/,

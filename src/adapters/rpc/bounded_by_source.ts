@@ -1,7 +1,8 @@
 /**
- * A bounded set of items from untrusted sources. If one source has too many, its own oldest item is
- * removed. If the total is too high, the source with the most items loses its oldest. So a flood
- * from one address evicts only its own items, and there is always room for a new source.
+ * A bounded set of items from untrusted sources. If a source has too many items, its oldest item is
+ * evicted. If the set as a whole is too large, the oldest item of the source with the most items is
+ * evicted. A flood from one source therefore evicts only that source's items, and there is always
+ * room for a new source.
  */
 export class BoundedBySource<T> {
   readonly #bySource = new Map<string, Set<T>>();

@@ -22,7 +22,10 @@ export interface DialerOptions {
   readonly credentials: CredentialsSource;
   /** The cluster that the server must belong to. */
   readonly clusterId: string;
-  /** Returns a reason when a manager with a valid certificate must not be trusted. */
+  /**
+   * An extra check for a manager whose certificate is valid. Returns the reason if the manager must
+   * not be trusted, and undefined otherwise.
+   */
   readonly refuse?: (peer: Peer, certPem?: string) => string | undefined;
   readonly clock: Clock;
 }
@@ -48,9 +51,9 @@ export function rpcDialer(options: DialerOptions): RpcDialer {
 export interface AnonymousDialOptions {
   readonly clock: Clock;
   /**
-   * The root certificate to verify the server against. `unverified` is only for fetching the root
-   * itself: the caller then checks the root's digest, and must not trust anything else from such a
-   * connection.
+   * The root certificate to verify the server against. Use the value `unverified` only to fetch the
+   * root certificate itself. The caller must then check the certificate's digest, and must not
+   * trust anything else from that connection.
    */
   readonly caPem: string | "unverified";
   readonly signal?: AbortSignal;

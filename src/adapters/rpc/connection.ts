@@ -106,7 +106,10 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
     return this.#streams.size;
   }
 
-  /** Number of running handlers for the peer's streams, including streams that have ended. */
+  /**
+   * The number of handlers still running for streams that the peer opened. A handler counts until
+   * it returns, even if its stream has already ended.
+   */
   get serving(): number {
     return this.#serving;
   }

@@ -1,12 +1,16 @@
 /**
- * A frame is the unit on the wire: u32 payload length, u8 kind, u32 stream id (both big-endian),
- * payload. This file only encodes and decodes; `connection.ts` gives the kinds their meaning.
+ * Encodes and decodes frames, the units on the wire. A frame consists of the payload length (u32),
+ * the kind (u8), the stream id (u32) and the payload. Integers are big-endian. The behaviour for
+ * each kind of frame is implemented in `connection.ts`.
  */
 import { GrowBuffer } from "./grow_buffer.ts";
 
 /** The largest accepted payload. Senders split messages into pieces of {@link FRAGMENT_BYTES}. */
 export const MAX_FRAME_BYTES = 4 * 1024 * 1024;
-/** The largest payload that is sent; small, so that a ping need not wait long behind it. */
+/**
+ * The largest payload that is sent in one frame. It is small so that a ping never waits long behind
+ * a data frame.
+ */
 export const FRAGMENT_BYTES = 64 * 1024;
 const FRAME_HEADER_BYTES = 9;
 /**
@@ -39,7 +43,8 @@ export const FrameKind = {
   Ping: 10,
   Pong: 11,
   /**
-   * JSON `{k: kind, m: message}`: the sender closes the connection for this reason. Stream id 0.
+   * The sender is closing the connection. The payload is JSON, `{k: kind, m: message}`, and gives
+   * the reason. The stream id is 0.
    */
   GoAway: 12,
 } as const;

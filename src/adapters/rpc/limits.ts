@@ -7,7 +7,8 @@ import { FRAGMENT_BYTES, MAX_FRAME_BYTES } from "./frame.ts";
  */
 export const PROTOCOL = "fleet/1";
 /**
- * The ALPN name of the bulk lane: connections for long or large streams, with the same protocol.
+ * The ALPN name of the bulk lane, which is a separate connection for long or large streams. Apart
+ * from the name, its protocol is the same as {@link PROTOCOL}.
  */
 export const BULK_PROTOCOL = "fleet/1+bulk";
 /**
@@ -24,13 +25,16 @@ export const INITIAL_WINDOW_BYTES = 64 * 1024;
  */
 export const FRAME_COST_BYTES = 128;
 /**
- * If the window has less room than this, the sender waits for more, unless the rest of the message
- * fits.
+ * A sender does not send a fragment smaller than this, unless the fragment completes the message.
+ * If the flow-control window has less room, the sender waits for more credit.
  */
 export const MIN_FRAGMENT_BYTES = 4096;
 /** Above this many unsent bytes, messages wait; control frames such as pings are still sent. */
 export const OUT_HIGH_WATER_BYTES = 512 * 1024;
-/** Above this many unsent bytes, the peer is assumed not to read, and the connection is closed. */
+/**
+ * If more than this many bytes are waiting to be sent, the peer is assumed to have stopped reading,
+ * and the connection is closed.
+ */
 export const OUT_LIMIT_BYTES = 16 * 1024 * 1024;
 /** Maximum number of queued messages per stream, for callers that do not await `send`. */
 export const MAX_PENDING_SENDS = 1024;
@@ -54,8 +58,8 @@ export const PING_AFTER_MS = 5_000;
 /** After this much silence, the peer is considered dead. */
 export const IDLE_TIMEOUT_MS = 15_000;
 /**
- * Connections without a certificate are closed after this time. They are only used to join a
- * cluster, which takes less time.
+ * Connections without a certificate are closed after this time. Their only purpose is to join a
+ * cluster, and a join finishes within this limit.
  */
 export const ANONYMOUS_LIFETIME_MS = 120_000;
 /** Time allowed for a closing connection to send its last frames. */
@@ -71,8 +75,8 @@ export const MAX_CONNECTIONS_PER_NODE = 64;
 
 export interface ConnectionLimits {
   /**
-   * Maximum number of streams opened by the peer, including ended ones whose handlers are still
-   * running.
+   * Maximum number of concurrent streams that the peer may open. A stream that has ended still
+   * counts until its handler returns.
    */
   readonly maxStreams: number;
   /** Maximum unread bytes per stream. */
@@ -88,7 +92,7 @@ export interface ConnectionLimits {
 
 const MIB = 1024 * 1024;
 
-/** The less a peer has proven about itself, the lower its limits are. */
+/** Connection limits for each peer role. Less trusted roles get lower limits. */
 export const LIMITS: Readonly<Record<PeerRole, ConnectionLimits>> = {
   manager: {
     maxStreams: 512,

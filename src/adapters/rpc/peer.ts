@@ -29,7 +29,8 @@ export function identify(
   if (typeof clusterId !== "string" || !ID.test(clusterId)) {
     return `the certificate of ${nodeId} names no cluster`;
   }
-  // TLS also checks the validity period, but it uses its own clock and skips resumed sessions.
+  // Check the certificate's validity period here even though TLS also does. TLS uses its own clock
+  // instead of `nowMs`, and skips the check when it resumes a session.
   const end = Date.parse(certificate.valid_to);
   if (!(nowMs <= end)) return `the certificate of ${nodeId} expired on ${certificate.valid_to}`;
   if (!(nowMs >= Date.parse(certificate.valid_from))) {

@@ -2,8 +2,9 @@
 import { FleetError } from "../../base/errors.ts";
 
 /**
- * Identifies one start of a member's process. Other members compare it with earlier starts, to
- * refuse a member that runs on an outdated copy of its data.
+ * Identifies one run of a raft member's process. Other members compare this run with the member's
+ * earlier runs, so that they can refuse a member that was started from an outdated copy of its
+ * data.
  */
 export interface Run {
   readonly joinedIndex: number;

@@ -34,16 +34,19 @@ export interface RaftPeerOptions {
 }
 
 export interface RaftPeerEvents {
-  /** Called with the member's hello. @throws FleetError when its messages must be refused */
+  /**
+   * Called with the member's hello, its first message on the connection.
+   * @throws FleetError if this node must refuse messages from the member
+   */
   admit(hello: unknown): void;
   /**
-   * The member refused this node, because this node's data is an outdated copy, or because another
-   * process with the same id is running on a copy of the data.
+   * Called when the member refuses this node. Either this node's data is an outdated copy, or
+   * another process is running with the same node id on a copy of the data.
    */
   refused(error: FleetError): void;
   /**
-   * Messages arrived on the connection that this node opened.
-   * @throws FleetError when they are not acceptable
+   * Called with the raft messages that arrive on the connection that this node opened.
+   * @throws FleetError if the messages must be refused
    */
   receive(bytes: unknown): void;
   connected(): void;
@@ -142,7 +145,8 @@ export class RaftPeer {
         logger.log("debug", "raft connection ended", { node: id, address: addr });
       } catch (error) {
         if (signal.aborted) return;
-        // Warn once per outage and reason, not once per attempt.
+        // During an outage, warn only when the reason for the failure changes. Repeats are logged
+        // at debug level.
         const reason = messageOf(error);
         logger.log(reason === reported ? "debug" : "warn", `raft connection: ${reason}`, {
           node: id,
@@ -177,8 +181,8 @@ export class RaftPeer {
           onAdmitted();
           if (this.#snapshot) this.#startSnapshot(caller, this.#snapshot);
         } else if (said instanceof Uint8Array) events.receive(said);
-        // Any other message is a liveness check. The member sends one when a second process
-        // connects with this node's id.
+        // Any other message asks whether this process is still alive. The member asks when a second
+        // process connects to it with this node's id.
         else await stream.send("yes");
       }
     } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * Messages that wait to be sent to one member. Adding never blocks; a stream empties the queue at
- * its own pace.
+ * A queue of Raft messages for one member. Adding a message never blocks; the stream to that member
+ * drains the queue at its own pace.
  */
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
@@ -8,14 +8,19 @@ import type { RaftId } from "../../core/raft/types.ts";
 import { BatchEncoder, type BatchMessage } from "../../core/raft/message_codec.ts";
 import type { RpcStream } from "../../model/rpc.ts";
 
-/** Above this queue size, appends are dropped. Raft is told of the loss and resends them. */
+/**
+ * Above this queue size, append messages are dropped. Raft is told of the loss and resends them.
+ */
 const MAX_QUEUED_APPEND_BYTES = 16 * 1024 * 1024;
 /**
- * Above this, all messages are dropped. The margin over the limit for appends leaves room for
- * votes, heartbeats and replies, which are small.
+ * Above this queue size, messages of every type are dropped. The limit is slightly higher than the
+ * limit for appends, to leave room for votes, heartbeats and replies, which are small.
  */
 const MAX_QUEUED_BYTES = MAX_QUEUED_APPEND_BYTES + 1024 * 1024;
-/** A batch ends at this size; smaller messages from the same event loop turn share one write. */
+/**
+ * A batch is closed once it reaches this size. Until then, messages from the same turn of the event
+ * loop are collected into one write.
+ */
 const BATCH_BYTES = 256 * 1024;
 
 export class RaftSendQueue {
@@ -71,9 +76,9 @@ export class RaftSendQueue {
   }
 
   /**
-   * Sends queued messages. As much as the socket accepts is written during this call, so that the
-   * other members can work while this node writes to its disk. The rest follows when the stream is
-   * ready.
+   * Sends queued messages. This call synchronously writes as much as the socket accepts, so that
+   * the other members can process the messages while this node writes to its disk. The rest is sent
+   * when the stream is ready.
    */
   flush(): void {
     const stream = this.#stream;

@@ -1,7 +1,7 @@
 /**
  * Carries raft messages between managers. Every manager connects to every other manager, and sends
- * on its outgoing connections. While a manager cannot connect to a member, it replies on that
- * member's incoming connection. Lost messages are reported to raft, which decides what to resend.
+ * on the connections that it opened. If manager A cannot connect to manager B, A replies over the
+ * connection that B opened. Lost messages are reported to raft, which decides what to resend.
  */
 import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
@@ -19,17 +19,20 @@ import { RaftSendQueue } from "./raft_send_queue.ts";
 import { receiveSnapshot, SNAPSHOT_ROUTE } from "./raft_snapshot_stream.ts";
 import { limitedLogger } from "./log_limiter.ts";
 
-/** How long a removed member can still receive its last messages. */
+/** How long the connection to a removed member stays open, so that the last messages reach it. */
 const FAREWELL_MS = 1_000;
 /**
- * Timeout of the liveness check that a connected member gets when a second process connects with
- * the same id. If the member replies in time, the second process is refused.
+ * When a second process connects with the id of a connected member, the member is sent a liveness
+ * check. If the member replies within this time, the second process is refused.
  */
 const ALIVE_MS = 1_000;
 /** Maximum number of concurrent incoming snapshots; each is held in memory until it is complete. */
 const MAX_INCOMING_SNAPSHOTS = 2;
 
-/** Events for raft. None of these methods is called during `send`. */
+/**
+ * The callbacks through which the transport reports events to raft. The transport never calls them
+ * from inside its `send` method.
+ */
 export interface RaftInbox {
   /**
    * @throws FleetError forbidden when the sender's messages must be refused, for example after its
@@ -42,7 +45,7 @@ export interface RaftInbox {
   peerClosed(nodeId: RaftId): void;
   /** Messages to this member were dropped, or a connection to it failed or ended. */
   unreachable(nodeId: RaftId): void;
-  /** Called once per snapshot message: whether the member has received it completely. */
+  /** Called once per snapshot message. `ok` is true if the member received the whole snapshot. */
   snapshotSent(nodeId: RaftId, ok: boolean): void;
   /**
    * Checks that a newly connected node is a member. If the local log does not list the node as a
@@ -51,9 +54,9 @@ export interface RaftInbox {
    */
   enquire(nodeId: RaftId, run: Run): Promise<void>;
   /**
-   * A member's hello arrived, on its connection or on ours.
-   * @throws FleetError when its messages must be refused: corrupt for an outdated copy of a member,
-   * forbidden for a removed one
+   * Called when a member's hello message arrives, whichever side opened the connection.
+   * @throws FleetError if the member's messages must be refused: corrupt if the member runs on an
+   * outdated copy of its data, forbidden if the member was removed
    */
   admit(nodeId: RaftId, run: Run): void;
   /**
@@ -106,7 +109,7 @@ export class RaftEndpoint {
     });
   }
 
-  /** Opens the transport, and closes the previous one. */
+  /** Closes the previous transport, if any, and opens a new transport. */
   open(
     options: { nodeId: RaftId; run: Run; dialer: RpcDialer; inbox: RaftInbox },
   ): RaftTransport {
@@ -134,13 +137,14 @@ interface Incoming {
   readonly run: Run;
   readonly remoteAddress: string;
   /**
-   * Callbacks for the member's reply to a liveness check. There is one callback for each other
-   * process that is waiting to connect with the member's id.
+   * Callbacks to run when the member answers a liveness check. A check is sent when another process
+   * connects with this member's id, and each such process adds one callback.
    */
   readonly onAlive: Set<() => void>;
   /**
-   * Messages to send back over the member's own connection, while this node cannot connect to the
-   * member. For example, the address of a new leader may not be in the local log yet.
+   * Messages to send over the connection that the member opened. Used while this node cannot
+   * connect to the member, for example because the member is a new leader whose address is not yet
+   * in the local log.
    */
   readonly replies: RaftSendQueue;
 }
@@ -259,7 +263,7 @@ class Transport implements RaftTransport {
     void peer.run();
   }
 
-  /** Ends the connection that a removed member opened, without an event for raft. */
+  /** Ends the connection that a removed member opened. Raft is not notified. */
   #dropIncoming(id: RaftId): void {
     this.#alive.delete(id);
     const incoming = this.#incoming.get(id);

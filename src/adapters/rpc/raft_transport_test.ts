@@ -26,7 +26,7 @@ class Member implements AsyncDisposable {
   readonly unreachable: string[] = [];
   readonly snapshots: [string, boolean][] = [];
   readonly blocked = new Set<string>();
-  /** The errors that this member throws to refuse other processes, keyed by their `id/name`. */
+  /** The processes that this member refuses. Maps a process's `id/name` to the error to throw. */
   readonly outdated = new Map<string, FleetError>();
   readonly refused: string[] = [];
   run: Run = { joinedIndex: 0, starts: 1, name: "first" };
@@ -178,8 +178,8 @@ Deno.test("a manager cannot send messages in another one's name", async () => {
     const [from, to, words] of [["mgrx", "mgrb", "another node"], ["mgra", "mgrx", "for mgrx"]]
   ) {
     const caller = await dialer.connect(b.listener.address);
-    // Reuse the connected process's hello, so that the refusal is due to the messages, not the
-    // hello.
+    // Send the same hello as `a`, which is already connected. `b` accepts that hello, so only the
+    // forged messages can cause the refusal.
     const stream = caller.open("raft.messages", { hello: a.run });
     const batch = new BatchEncoder(from!, to!);
     batch.add(heartbeat(from!, to!, 2));
@@ -220,7 +220,8 @@ Deno.test("a peer that does not read fills a bounded queue, and raft is told of 
   await using _a = a, _b = b;
   a.transport.send([heartbeat("mgra", "mgrb", 1)]);
   await eventually("connected", () => b.received.length === 1);
-  // In one event loop turn, only what the window and the socket accept is sent; the rest is queued.
+  // Within one turn of the event loop, the transport sends only as much as the flow-control window
+  // and the socket accept. It queues the remaining messages.
   const big = append("mgra", "mgrb", 1, 1024 * 1024);
   for (let i = 0; i < 40; i++) a.transport.send([big]);
   a.transport.send([heartbeat("mgra", "mgrb", 2)]);

@@ -22,18 +22,22 @@ import type { Routes } from "./routes.ts";
 import { socketChannel } from "./socket_channel.ts";
 
 export interface RpcServerOptions {
-  /** `0.0.0.0:2377`; port 0 picks a free one. */
+  /** The address to listen on, such as `0.0.0.0:2377`. Port 0 picks a free port. */
   readonly address: string;
   readonly credentials: CredentialsSource;
   /** Certificates of other clusters are refused, even if they have the same root. */
   readonly clusterId: string;
   readonly routes: Routes;
   /**
-   * Returns a reason when a node with a valid certificate must be refused, because it was removed
-   * or its role has changed. Called at the handshake, with the certificate, and for every stream.
+   * Returns a reason to refuse a node despite its valid certificate: the node was removed, or its
+   * role has changed. Called at the handshake and again for every stream. Only the call at the
+   * handshake gets `certPem`.
    */
   readonly refuse?: (peer: Peer, certPem?: string) => string | undefined;
-  /** False in tests that imitate a manager without support for the bulk lane. */
+  /**
+   * Whether to offer the bulk lane, which is a separate connection for long or large streams. Tests
+   * set this to false to imitate a manager that does not support the bulk lane.
+   */
   readonly lanes?: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -65,8 +69,8 @@ class RpcServer implements RpcListener {
     bound.MAX_HALF_OPEN_PER_SOURCE,
   );
   /**
-   * Sockets that are still in the TLS handshake, keyed by remote address and port. These are the
-   * only properties that a TLS socket shares with its raw socket.
+   * Sockets that are still in the TLS handshake, keyed by remote address and port. Address and port
+   * are the only way to match a TLS socket to its underlying TCP socket.
    */
   readonly #bySocketName = new Map<string, { raw: Socket; cancelTimer: () => void }>();
   readonly #anonymous = new BoundedBySource<Connection>(
@@ -94,8 +98,9 @@ class RpcServer implements RpcListener {
         ? [bound.PROTOCOL]
         : [bound.BULK_PROTOCOL, bound.PROTOCOL],
       minVersion: "TLSv1.3",
-      // The runtime keeps a TLS socket until this timeout, even if the connection is gone. With the
-      // default of two minutes, a flood of connections would use a lot of memory.
+      // The runtime keeps a socket with an unfinished handshake until this timeout expires, even if
+      // the connection has closed. With the default of two minutes, a flood of connections would
+      // use a lot of memory.
       handshakeTimeout: bound.HANDSHAKE_TIMEOUT_MS,
     });
     this.#server.on("connection", (raw: Socket) => this.#onRaw(raw));
@@ -218,7 +223,7 @@ class RpcServer implements RpcListener {
     else this.#serve(socket, name, peer);
   }
 
-  /** The peer's identity, or why it is refused. */
+  /** Returns the peer's identity, or a string with the reason for refusing the peer. */
   #admit(socket: tls.TLSSocket): Peer | string {
     if (laneOf(socket) === undefined) {
       return `it does not speak ${bound.PROTOCOL} (another version?)`;
@@ -297,8 +302,8 @@ class RpcServer implements RpcListener {
 }
 
 /**
- * Checks the credentials, because `setSecureContext` accepts anything under Deno and then fails
- * every handshake.
+ * Validates the credentials and returns them as arguments for `setSecureContext`. Under Deno,
+ * `setSecureContext` accepts invalid credentials without an error, and every later handshake fails.
  * @throws when the PEM texts are unreadable or the key does not match the certificate
  */
 function secureContext(credentials: TlsCredentials): { ca: string; cert: string; key: string } {
@@ -310,7 +315,10 @@ function secureContext(credentials: TlsCredentials): { ca: string; cert: string;
   return { ca: credentials.caPem, cert: credentials.certPem, key: credentials.keyPem };
 }
 
-/** The lane that the client has chosen; undefined for a client with another protocol. */
+/**
+ * Returns the lane (control or bulk traffic) that the client chose through ALPN. Returns undefined
+ * if the client speaks neither lane's protocol.
+ */
 function laneOf({ alpnProtocol }: tls.TLSSocket): Lane | undefined {
   if (alpnProtocol === bound.BULK_PROTOCOL) return "bulk";
   return alpnProtocol === bound.PROTOCOL ? "control" : undefined;

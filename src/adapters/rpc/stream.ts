@@ -21,7 +21,7 @@ export interface StreamHost {
   readonly limits: ConnectionLimits;
   /** False while too much data waits to be sent. */
   readonly writable: boolean;
-  /** Calls `stream.resume()` once when the socket accepts more data. */
+  /** Arranges a single call of `stream.resume()` for when the socket can accept more data. */
   waitWritable(stream: MuxStream): void;
   write(kind: FrameKind, streamId: number, payload: Uint8Array): void;
   writeWindow(streamId: number, grant: number): void;
@@ -29,7 +29,8 @@ export interface StreamHost {
   /** Writes the frames queued in this event loop turn to the socket now. */
   flush(): void;
   /**
-   * Changes the connection's count of unread bytes; returns false when it would exceed the limit.
+   * Adds `delta` to the connection's count of unread bytes. Returns false if the count would exceed
+   * the connection's limit.
    */
   buffer(delta: number): boolean;
   /** Called when both directions of the stream have ended. */
@@ -318,9 +319,9 @@ export class MuxStream implements RpcStream {
   }
 
   /**
-   * Grants the peer the free part of the window, once at least half of it is free. A partly
+   * Lets the peer send more data, once at least half of the receive window is free. A partly
    * received message counts against the window only while unread messages are queued ahead of it.
-   * Otherwise a message larger than the window could never be completed.
+   * If it always counted, a message larger than the window could never arrive in full.
    */
   #grant(): void {
     if (this.#remoteEnded || this.#failure) return;

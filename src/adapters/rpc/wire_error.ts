@@ -27,7 +27,7 @@ export function encodeError(error: FleetError): Uint8Array {
   return encoder.encode(JSON.stringify({ k: error.kind, m }));
 }
 
-/** Never throws: an unreadable error becomes `internal`. */
+/** Decodes an error from a peer. Never throws: a malformed payload yields an `internal` error. */
 export function decodeError(payload: Uint8Array): FleetError {
   try {
     const value: unknown = parseJson(decoder.decode(payload));

@@ -69,8 +69,8 @@ export class RaftLogStore implements RaftLogStorage {
   static create(path: string, key: RecordKeys | Uint8Array): RaftLogStore {
     Database.create<RaftSchema>(path, RAFT_FORMAT, (database) => {
       database.transaction(() => new RaftRows(database, recordKeys(key)).saveState(EMPTY_LOG));
-      // Remove the write mark of any earlier log. Its higher write count would make the new log
-      // look like an outdated copy, which `open` refuses.
+      // Remove the write mark, the file that counts transactions, if an earlier log left it behind.
+      // Its higher count would make the new log look like an outdated copy, which `open` refuses.
       RaftLogStore.#forgetMark(path);
     });
     return RaftLogStore.open(path, key);
@@ -339,7 +339,10 @@ export class RaftLogStore implements RaftLogStorage {
     }
   }
 
-  /** This node's record of the other members; undefined if {@link keepMemory} never saved one. */
+  /**
+   * Returns the record in which this node remembers facts about the cluster's members across
+   * restarts. Returns undefined if {@link keepMemory} has never saved a record.
+   */
   memory<T>(): T | undefined {
     return this.#memory as T | undefined;
   }
@@ -356,8 +359,8 @@ export class RaftLogStore implements RaftLogStorage {
   }
 
   /**
-   * Calls `run` in a transaction that also stores `state`. On the next start, `state` shows whether
-   * records are missing.
+   * Calls `run` in a transaction that also stores `state`. On the next start, the stored state is
+   * compared with the log's records to detect whether any are missing.
    */
   #write(state: Omit<LogState, "writes">, run: () => void): void {
     assert(!this.#closed, "the log is closed");

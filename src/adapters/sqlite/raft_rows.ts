@@ -188,7 +188,10 @@ export class RaftRows {
     this.#insertPart.run(index, part, this.#keys.seal(piece, partPlace(index, part)));
   }
 
-  /** @throws MissingParts; FleetError corrupt for a damaged record */
+  /**
+   * @throws MissingParts if the stored snapshot is incomplete
+   * @throws FleetError corrupt if a record is damaged
+   */
   loadSnapshot(): Snapshot | undefined {
     const row = this.#loadSnapshot.get() as unknown as RaftSchema["raft_snapshot"] | undefined;
     if (!row) return undefined;
@@ -235,7 +238,8 @@ export class RaftRows {
   }
 
   /**
-   * Recomputes the seal with the current key. The seal detects changes to the snapshot's metadata.
+   * Recomputes the snapshot's seal with the current key. The seal is an encrypted, empty record
+   * that is bound to the snapshot's metadata, so that changes to the metadata are detected.
    */
   resealSnapshot(): void {
     const row = this.#loadSnapshot.get() as unknown as RaftSchema["raft_snapshot"] | undefined;

@@ -3,13 +3,14 @@ import { entryBytes } from "../../core/raft/size.ts";
 import type { Entry } from "../../core/raft/types.ts";
 
 /**
- * Size limit of the cache of decrypted entries, which followers are likely to request. Older
- * entries are read from disk.
+ * Size limit of the cache. The cache holds the newest log entries in decrypted form, because
+ * followers are likely to request them. Older entries are read from disk.
  */
 const RECENT_MAX_BYTES = 32 * 1024 * 1024;
 /**
- * When the entries exceed the limit, the oldest are removed until they fill only this fraction of
- * it. Removing fewer entries would shift the array at almost every append.
+ * When the cache exceeds its size limit, the oldest entries are evicted until the cache is down to
+ * this fraction of the limit. Evicting only the excess would shift the array on almost every
+ * append.
  */
 const EVICT_TO = 0.75;
 

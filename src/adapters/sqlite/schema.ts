@@ -18,8 +18,9 @@ export interface RaftSchema {
     base_term: number;
     last_index: number;
     /**
-     * Number of times this row has been written. If the write mark (`write_mark.ts`) has a higher
-     * number, writes have been lost.
+     * Number of times this row has been written. The count is also kept in a file beside the
+     * database (`write_mark.ts`). If the count in that file is higher, the database has lost
+     * writes.
      */
     writes: number;
     seal: Uint8Array;
@@ -27,7 +28,10 @@ export interface RaftSchema {
   /** At most one row. The snapshot's data is in `raft_snapshot_part`. */
   raft_snapshot: { idx: number; term: number; conf: string; parts: number; seal: Uint8Array };
   raft_snapshot_part: { idx: number; part: number; record: Uint8Array };
-  /** At most one row: this member's record about the other members. */
+  /**
+   * At most one row, with what this member knows about each other member, such as its latest start
+   * and the committed index that it has persisted.
+   */
   raft_memory: { id: 1; record: Uint8Array };
 }
 

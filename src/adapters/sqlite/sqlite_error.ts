@@ -52,8 +52,8 @@ function translated(path: string, cause: Error): FleetError {
     );
   }
   if (/I\/O error/i.test(text)) {
-    // The kind `internal` keeps callers from repeating the statement: after a failed sync, the
-    // state of the disk is unknown.
+    // Use the error kind `internal`, so that callers do not retry the statement. A retry is unsafe,
+    // because the state of the disk is unknown after a failed sync.
     return new FleetError(
       "internal",
       `the disk under ${path} fails (${text}): see the system's log; the change was not confirmed`,

@@ -46,7 +46,10 @@ export class WriteMark {
     return count !== undefined && Number.isSafeInteger(count) ? count : undefined;
   }
 
-  /** Never throws, because the transaction is on disk already. */
+  /**
+   * Stores the transaction count. Never throws: the transaction is already on disk, so a failure
+   * here must not make it appear to have failed.
+   */
   write(count: number): void {
     let rest = count;
     for (let i = DIGITS - 1; i >= 0; i--) {

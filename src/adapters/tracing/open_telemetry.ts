@@ -4,7 +4,10 @@ import { messageOf } from "../../base/errors.ts";
 import { isTraceContext } from "../../base/tracer.ts";
 import type { Span, Tracer } from "../../base/tracer.ts";
 
-/** Limit for error messages, in characters: Docker Engine can answer with a whole page. */
+/**
+ * Maximum length of an error message, in characters. The limit is needed because Docker Engine can
+ * return a whole page of text as an error.
+ */
 const MAX_ERROR_LENGTH = 1_000;
 
 /** Tracing with Deno's OpenTelemetry, which sends spans to `OTEL_EXPORTER_OTLP_ENDPOINT`. */

@@ -6,7 +6,7 @@ import { fetchFile } from "./fetch_file.ts";
 /** What to install: `source` is a release server's folder or URL, or a single executable. */
 export interface ReleaseRequest {
   readonly source: string;
-  /** By default, the newest version of the channel. */
+  /** The version to install. Defaults to the newest version in the release channel. */
   readonly version?: string | undefined;
   readonly channel?: string | undefined;
   /** Also accept executables without a release signature. */
@@ -29,8 +29,9 @@ export interface Offer {
   /** The path or URL of the executable. */
   readonly path: string;
   /**
-   * The checksums. `text` has a line `SHA-256  name` for each executable, and `name` selects the
-   * line of the offered executable. Absent for an unsigned file without a checksum.
+   * The data for verifying the checksum. `text` has one line per executable, with its SHA-256 hash
+   * and file name. `name` is the file name to look up. Absent for an unsigned file without a
+   * checksum.
    */
   readonly sums?: { readonly text: string; readonly name: string };
 }
@@ -71,9 +72,7 @@ export async function findOffer(request: ReleaseRequest, machine: ReleaseMachine
   return { version, path, sums: { text, name } };
 }
 
-/**
- * @throws FleetError forbidden when the release was signed for another version than the wanted one
- */
+/** @throws FleetError forbidden if the signed version differs from the requested version */
 function checkVersion(place: string, signed: string, wanted: string): void {
   if (signed === wanted) return;
   throw new FleetError(

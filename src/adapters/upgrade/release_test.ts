@@ -9,7 +9,10 @@ import type { UpgradeRequest } from "./upgrader.ts";
 const ARCH = Deno.build.arch;
 const NAME = `fleet-linux-${ARCH}`;
 
-/** Calls `run` with a folder for releases, and with the upgrader of an agent of version 1.1.0. */
+/**
+ * Calls `run` with a folder to put releases in, and an upgrader for an agent that is currently at
+ * version 1.1.0.
+ */
 async function withReleases(
   run: (site: {
     folder: string;

@@ -8,9 +8,12 @@ export const TRIAL_STARTS = 3;
 /** Paths of the files that an upgrade keeps next to the executable. */
 export const placesOf = (executable: string) => ({
   previous: `${executable}.previous`,
-  /** Contains `VERSION STARTS` while a new executable is on trial. */
+  /**
+   * Exists while a new executable is on trial and can still be rolled back. Contains the new
+   * version and the number of starts so far, separated by a space.
+   */
   trial: `${executable}.trial`,
-  /** The last `trial` file of a version that was rolled back. */
+  /** After a rollback, the `trial` file is renamed to this path, replacing any earlier record. */
   rolledBack: `${executable}.rolled-back`,
 });
 
@@ -76,7 +79,10 @@ export async function versionOf(path: string): Promise<string> {
   throw new FleetError("invalid", "the new executable does not print its version");
 }
 
-/** Replaces the executable with a staged one, and begins its trial. */
+/**
+ * Replaces the executable with the staged file, and begins the trial period in which the upgrade
+ * can be rolled back.
+ */
 export async function swap(
   executable: string,
   staged: string,

@@ -39,8 +39,9 @@ export class Upgrader {
   }
 
   /**
-   * `trial` tells whether this executable is new and waits for {@link confirm}. `rolledBack` is the
-   * version that was rolled back; empty if there is none.
+   * Returns the state of the last upgrade. `trial` is true if this executable is new and
+   * {@link confirm} has not been called yet. `rolledBack` is the version that was rolled back, or
+   * empty if there was no rollback.
    */
   state(): { readonly trial: boolean; readonly rolledBack: string } {
     const { executable } = this.#options;
@@ -49,7 +50,10 @@ export class Upgrader {
     return { trial: textOf(trial) !== undefined, rolledBack: versionIn(textOf(rolledBack)) };
   }
 
-  /** Ends this executable's trial, so that it is not rolled back. */
+  /**
+   * Confirms the upgrade to this executable. This ends the trial period, during which the upgrade
+   * can be rolled back automatically.
+   */
   confirm(): void {
     const { executable, logger, version } = this.#options;
     if (executable === undefined) return;
@@ -68,14 +72,16 @@ export class Upgrader {
    */
   async check(request: UpgradeRequest): Promise<{ from: string; to: string }> {
     const { version } = await findOffer(this.#source(request), this.#machine());
-    // The version of an unsigned file is empty, because only running the file would show it.
+    // `version` is empty for an unsigned executable, because the only way to learn its version
+    // would be to run it.
     if (version !== "") this.#refuseVersion(version, request);
     return { from: this.#options.version, to: version };
   }
 
   /**
-   * Fetches the new executable, checks it, and replaces the old one. This process ends soon after.
-   * @throws FleetError; the executable has then not been replaced
+   * Fetches and checks the new executable, and installs it in place of the old one. This process
+   * ends soon afterwards.
+   * @throws FleetError, in which case the old executable is still in place
    */
   async upgrade(request: UpgradeRequest): Promise<{ from: string; to: string }> {
     const { executable, dataDir, version, logger, stop } = this.#options;
@@ -144,8 +150,8 @@ export class Upgrader {
 
   /**
    * Makes sure that the agent starts again after this process has ended. A service manager does
-   * this by itself. Without one, a shell script starts the agent, and restarts it until the trial
-   * is over.
+   * this by itself. If there is no service manager, a shell script starts the agent. The script
+   * also restarts the agent whenever it exits, until the upgrade has been confirmed or rolled back.
    */
   #arrangeStart(executable: string): void {
     const { variable, dataDir, agentArgs } = this.#options;

@@ -27,8 +27,8 @@ interface Listed {
 }
 
 /**
- * Runs the label-defined commands for `moment` in each running container that uses the volume.
- * Returns the number of commands.
+ * Runs the hook commands for one stage of a backup (`moment`) in each running container that uses
+ * the volume. The commands come from container and service labels. Returns how many commands ran.
  * @throws FleetError conflict if a command fails; the message includes the tail of its output
  */
 export async function runCommands(

@@ -4,7 +4,9 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { createWebCertificate } from "../crypto/web_certificate.ts";
 
-/** Swarm's own port between nodes, so firewalls that allow Swarm need no change. */
+/**
+ * Swarm also uses this port between nodes, so a firewall that is set up for Swarm needs no change.
+ */
 const VOLUME_PORT = 7946;
 const TICKET_BYTES = 32;
 /** How long a ticket is valid, and how long a new connection may take to send its ticket. */
@@ -16,8 +18,8 @@ const CONNECT_MS = 10_000;
  */
 const MAX_STRANGERS = 32;
 /**
- * The host name in every node's certificate. The connecting node checks this name, whatever the
- * other node's address is.
+ * The host name in the certificate of every node's volume listener. A connecting node verifies this
+ * fixed name instead of the address that it dialed.
  */
 const NAME = "127.0.0.1";
 
@@ -29,9 +31,9 @@ export interface Ticket {
 }
 
 /**
- * Accepts data connections from other nodes, one for each ticket. The port closes when no ticket is
- * left. The leader passes the ticket and the certificate on to the other node, over the nodes'
- * authenticated connections.
+ * Accepts connections from other nodes for transferring volume data. Each connection must present a
+ * single-use ticket. The port is closed when no ticket is left. The connecting node gets the ticket
+ * and this listener's certificate from the leader, over the cluster's authenticated connections.
  */
 export class VolumeDoor {
   readonly #logger: Logger;
@@ -142,7 +144,10 @@ async function readExactly(connection: Duplex, count: number): Promise<string> {
   return new TextDecoder().decode(bytes);
 }
 
-/** Connects to another node's {@link VolumeDoor}. @throws FleetError unavailable naming the port */
+/**
+ * Connects to another node's {@link VolumeDoor}.
+ * @throws FleetError unavailable, with the port number in the message
+ */
 export async function connectWithTicket(
   hostname: string,
   { port, ticket, certificate }: Ticket,

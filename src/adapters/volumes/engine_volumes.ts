@@ -36,8 +36,8 @@ export class EngineVolumes {
   }
 
   /**
-   * Lists the named volumes whose data is in the engine's own folder. Anonymous volumes are left
-   * out.
+   * Lists the named volumes whose data is in the engine's data directory. Anonymous volumes are
+   * left out.
    */
   async list(signal: AbortSignal): Promise<LocalVolume[]> {
     const path = `/volumes?${filtersQuery({ driver: ["local"] })}`;
@@ -54,7 +54,7 @@ export class EngineVolumes {
 
   /**
    * Returns undefined if the engine has no such volume.
-   * @throws FleetError invalid if the volume's data is not in the engine's own folder
+   * @throws FleetError invalid if the volume's data is not in the engine's data directory
    */
   async find(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
     try {
@@ -92,7 +92,7 @@ export class EngineVolumes {
     }
   }
 
-  /** Names of the volumes that running containers use, with the ids of these containers. */
+  /** Maps the name of each volume in use to the ids of the running containers that use it. */
   async inUse(signal: AbortSignal): Promise<Map<string, string[]>> {
     const containers = await engineJson<
       { Id: string; Mounts?: readonly { Type?: string; Name?: string }[] | null }[]
@@ -106,7 +106,7 @@ export class EngineVolumes {
     return users;
   }
 
-  /** Names of running containers that use a volume and belong to no task. */
+  /** Returns the names of running containers that use the volume but do not belong to a task. */
   async strangers(name: string, signal: AbortSignal): Promise<string[]> {
     const path = `/containers/json?${filtersQuery({ volume: [name] })}`;
     const containers = await engineJson<
@@ -135,9 +135,9 @@ export class EngineVolumes {
   }
 
   /**
-   * The folder for received data, copies, and data that was set aside. It is in the engine's data
-   * directory, like the volumes, so that data can be moved into a volume with a rename. The engine
-   * ignores this folder.
+   * Returns the folder where fleet keeps volume data that it has received or set aside, and standby
+   * copies. The folder is in the engine's data directory, like the volumes, so a rename is enough
+   * to move data into a volume. The engine ignores this folder.
    */
   async ownFolder(signal: AbortSignal): Promise<string> {
     const { DockerRootDir } = await engineJson<{ DockerRootDir: string }>(
@@ -151,8 +151,8 @@ export class EngineVolumes {
 }
 
 /**
- * Whether the engine keeps the volume's data in its own folder. The data of a volume with options
- * is on another machine, or in a folder that a user chose.
+ * True if the volume's data is in the engine's data directory. A volume with driver options keeps
+ * its data elsewhere: on another machine, or in a folder that a user chose.
  */
 const isLocal = ({ Driver, Options }: EngineVolume) =>
   Driver === "local" && Object.keys(Options ?? {}).length === 0;

@@ -55,8 +55,9 @@ export class FrozenContainers {
   }
 
   async #during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
-    // Containers that an earlier agent left frozen. They are already paused, but not by a user, so
-    // fleet must unpause them afterwards.
+    // Remember which containers an earlier agent left frozen. The engine reports them as already
+    // paused, just like containers that a user paused. Unlike those, they must be unpaused
+    // afterwards.
     const leftFrozen = new Set(this.#frozen);
     const own = new Set(ids);
     for (const id of ids) this.#frozen.add(id);
@@ -98,8 +99,9 @@ export class FrozenContainers {
   }
 
   /**
-   * Unfreezes containers, and tries again until the engine has unpaused all of them. `isStirred`
-   * means that {@link stirProcesses} may have left processes frozen without the engine's knowledge.
+   * Unfreezes containers, retrying until the engine has unpaused all of them. If `isStirred` is
+   * true, {@link stirProcesses} may already have thawed and refrozen the processes, bypassing the
+   * engine. Such processes can stay frozen even after the engine has unpaused their container.
    */
   async #thaw(ids: readonly string[], isStirred = false): Promise<void> {
     await Promise.all(ids.map(async (id) => {

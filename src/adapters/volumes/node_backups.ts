@@ -26,15 +26,15 @@ const clusterTags = ({ cluster }: RepositoryAccess) =>
 const NODE_TAG = "fleet-node-";
 const nodeTag = () => `${NODE_TAG}${Deno.hostname().replaceAll(",", "")}`;
 /**
- * Maximum number of preliminary backup passes while tasks still use the data. The passes stop early
- * once one takes less than {@link SHORT_PASS_MS}: little data is then left for the final pass,
- * which freezes the containers.
+ * Maximum number of preliminary backup passes, which run while tasks still use the data. No further
+ * preliminary pass starts once a pass takes less than {@link SHORT_PASS_MS}. Little data is then
+ * left for the final pass, during which the containers are frozen.
  */
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 10_000;
 /**
- * A lock that is older than this belongs to a run that has ended: restic renews its locks every 5
- * minutes.
+ * A repository lock older than this was left behind by a restic run that has ended. A live run
+ * renews its locks every 5 minutes, so the limit allows for two missed renewals.
  */
 const DEAD_LOCK_MS = 11 * 60_000;
 const NAMED_FILES = 3;
@@ -56,11 +56,11 @@ export interface Tidying {
   readonly keep: KeepRules;
   readonly prune: boolean;
   /**
-   * Host names of the cluster's nodes. Stale locks held by these hosts are removed. Empty if the
-   * cluster may have another restic run in progress.
+   * Host names of the cluster's nodes. Stale repository locks held by these hosts are removed. The
+   * list is empty if another restic run may be in progress in the cluster.
    */
   readonly hosts: readonly string[];
-  /** Whether `keep` applies only to snapshots of this node's data. */
+  /** If true, the `keep` rules apply only to snapshots that were taken on this node. */
   readonly ownHistory?: boolean;
 }
 
@@ -138,9 +138,10 @@ export class NodeBackups {
   }
 
   /**
-   * Saves the data while tasks use it, so that little is left to read while the containers are
-   * frozen. Then runs the `before` commands; if there are any, saves the data again. Returns the id
-   * of the last snapshot, which {@link save} needs as `parent`.
+   * Takes preliminary snapshots while tasks still use the volume, so that little is left to read
+   * later, when the containers are frozen. Then runs the `before` commands from the labels. If any
+   * command ran, takes preliminary snapshots again. Returns the id of the last snapshot, which the
+   * caller passes to {@link save} as `parent`.
    */
   async readAhead({ access, name, labels }: Backup, signal: AbortSignal): Promise<string> {
     let parent = await this.#pass(access, name, signal);
@@ -194,7 +195,8 @@ export class NodeBackups {
         signal,
       );
     if (unread.length > 0) {
-      // Remove the incomplete snapshot, or the next restore would take it for the newest good one.
+      // Remove the incomplete snapshot. Otherwise the next restore would mistake it for the newest
+      // good snapshot.
       await this.#restic(access).command(["forget", saved.snapshot], { signal });
       throw new FleetError(
         "invalid",
@@ -227,8 +229,8 @@ export class NodeBackups {
         frozen.addEventListener("abort", () => stop.abort(frozen.reason), { once: true });
         await gate.open();
         const done = await saving;
-        // If `frozen` is the caller's own signal, `read` found no container to freeze, so the pause
-        // is 0.
+        // If there is no container to freeze, `read` passes `signal` through as `frozen`. Nothing
+        // was paused in that case.
         const pauseMs = frozen === signal ? 0 : Math.round(performance.now() - beganMs);
         return { ...done, pauseMs };
       }, signal);
@@ -276,7 +278,7 @@ export class NodeBackups {
     return { saved: { snapshot, bytes, added }, unread };
   }
 
-  /** Runs the `after` commands, and the `stored` commands only if the backup was saved. */
+  /** Runs the `after` commands. If the backup was saved, also runs the `stored` commands. */
   async commandsAfter({ name, labels }: Backup, isSaved: boolean, signal: AbortSignal) {
     await runCommands(this.#engine, name, "after", labels, signal);
     if (isSaved) await runCommands(this.#engine, name, "stored", labels, signal);
@@ -313,9 +315,9 @@ export class NodeBackups {
   }
 
   /**
-   * Removes locks of killed restic runs. `restic unlock` removes this machine's stale locks, and
-   * any lock older than half an hour. The remaining locks are removed if all of them belong to
-   * `hosts` and are older than {@link DEAD_LOCK_MS}.
+   * Removes the locks that killed restic runs left behind. First, `restic unlock` removes this
+   * machine's stale locks and any lock older than half an hour. The remaining locks are then
+   * removed only if every one belongs to a host in `hosts` and is older than {@link DEAD_LOCK_MS}.
    */
   async clearLocks(
     access: RepositoryAccess,
@@ -379,8 +381,8 @@ export class NodeBackups {
     caller: AbortSignal,
   ): Promise<number> {
     const restic = this.#restic(access);
-    // Count duplicate data, such as holes and identical files, only once. Otherwise a restore that
-    // fits on the disk could be refused.
+    // Estimate the space that the restore needs, counting duplicate data only once (identical
+    // files, or holes in sparse files). Otherwise a restore that fits on the disk could be refused.
     const size = ["stats", "--no-lock", "--mode", "raw-data", snapshot];
     const { total_size: least } = await restic.json<{ total_size: number }>(size, {
       signal: caller,

@@ -62,7 +62,10 @@ class OneContainer implements EngineApi {
   }
 }
 
-/** The path of an empty repository. Tests copy it, because restic takes a while to create one. */
+/**
+ * The path of an empty restic repository. Tests copy this repository, because creating a new
+ * repository is slow.
+ */
 const EMPTY = (async () => {
   const folder = await Deno.makeTempDir({ prefix: "fleet-restic-" });
   addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));
@@ -74,7 +77,10 @@ const EMPTY = (async () => {
   return access.url;
 })();
 
-/** Counts the locks of a repository. restic writes each lock file under a temporary name first. */
+/**
+ * Counts the locks of a repository. Ignores the temporary files that restic creates while it is
+ * writing a lock file.
+ */
 const locksIn = (repository: string) =>
   [...Deno.readDirSync(`${repository}/locks`)].filter(({ name }) => /^[0-9a-f]{64}$/.test(name))
     .length;

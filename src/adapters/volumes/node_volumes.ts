@@ -11,13 +11,13 @@ import type { LocalVolume } from "./engine_volumes.ts";
 import { FrozenContainers } from "./frozen.ts";
 import { receiveFolder, sendFolder } from "./rsync.ts";
 
-/** How long the containers of a volume may be frozen while its last changes are copied. */
+/** How long a volume's containers may stay frozen (paused) while its last changes are copied. */
 const MAX_FROZEN_MS = 30_000;
 /** Disk space that must remain free after a transfer. */
 const SPARE_BYTES = 256 * 1024 * 1024;
 /**
- * Timeout for measuring how much of the data this node already has. It is short, because the
- * transfer's ticket expires soon.
+ * Timeout for measuring how much of a volume's data this node already has before a transfer. The
+ * timeout is short, because the ticket that authorises the transfer expires soon.
  */
 const HELD_TIMEOUT_MS = 10_000;
 /**
@@ -29,8 +29,9 @@ const SIZE_TIMEOUT_MS = 10_000;
 const DISK_FULL = "No space left on device";
 
 /**
- * What happens to a volume's containers while its data is read: they keep using the data (`use`),
- * or are frozen (`freeze`). With `unused`, the data is only read if no running container uses it.
+ * Says what happens to a volume's containers while its data is read. With `use`, they keep running.
+ * With `freeze`, they are paused. With `unused`, the read is refused if a running container uses
+ * the volume.
  */
 export type Quiet = "use" | "freeze" | "unused";
 
@@ -40,7 +41,7 @@ export type Quiet = "use" | "freeze" | "unused";
  */
 export type Store = "incoming" | "copies";
 
-/** A node's description of the data that it offers. */
+/** The sending node's description of a volume that it offers for transfer. */
 interface Offer {
   readonly bytes: number;
   /** Whether any file is sparse (has holes). Also true if the files were not checked. */
@@ -58,14 +59,14 @@ export interface Fetch {
   /** Size of the data, used to check for enough free space first; 0 if it was not measured. */
   readonly bytes: number;
   readonly holes: boolean;
-  /** Whether this node's copy is an older state of the same data. */
+  /** True if this node's standby copy of the volume is an older version of the incoming data. */
   readonly continues: boolean;
   /**
-   * Whether this node's copy can be removed, because the node that it was copied from still has the
-   * data.
+   * True if this node's existing standby copy is safe to delete, because the node that the copy
+   * came from still has the original data.
    */
   readonly isSpare?: boolean;
-  /** Whether this is the first pass over the data. */
+  /** True for the first pass of a transfer. A move copies the volume in several passes. */
   readonly first: boolean;
   /** Whether to only compare the received data with the sender's, without changing anything. */
   readonly compare: boolean;
@@ -137,8 +138,8 @@ export class NodeVolumes {
     if (quiet === "unused" && users.length > 0) {
       throw new FleetError("conflict", `a container still uses volume ${name}`);
     }
-    // Measure only while the tasks keep running. In the other modes, measuring would add to their
-    // downtime.
+    // Measure the volume only in `use` mode, where its tasks keep running. In the other modes,
+    // measuring would lengthen the tasks' downtime.
     const [bytes, holes] = quiet === "use"
       ? await Promise.all([sizeOf(volume.folder, signal), hasHoles(volume.folder, signal)])
       : [0, true];
@@ -166,9 +167,9 @@ export class NodeVolumes {
   }
 
   /**
-   * Runs `work` on a volume's folder. `quiet` says what happens to the volume's containers in the
-   * meantime.
-   * @throws FleetError not-found, conflict; timeout if containers were frozen for too long
+   * Runs `work` on a volume's folder. The `quiet` mode says what happens to the volume's containers
+   * in the meantime.
+   * @throws FleetError not-found, conflict; timeout if containers were paused for too long
    */
   async read<T>(
     name: string,
@@ -247,8 +248,9 @@ export class NodeVolumes {
         await receiveFolder(connection, { folder, like, compare, holes, onBytes, signal });
       } catch (error) {
         if (!messageOf(error).includes(DISK_FULL)) throw error;
-        // Free the disk for the node's other services. The kind `invalid` prevents another attempt,
-        // which would only fill the disk again.
+        // Delete the partial data, so that the node's other services have disk space again. Throw
+        // an error of the kind `invalid`, which is not retried: a retry would only fill the disk
+        // again.
         await removeTree(`${place}/next`);
         throw new FleetError(
           "invalid",
@@ -261,11 +263,12 @@ export class NodeVolumes {
   }
 
   /**
-   * Prepares to receive a new copy next to the current copy. Removes any unfinished copy, because
-   * it shares hard-linked files with the current copy, which must not change.
+   * Prepares to receive a new standby copy next to the current copy. Removes any unfinished copy:
+   * its files are hard-linked to the current copy, so writing to them would change the current
+   * copy.
    *
    * If the current copy holds unrelated data (`continues` is false), it is set aside, because it
-   * may be the last copy of that data. With `isSpare`, it is removed instead.
+   * may be the last copy of that data. If `isSpare` is set, such a copy is deleted instead.
    */
   async #beginCopy(
     place: string,
@@ -280,12 +283,13 @@ export class NodeVolumes {
   }
 
   /**
-   * Prepares to receive a volume's data. If this node's copy is an older state of the same data
-   * (`continues`), the received data is hard-linked to the copy's files.
+   * Prepares to receive a volume that moves to this node. If `continues` is true, this node's
+   * standby copy is an older version of the same data, and unchanged files are hard-linked from the
+   * copy.
    *
-   * Otherwise the received data must not be hard-linked to the copy, and the marker file
-   * `.separate` records that it is not. If the marker is missing, data from an interrupted transfer
-   * may contain such links, so that data is removed first.
+   * Otherwise the received data must not share files with the copy. The marker file `.separate`
+   * records that no files are shared. If the marker is missing, data left by an interrupted
+   * transfer may contain hard links to the copy, so that data is removed first.
    */
   async #beginMove(place: string, continues: boolean): Promise<void> {
     const separate = `${place}.separate`;
@@ -365,8 +369,8 @@ export class NodeVolumes {
 
   /**
    * Ensures that only one operation at a time works on a volume's received data. A new call cancels
-   * the running operation, because such a call comes from a new leader that has taken over the
-   * previous leader's work.
+   * the running operation. Calls overlap when a new leader takes over the previous leader's work,
+   * and the new leader's call must win.
    */
   async #alone<T>(
     name: string,
@@ -417,7 +421,10 @@ export class NodeVolumes {
     await new Deno.Command("find", { args, stderr: "null" }).output();
   }
 
-  /** Data that was set aside (`NAME@TIME`) or is incomplete (`NAME@unfinished`), with its size. */
+  /**
+   * Lists leftover volume data with its size. The id is `NAME@TIME` for data that was set aside,
+   * and `NAME@unfinished` for the data of an interrupted transfer.
+   */
   async aside(signal: AbortSignal): Promise<{ readonly id: string; readonly bytes: number }[]> {
     const own = await this.engine.ownFolder(signal);
     const found = namesIn(`${own}/aside`).map((id) => ({ id, folder: `${own}/aside/${id}` }));
@@ -445,7 +452,8 @@ export class NodeVolumes {
         .map((name) => ({ name, folder: `${own}/${store}/${name}` }));
     return [
       ...foldersOf("incoming").filter(({ folder }) => !isEmpty(folder)),
-      // Skip unfinished data if a complete copy also exists: the next copy replaces that data.
+      // List an unfinished copy only if the volume has no complete copy here. If it has a complete
+      // copy, the next transfer replaces the unfinished data anyway.
       ...foldersOf("copies").filter(({ folder }) =>
         exists(`${folder}/next`) && !firstFolder(`${folder}/current`, `${folder}/old`)
       ),

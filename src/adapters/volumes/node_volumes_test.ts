@@ -310,8 +310,8 @@ Deno.test("data that fills its new node's disk is removed there, and the move en
         await fill(`${from}/volumes/data/_data`, "x".repeat(20_000_000));
         const { bytes: _, holes, ...ticket } = await source.offer("data", "unused", never());
         const request = { name: "data", store: "incoming", address: "127.0.0.1", ticket } as const;
-        // `bytes` is 0, because the sending node does not measure the size while tasks are down for
-        // a move.
+        // Pass 0 for `bytes`, as in a real move: the tasks are stopped during a move, so the
+        // sending node does not take the time to measure the volume.
         const more = { bytes: 0, holes, continues: false, first: false, compare: false };
         const fetching = target.fetch({ ...request, ...more }, () => {}, never());
         await assert.rejects(fetching, { kind: "invalid", message: /^the disk is full/ });

@@ -69,7 +69,8 @@ export async function relayStream(from: ReadableStream<Uint8Array>, to: Duplex):
       if (done) break;
       writing = writeAll(to, value);
       writing.catch(() => {});
-      // `read` has taken the memory of `buffer` and returns it in `value`. Reuse this memory.
+      // `read` detaches `buffer` and transfers its memory to `value`. Reuse that memory for a later
+      // read.
       [buffer, other] = [other, new Uint8Array(value.buffer)];
     }
   } catch (error) {

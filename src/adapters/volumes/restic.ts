@@ -23,8 +23,8 @@ interface Run {
   /** Receives each line that restic prints. */
   readonly onLine?: (line: string) => void;
   /**
-   * Use this for output of unbounded length. It receives the size of each chunk, and `onLine` is
-   * then not called.
+   * Receives the size of each chunk of output. Use this callback if the output can be of any
+   * length. If it is set, `onLine` is not called.
    */
   readonly onBytes?: (count: number) => void;
 }
@@ -42,10 +42,10 @@ export class Restic {
   }
 
   /**
-   * Runs one command. If the repository is locked, removes dead locks and tries once more. Returns
-   * the names of files that could not be read.
-   * @throws FleetError not-found without a repository, unauthorized, unavailable with restic's
-   * message
+   * Runs one restic command. If the repository is locked, removes stale locks and tries once more.
+   * Returns the names of files that could not be read.
+   * @throws FleetError not-found if the repository does not exist; unauthorized; or unavailable,
+   * with restic's message
    */
   async command(args: readonly string[], run: Run): Promise<string[]> {
     try {
@@ -157,7 +157,10 @@ function stopWith(signal: AbortSignal, child: Deno.ChildProcess): () => void {
   };
 }
 
-/** Extracts the file names from restic's JSON error lines. A line without one is returned as is. */
+/**
+ * Extracts the file names from restic's JSON error lines. A line that names no file is returned
+ * unchanged.
+ */
 function unreadable(text: string): string[] {
   return text.split("\n").filter((line) => line.trim() !== "").map((line) => {
     try {

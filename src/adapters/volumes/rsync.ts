@@ -4,7 +4,10 @@ import { connectedUser } from "../../base/connected_user.ts";
 import { FleetError } from "../../base/errors.ts";
 import { relay, relayStream } from "./relay.ts";
 
-/** rsync's exit code when files vanished during the copy, because a program was using them. */
+/**
+ * rsync's exit code when source files vanished during the copy. This happens if a program is still
+ * using the folder.
+ */
 const VANISHED = 24;
 const MAX_ERROR_CHARS = 2_000;
 const LOOPBACK = "127.0.0.1";
@@ -28,8 +31,8 @@ export interface Receiving {
   /** Only compares the folders. The first difference is thrown as an error. */
   readonly compare?: boolean;
   /**
-   * Keeps holes in files. Finding holes takes a seventh of the copy's time, so set this to false
-   * for files without holes.
+   * Whether to keep sparse files sparse. Detecting holes takes a seventh of the copy's time, so set
+   * this to false if the files have no holes.
    */
   readonly holes?: boolean;
   readonly onBytes: (count: number) => void;
@@ -38,9 +41,10 @@ export interface Receiving {
 
 /**
  * Makes a local folder an exact copy of the folder that {@link sendFolder} serves at the other end
- * of a connection. rsync connects to a port of this machine, and the agent passes the bytes on to
- * the connection.
- * @throws FleetError unavailable with rsync's message, or with the first difference
+ * of `connection`. rsync connects to a loopback port, and the agent relays bytes between that port
+ * and `connection`.
+ * @throws FleetError unavailable if rsync fails (with rsync's message), or if `compare` is set and
+ * the folders differ (with the first difference)
  */
 export async function receiveFolder(connection: Duplex, receiving: Receiving): Promise<void> {
   const { folder, like, compare = false, holes = true, onBytes, signal } = receiving;
@@ -167,7 +171,10 @@ async function firstText(stream: ReadableStream<Uint8Array>): Promise<string> {
   return text.slice(0, MAX_ERROR_CHARS);
 }
 
-/** Builds an error from the output lines before rsync's summary, because they name the files. */
+/**
+ * Builds an error from rsync's output. Prefers the lines before the final summary, because only
+ * those lines name the affected files.
+ */
 function failure(text: string): FleetError {
   const lines = text.split("\n").filter((line) => line.trim() !== "");
   const told = lines.filter((line) => !line.startsWith("rsync error:"));

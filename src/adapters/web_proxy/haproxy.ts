@@ -10,7 +10,10 @@ import type { EngineApi } from "../docker/engine.ts";
 import { runInContainer } from "../docker/run_in_container.ts";
 import { ask } from "./runtime_socket.ts";
 
-/** Maximum number of this node's proxy tasks to remember. At most two exist at a time. */
+/**
+ * Maximum number of proxy tasks for which state is kept. A node has at most two proxy tasks at a
+ * time.
+ */
 const MAX_TASKS = 16;
 const RELOAD_TIMEOUT_MS = 20_000;
 const RELOAD_LOOK_MS = 100;
@@ -31,9 +34,15 @@ export interface HaproxyOptions {
  */
 export class Haproxy {
   readonly #options: HaproxyOptions;
-  /** The configuration that HAProxy last refused, by task. {@link apply} does not try it again. */
+  /**
+   * Maps each proxy task to the configuration that its HAProxy last refused. {@link apply} does not
+   * try that configuration again.
+   */
   readonly #refused = new Map<string, { readonly name: string; readonly error: FleetError }>();
-  /** The certificates in each proxy task's files, as PEM texts by folder and certificate id. */
+  /**
+   * The certificates that have been written to disk. Maps each proxy task's folder to a map from
+   * certificate id to PEM text.
+   */
   readonly #written = new Map<string, Map<string, string>>();
   /**
    * Names of the configurations that are being checked; their files must stay until the check ends.
@@ -63,7 +72,7 @@ export class Haproxy {
     else {
       await this.#change(folder, task, files, signal).catch((error: unknown) => refusal = error);
     }
-    // Update the tasks in the running process, even if the new configuration was refused.
+    // Update the running HAProxy's backend servers, even if it refused the new configuration.
     const commands = serverCommands(files.backends, await ask(folder, "show servers state"));
     for (let i = 0; i < commands.length; i += MAX_COMMANDS) {
       await ask(folder, commands.slice(i, i + MAX_COMMANDS).join(";"));
@@ -203,7 +212,8 @@ async function replaceCertificate(folder: string, id: string, pem: string): Prom
   const file = `${PROXY_FOLDER}/${fileOf(id)}`;
   // An empty line would end the certificate too early.
   const set = await ask(folder, `set ssl cert ${file} <<\n${pem.replace(/\n+/g, "\n")}`);
-  // The process does not have this certificate yet: its next configuration includes it.
+  // The running HAProxy has not loaded this certificate yet, so there is nothing to replace. It
+  // loads the certificate with its next configuration.
   if (/not referenced/.test(set)) return;
   const said = await ask(folder, `commit ssl cert ${file}`);
   if (/Success/.test(said)) return;
@@ -233,8 +243,9 @@ async function runningStructure(folder: string): Promise<string | undefined> {
   try {
     return /^description: (\S+)$/im.exec(await ask(folder, "show info"))?.[1];
   } catch (error) {
-    // Only a missing or closed socket proves that no process runs. Rethrow other errors: the caller
-    // writes the configuration unchecked if it believes that no process runs.
+    // Only a missing or closed socket proves that HAProxy is not running, so rethrow all other
+    // errors. A wrong `undefined` would make the caller write the configuration without validating
+    // it.
     if (isNobody(error)) return undefined;
     throw error;
   }

@@ -1,6 +1,9 @@
 import type { Role } from "../../model/roles.ts";
 
-/** The objects that a role may apply an action to: all, those of the person's stacks, or none. */
+/**
+ * The scope in which a role may perform an action: on all objects, only on objects in the person's
+ * own stacks, or not at all.
+ */
 export type Reach = "all" | "stacks" | "none";
 
 /** An action that account holders can be allowed to perform, and the API routes that it covers. */

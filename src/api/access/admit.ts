@@ -22,8 +22,9 @@ export interface AdmissionOptions {
   /** Called when the client has shown a valid token or certificate. */
   readonly proven: () => void;
   /**
-   * Receives a function that tells whether the client still has the rights that it had when the
-   * request began. Requests for events, logs and terminals can go on for days.
+   * Called when a request is admitted. The argument `isStanding` checks whether the client still
+   * has the rights that it had when the request began. Such later checks are needed because
+   * requests for events, logs and terminals can stay open for days.
    */
   readonly admitted?: (isStanding: () => Promise<boolean>) => void;
 }
@@ -73,8 +74,9 @@ async function clientOf(
     return await clientOfCertificate(backend, name);
   } catch (error) {
     if (kindOf(error) !== "unavailable") throw error;
-    // While no manager can look up accounts, allow only requests that every account may send, and
-    // the request that unlocks a manager: a locked manager cannot read the accounts.
+    // No manager can look up accounts at the moment. Allow only the requests that every account may
+    // send, plus the request that unlocks a manager. Unlocking must stay possible because a manager
+    // cannot read the accounts until it is unlocked.
     const isHarmless = actionOf(head.method, path)?.reach.viewer === "all" ||
       (head.method === "POST" && path === "/swarm/unlock");
     if (isHarmless) return { actor: `certificate ${name}` };
@@ -88,8 +90,8 @@ async function clientOf(
 }
 
 /**
- * Whether any account has a token. If so, clients without a certificate must be accepted. False on
- * nodes that are not managers.
+ * True if any account has an API token. In that case the server must accept connections from
+ * clients that have no certificate. Always false on nodes that are not managers.
  */
 export async function hasTokens(backend: Backend): Promise<boolean> {
   if (!backend.localState().manager) return false;

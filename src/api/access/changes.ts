@@ -87,9 +87,9 @@ export function checkStack(person: Person, stack: string, what = `the stack ${st
 }
 
 /**
- * Checks that the person is a deployer and may change the object's stack. `spec` is undefined if
- * the object does not exist. The stack check is then skipped, so that the managers can report the
- * missing object.
+ * Checks that the person is a deployer and may change the stack that the object belongs to. If the
+ * object does not exist, `spec` is undefined and the stack is not checked, so that the request goes
+ * on to the managers and gets their "not found" error.
  */
 function isDeployers(
   person: Person,
@@ -115,7 +115,7 @@ function checkUpdate(view: View, person: Person, args: ControlArgs<"service.upda
   if (!service) return;
   checkLabels(person, service.Spec, "service");
   if (args.rollback === "previous") {
-    // The rollback may change the service's stack.
+    // A rollback may move the service to another stack, so check the spec that it restores.
     const previous = service.PreviousSpec ?? service.Spec;
     checkLabels(person, previous, "service");
     checkDomains(view, person, previous, service.Spec);
@@ -157,9 +157,9 @@ function isUpkeep(before: ServiceSpec, after: ServiceSpec): boolean {
 }
 
 /**
- * A service's spec without the fields that change when the service is restarted or scaled. Defaults
- * are filled in, because clients receive them when they read a service, and send them back in an
- * update.
+ * Returns a service's spec without the fields that change when the service is restarted or scaled.
+ * Also fills in default values: clients receive the defaults when they read a service, and send
+ * them back in an update.
  */
 function withoutUpkeep(given: ServiceSpec): ServiceSpec {
   const { Backoff: _, Mode, ...spec } = serviceSpecJson(given) as ServiceSpec;

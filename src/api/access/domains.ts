@@ -9,9 +9,10 @@ import type { View } from "../../model/view.ts";
 import { stackOf } from "./uses.ts";
 
 /**
- * Refuses a new domain if its host name already routes to a service outside the person's stacks.
- * With a longer path or an exact name, the new domain could take requests away from that service.
- * The service's existing domains are not checked.
+ * Refuses a domain that `spec` adds if its host name already routes to a service outside the
+ * person's stacks. The new domain could take requests away from that service by using a longer
+ * path, or an exact name in place of a wildcard. Domains that were already in `before` are not
+ * checked.
  * @throws FleetError forbidden
  */
 export function checkDomains(

@@ -13,8 +13,8 @@ import { noteRefusedChange, noteRefusedRequest } from "./refusals.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
 
 /**
- * Checks whether a person may send a request at all. {@link asPerson} checks the changes
- * themselves.
+ * Checks that the person's role allows this method and path. The changes that the request then
+ * makes are checked separately, by {@link asPerson}.
  * @throws FleetError forbidden
  */
 export function checkRequest(person: Person, method: string, path: string): void {
@@ -24,7 +24,7 @@ export function checkRequest(person: Person, method: string, path: string): void
   if (reach === "none") throw refusal(person, `send ${method} ${path}`);
 }
 
-/** `backend` with the rights of a person: it refuses changes that the person may not request. */
+/** Wraps `backend` so that it refuses changes that the person is not allowed to make. */
 export function asPerson(backend: Backend, person: Person): Backend {
   if (person.role === "administrator") return backend;
   return withCall(backend, async (method, args, signal, actor) => {
@@ -55,9 +55,9 @@ async function checked<M extends ControlMethod>(
 }
 
 /**
- * `engine` with the rights of a person. Only administrators may change anything in the engine. Only
- * administrators and deployers may ask registries about images, because the other roles may not
- * choose images.
+ * Wraps `engine` so that it refuses requests that the person's role does not allow. Only
+ * administrators may change anything in the engine. Only administrators and deployers may ask
+ * registries about images, because the other roles may not choose images.
  */
 export function engineFor(engine: EngineFetch, person: Person): EngineFetch {
   if (person.role === "administrator") return engine;
@@ -104,8 +104,8 @@ export function guardRoutes(
 }
 
 /**
- * Checks the person's rights to the target of a request: either the stack being changed, or the
- * secret or config being compared.
+ * Checks that the person has rights to the object that a request targets. This applies to requests
+ * that change a stack, and to `compare` requests for a secret or config.
  */
 async function checkTarget(
   backend: Backend,

@@ -7,9 +7,9 @@ import type { View } from "../../model/view.ts";
 const LOG_DRIVERS = new Set(["", "json-file", "local", "journald", "none"]);
 
 /**
- * Returns a phrase for error messages that says what gives a service access to its hosts, or
- * undefined if the service has no such access. With such access, the author of the service can
- * become root on the hosts.
+ * Checks whether a service has access to its hosts, which would let the service's author become
+ * root on them. Returns a phrase for error messages that names the setting that grants the access,
+ * or undefined if the service has no such access.
  */
 export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined {
   const { ContainerSpec: container = {}, LogDriver, Runtime = "", Networks = [] } =
@@ -34,8 +34,8 @@ export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined 
     if ((network?.Spec.Name ?? Target) === "host") return "the network of its hosts";
   }
   const { Name: driver = "", Options = {} } = LogDriver ?? {};
-  // Other log drivers can write to the host's sockets and read its files if an option contains
-  // their path.
+  // A log driver that is not in `LOG_DRIVERS` can write to a socket or read a file on the host, if
+  // one of the driver's options gives the path.
   const isInside = (text: string) => !/^\/|^unix/i.test(text.trim());
   if (!LOG_DRIVERS.has(driver) && !Object.values(Options).every(isInside)) {
     return `files of its hosts in the options of the log driver ${driver}`;

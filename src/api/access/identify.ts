@@ -46,7 +46,10 @@ export async function clientOfCertificate(backend: Backend, name: string): Promi
     : { actor: `certificate ${name || "without a name"}` };
 }
 
-/** Whether a client still has the same rights; assumes that it does if no manager answers. */
+/**
+ * Identifies a client again, and returns true if it still has the same rights as `before`. Also
+ * returns true if no manager answers.
+ */
 export async function isStanding(
   again: () => Promise<Client>,
   before: Person | undefined,

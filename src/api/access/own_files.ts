@@ -12,9 +12,9 @@ type Labels = Readonly<Record<string, string>> | undefined;
 type Named = { readonly Name?: string; readonly Labels?: Labels };
 
 /**
- * Checks that the name of a new secret, config or network begins with its stack's name. Deployments
- * find these objects by name, so a person could otherwise plant an object that another stack would
- * then use.
+ * Checks that the name of a new secret, config or network begins with the name of its stack.
+ * Deployments look these objects up by name. Without this check, a person could plant an object
+ * under a name that another stack uses.
  * @throws FleetError forbidden
  */
 export function checkName({ name, stacks }: Person, { Name = "", Labels }: Named, kind: string) {

@@ -15,8 +15,9 @@ export interface PasswordHasher {
 }
 
 /**
- * Numbers of wrong passwords within {@link WINDOW_MS} after which further attempts are throttled.
- * The limit per name does not apply to addresses from which the account has logged in before.
+ * Limits for wrong passwords within {@link WINDOW_MS}. Once a limit is reached, further attempts
+ * are throttled. The limit per account name does not apply to attempts from an address from which
+ * the account has logged in before.
  */
 export const MAX_WRONG_PER_NAME_AND_ADDRESS = 10;
 export const MAX_WRONG_PER_ADDRESS = 30;
@@ -46,9 +47,9 @@ interface Count {
 }
 
 /**
- * Checks passwords, and refuses further attempts for a while after many wrong ones. An attacker
- * locks out their own address, but cannot lock the account's owner out of addresses from which the
- * owner has logged in before.
+ * Checks passwords, and refuses further attempts for a while after many wrong passwords. An
+ * attacker who keeps guessing is locked out. The account's owner can still log in from any other
+ * address from which they have logged in before.
  */
 export class Passwords {
   readonly #hasher: PasswordHasher;
@@ -74,9 +75,10 @@ export class Passwords {
   }
 
   /**
-   * Whether a password is right. The check takes the same time for a name without an account.
-   * @throws FleetError unavailable while the name or the address has to wait after wrong passwords,
-   * or when too many passwords wait to be hashed
+   * Returns true if the password is right. The check takes the same time whether or not an account
+   * with this name exists.
+   * @throws FleetError unavailable while the name or the address is throttled after wrong
+   * passwords, or when too many passwords are waiting to be hashed
    */
   async check(
     password: string,
@@ -96,8 +98,8 @@ export class Passwords {
     if (!this.#known.has(both)) {
       counts.push(this.#count(`name ${who}`, MAX_WRONG_PER_NAME, `for ${name}`));
     }
-    // Count the attempt before its result is known, so that parallel attempts cannot exceed the
-    // limit.
+    // Count the attempt as wrong before its result is known, so that parallel attempts cannot
+    // exceed the limit.
     for (const count of counts) {
       const over = ++count.wrong - count.max;
       if (over >= 0) count.nextMs = this.#clock.monotonic() + FIRST_WAIT_MS * 2 ** over;
@@ -153,8 +155,8 @@ function keep<T>(map: Map<string, T>, key: string, value: T): void {
 }
 
 /**
- * The address under which attempts are counted: for IPv6 the /64 network, because one client
- * usually has the whole network.
+ * Returns the key under which login attempts from this address are counted. For IPv6, the key is
+ * the /64 network, because one client usually controls that whole network.
  */
 function networkOf(address: string): string {
   if (!address.includes(":") || /^::ffff:/i.test(address)) return address;

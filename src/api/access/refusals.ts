@@ -4,9 +4,9 @@ import type { Person } from "../../model/user.ts";
 import type { Backend } from "../backend.ts";
 
 /**
- * Limits for recording refusals: the number of concurrent writes, and the number per person within
- * {@link WINDOW_MS}. Further refusals are not recorded, because they would not help a reader of the
- * audit log and would push other entries out of it.
+ * At most `MAX_NOTES` refusals are written to the audit log concurrently, and at most
+ * `MAX_PER_PERSON` refusals are recorded per person within {@link WINDOW_MS}. Further refusals are
+ * not recorded, because they would not help a reader of the log and would push out other entries.
  */
 const MAX_NOTES = 16;
 const MAX_PER_PERSON = 60;
@@ -19,12 +19,16 @@ const MAX_PEOPLE = 1_000;
 let notes = 0;
 const people = new Map<string, { readonly sinceMs: number; count: number }>();
 /**
- * Refusals that have already been handled. The error of a refused change also fails the whole
- * request, so without this set it would be recorded twice in the audit log.
+ * Errors of refusals that have already been handled. When a change is refused, the same error also
+ * fails the request that asked for the change. Without this set, the audit log would record the
+ * refusal twice.
  */
 const noted = new WeakSet<object>();
 
-/** Records a person's refused change in the audit log. Ignores errors other than `forbidden`. */
+/**
+ * Records in the audit log that a change was refused because the person lacks the rights. Does
+ * nothing unless `error` is of kind `forbidden`.
+ */
 export function noteRefusedChange<M extends ControlMethod>(
   backend: Backend,
   person: Person,
@@ -73,8 +77,8 @@ function note(
 }
 
 /**
- * Whether `error` or its cause was handled before. The cause matters, because `inManagersWords`
- * wraps errors in new ones.
+ * True if `error` or one of its causes was already handled. Causes are checked too, because
+ * `inManagersWords` rethrows an error as the cause of a new error.
  */
 function isNoted(error: Error): boolean {
   return noted.has(error) || (error.cause instanceof Error && isNoted(error.cause));

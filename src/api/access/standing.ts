@@ -18,7 +18,8 @@ export function whileStanding(
   let isOver = false;
   let cancel = () => {};
   const look = async () => {
-    // If no manager answers, the request goes on until the next check.
+    // If the rights cannot be checked because no manager answers, let the client's request continue
+    // until the next check.
     const stands = await Promise.resolve().then(isStanding).catch(() => true);
     if (isOver) return;
     if (stands) cancel = clock.after(LOOK_MS, () => void look());
@@ -38,7 +39,8 @@ export function standingStream(
   source: ReadableStream<Uint8Array>,
 ): ReadableStream<Uint8Array> {
   const reader = source.getReader();
-  // When the client has lost its rights, the pending read returns the end of the stream.
+  // When the client loses its rights, cancel the reader. A pending read then reports the end of the
+  // stream.
   const stop = whileStanding(clock, isStanding, () => void reader.cancel().catch(() => {}));
   return new ReadableStream<Uint8Array>({
     async pull(out) {

@@ -12,8 +12,8 @@ import type { View } from "../../model/view.ts";
 type Labels = Readonly<Record<string, string>> | undefined;
 
 /**
- * Label of a secret, config or network: it lists the other stacks that may use the object, as
- * comma-separated name patterns.
+ * A label that shares a secret, config or network with other stacks. Its value is a comma-separated
+ * list of patterns for the names of the stacks that may use the object.
  */
 const SHARED_LABEL = "fleet.stacks";
 
@@ -56,9 +56,9 @@ export function checkUses(
 }
 
 /**
- * Refuses a volume if a service with host access uses it, or has used it. Such a service may
- * execute files in the volume, so the person could become root. Nothing is refused if the cluster's
- * policy gives deployers access to hosts anyway.
+ * Refuses to let a person use a volume that a service with host access uses or has used. Such a
+ * service may execute files that the person puts in the volume, which would give the person root on
+ * the host. Nothing is refused if the cluster's policy gives deployers host access anyway.
  * @throws FleetError forbidden
  */
 function checkVolumeReaders(view: View, person: Person, name: string): void {
@@ -105,8 +105,8 @@ interface Use {
 }
 
 /**
- * The secrets, configs and networks that a service refers to. Missing objects are left out, because
- * the managers refuse them later.
+ * Returns the secrets, configs and networks that a service refers to. References to objects that do
+ * not exist are left out, because the managers reject such references later anyway.
  */
 function usesOf(view: View, { TaskTemplate = {}, Networks = [] }: ServiceSpec): Use[] {
   const { Secrets = [], Configs = [] } = TaskTemplate.ContainerSpec ?? {};
@@ -153,10 +153,10 @@ function isFreeVolume(view: View, person: Person, stack: string, name: string): 
 }
 
 /**
- * Infers from the names whether a removed service belonged to `stack`. Used when the service's
- * stack was not recorded. Names can be ambiguous: the service `shop_db_web` with the volume
- * `shop_db_data` can belong to the stack `shop` or `shop_db`. The result is false if the names also
- * match a longer stack name that the person has no rights to.
+ * Guesses from the service and volume names whether a removed service belonged to `stack`. Used
+ * when the service's stack was not recorded. Names can be ambiguous: the service `shop_db_web` with
+ * the volume `shop_db_data` can belong to the stack `shop` or `shop_db`. Returns false if the names
+ * also fit a stack with a longer name, and the person has no rights to that stack.
  */
 function isOfStack(person: Person, stack: string, volume: string, service: string): boolean {
   if (!service.startsWith(`${stack}_`)) return false;

@@ -8,11 +8,12 @@ import { dataEvent } from "./data_event.ts";
 import { repoEvent } from "./repo_event.ts";
 
 /**
- * Tables whose objects have `create`, `update` and `remove` events. Docker has no `task` events.
+ * The tables whose objects have `create`, `update` and `remove` events. Unlike Docker, fleet also
+ * has these events for tasks.
  */
 const CLUSTER_TYPES = ["service", "node", "secret", "config", "network", "task"];
 
-/** States of scheduled runs that are reported as events. */
+/** A scheduled run produces an event when it enters one of these states. */
 const REPORTED: readonly string[] = ["failed", "missed", "skipped"];
 
 /** An event as `GET /events` returns it. */
@@ -138,7 +139,7 @@ function attributesOf(change: Applied): Record<string, string> | undefined {
     const { object: task, previous: before } = change;
     if (
       before && before.Status.State === task.Status.State &&
-      // A change in the reason why the task cannot be scheduled is also an event, even though the
+      // If the reason why a task cannot be scheduled changes, report an event even though the
       // task's state stays the same.
       before.Status.Err === task.Status.Err &&
       before.DesiredState === task.DesiredState

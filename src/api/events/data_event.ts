@@ -4,8 +4,9 @@ import type { VolumePlace } from "../../model/volume.ts";
 import type { VolumeEvent } from "./backup_event.ts";
 
 /**
- * The event for a volume that was moved or failed to move, or for a task that started with outdated
- * data or with a copy of the data. Undefined for all other changes.
+ * Returns the event for a change to a volume. There is an event when a move succeeds or fails, and
+ * when a task starts with outdated data or from a copy of the volume. Returns undefined for all
+ * other changes.
  */
 export function dataEvent({ object, previous }: Applied<"volume">): VolumeEvent | undefined {
   const { ID: name, LastMove: move } = object;

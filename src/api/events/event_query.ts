@@ -12,8 +12,8 @@ export interface EventQuery {
 }
 
 /**
- * Parses the query as the engine does. Malformed parameters are ignored, because the engine refuses
- * them itself.
+ * Parses the query as the engine does. Malformed parameters are ignored here, because the engine
+ * rejects a query that contains them.
  */
 export function readEventQuery(param: (name: string) => string | undefined): EventQuery {
   return {
@@ -43,8 +43,8 @@ function readFilters(text: string | undefined): EventQuery["filters"] {
 }
 
 /**
- * Filters that match the beginning of an actor's id or name, whatever the event's type, as in
- * Docker.
+ * The names of the filters that select events by actor. As in Docker, each of these filters matches
+ * a prefix of the actor's id or name, regardless of the event's type.
  */
 const ACTORS = [
   "container",

@@ -1,8 +1,8 @@
 import type { ClusterEvent } from "./cluster_event.ts";
 
 /**
- * Maximum number of queued events for a slow reader. When the queue is full, reading from the
- * engine pauses, and the next cluster event ends the stream.
+ * Maximum number of events queued for a slow reader. While the queue is full, the engine's stream
+ * is not read. If a cluster event arrives during that time, the merged stream ends.
  */
 const MAX_WAITING = 50_000;
 /**
@@ -37,8 +37,8 @@ export function mergeEvents(
   const earlier = [...past];
   let told = 0;
   /**
-   * Writes the cluster's past events that are older than `timeNano`, the time of the event that is
-   * written next.
+   * Queues the cluster's past events that are older than `timeNano`. Call this before queuing an
+   * event with that timestamp, so that the output stays in time order.
    */
   const catchUp = (timeNano: number) => {
     while (told < earlier.length && earlier[told]!.timeNano < timeNano) {
@@ -61,8 +61,8 @@ export function mergeEvents(
   void forward(engine, async (line) => {
     if (told < earlier.length) catchUp(timeOf(line));
     outbox.put(line);
-    // Stop reading the engine's stream until the reader catches up: the engine itself handles slow
-    // readers.
+    // Stop reading the engine's stream until our client catches up. This is safe, because the
+    // engine has its own way of handling slow readers.
     if (outbox.waiting >= MAX_WAITING) await outbox.taken();
   }).then(() => catchUp(Infinity)).finally(end);
   return new ReadableStream<Uint8Array>({

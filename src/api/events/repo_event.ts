@@ -2,7 +2,10 @@ import { timeMs } from "../../model/meta.ts";
 import { shortCommit } from "../../model/repo_state.ts";
 import type { Applied } from "../../model/view.ts";
 
-/** The event for a Git repository, which reports either that a stack was deployed or a failure. */
+/**
+ * Returns the event for a change to a Git repository. The event reports either a deployed stack or
+ * a failure.
+ */
 export function repoEvent({ object, previous }: Applied<"repo">) {
   const name = object.Spec.Name;
   const ms = timeMs(object.UpdatedAt);

@@ -72,8 +72,8 @@ export class BodyReader {
       const length = parseInt(size, 16);
       if (total + length > this.#maxBytes) this.#tooLarge();
       if (length === 0) break;
-      // One growing array for all chunks: a body of one-byte chunks must not cost an object for
-      // each byte.
+      // Collect all chunks in one growing array. With a separate array per chunk, a body sent in
+      // one-byte chunks would allocate an object for every byte.
       if (total + length > out.length) {
         const grown = new Uint8Array(Math.min(this.#maxBytes, 2 * (total + length)));
         grown.set(out.subarray(0, total));

@@ -16,8 +16,8 @@ export interface FrontOptions {
   /** fleet's own routes. */
   readonly app: App;
   /**
-   * Decides from a request's head whether the request is served, and returns the routes for the
-   * client. Without this function, all clients may do everything.
+   * Authorizes a request from its head, and returns the routes that serve this client. If this
+   * function is not provided, all clients may do everything.
    * @throws FleetError with the reason for a refusal
    */
   readonly admit?: (head: RequestHead) => Promise<App>;
@@ -38,13 +38,16 @@ export interface FrontOptions {
 }
 
 /**
- * The largest body that fleet's routes accept, except for backups. The largest real body is a
- * config of 1,000 KiB in base64.
+ * The largest request body that fleet's routes accept, except for backups. The limit is generous:
+ * the largest body that a client needs to send is a config of 1,000 KiB, encoded in base64.
  */
 const MAX_BODY_BYTES = 8 * 1024 * 1024;
 /** Maximum number of bytes to drain from a refused request's body before closing the connection. */
 const MAX_THROWN_BYTES = 64 * 1024 * 1024;
-/** Backups are sent in one body; a backup of 100,000 tasks has about 20 MB. */
+/**
+ * Size limit for an uploaded backup, which arrives as a single request body. The limit is generous:
+ * a backup of 100,000 tasks is about 20 MB.
+ */
 const MAX_BACKUP_BYTES = 512 * 1024 * 1024;
 /**
  * How long a client may take to send a request, from the first to the last byte. For a request that
@@ -54,15 +57,18 @@ const REQUEST_TIMEOUT_MS = 60_000;
 /** Bytes per read from a client; most requests are smaller. */
 const READ_BYTES = 16 * 1024;
 const encoder = new TextEncoder();
-/** Marks streaming responses. Clients do not get this header. */
+/**
+ * A route sets this header to mark its response as a stream. The header is removed before the
+ * response is sent to the client.
+ */
 export const STREAM_HEADER = "fleet-stream";
 /** The first byte that a TLS client sends. */
 const TLS_HANDSHAKE = 0x16;
 
 /**
- * Serves one client connection: reads the head of each request, then answers the request itself or
- * connects the client to the engine. For the engine's requests only the head is parsed, so every
- * feature of the engine works (attach, exec, build).
+ * Serves one client connection. Reads the head of each request, then either answers the request
+ * with fleet's own routes or connects the client to the engine. In the second case, everything
+ * after the head is relayed unparsed, so every feature of the engine works (attach, exec, build).
  */
 export async function serveConnection(client: Duplex, options: FrontOptions): Promise<void> {
   let rest: Uint8Array = new Uint8Array(0);
@@ -168,7 +174,7 @@ function maxBodyBytes(target: string): number {
   return apiPath(target).startsWith("/fleet/backup/") ? MAX_BACKUP_BYTES : MAX_BODY_BYTES;
 }
 
-/** Sends `100 Continue` if the client waits for this answer before it sends the body. */
+/** Sends `100 Continue` if the client is waiting for that response before sending the body. */
 async function continueIfAsked(client: Duplex, head: RequestHead): Promise<void> {
   if (header(head, "expect")?.toLowerCase() !== "100-continue") return;
   await writeAll(client, encoder.encode("HTTP/1.1 100 Continue\r\n\r\n"));
@@ -253,7 +259,7 @@ async function answer(
       await writeWhole(client, response, { keepAlive, head });
       return keepAlive;
     }
-    // An endless stream must stop when its reader has left.
+    // Abort the request when the client disconnects, or an endless stream would never stop.
     void watchForEnd(client, request);
     await writeResponse(client, response, { keepAlive: false, head }, (error) => {
       // The headers have been sent, so it is too late for an error response. The missing final
@@ -278,8 +284,8 @@ function watchForEnd(client: Duplex, request: FrontRequest): Promise<void> {
 }
 
 /**
- * Writes a complete answer in one write: a second write would cost as much time as building the
- * whole answer.
+ * Sends a response's head and body in a single write. A second write would take as long as building
+ * the whole response.
  */
 async function writeWhole(
   client: Duplex,
@@ -324,8 +330,9 @@ function wireName(name: string): string {
 }
 
 /**
- * @param cut is called with the error when a body fails before its end; by default the error is
- * thrown
+ * Writes a response to the client, sending the body in pieces as they become available.
+ * @param cut Called with the error if reading or sending the body fails partway. By default, the
+ * error is thrown.
  */
 async function writeResponse(
   client: Duplex,
@@ -368,7 +375,8 @@ const LAST_CHUNK = encoder.encode("0\r\n\r\n");
 const LINE_END = encoder.encode("\r\n");
 
 /**
- * Puts a chunk's size, data and line end into one array: copying costs far less than another write.
+ * Encodes `bytes` as one HTTP chunk (size, data and line end) in a single array. Copying the data
+ * costs far less than writing the parts separately.
  */
 function asChunk(bytes: Uint8Array): Uint8Array {
   const size = encoder.encode(`${bytes.length.toString(16)}\r\n`);

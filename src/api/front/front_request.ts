@@ -27,7 +27,10 @@ export class FrontRequest {
     return this.#head.method;
   }
 
-  /** Looks up single headers in the head; the complete set is only built for `forEach`. */
+  /**
+   * `get` and `has` search the parsed request head directly. The complete set of headers is only
+   * built for `forEach`.
+   */
   get headers(): Pick<Headers, "get" | "has" | "forEach"> {
     return {
       get: (name) => header(this.#head, name.toLowerCase()) ?? null,

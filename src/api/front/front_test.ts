@@ -9,7 +9,10 @@ import { serveConnection, STREAM_HEADER } from "./front.ts";
 
 const encoder = new TextEncoder();
 
-/** A client that sends `pieces` and reads the answers; afterwards it stays silent or closes. */
+/**
+ * A fake client that sends `pieces` and records the responses. After the last piece it closes the
+ * connection, or keeps it open and silent if the option `stays` is set.
+ */
 class FakeClient implements Duplex {
   readonly #pieces: Uint8Array[];
   readonly #closed = Promise.withResolvers<null>();

@@ -1,6 +1,9 @@
 import { FleetError } from "../../base/errors.ts";
 
-/** Larger than the head of any real client, so a longer head is an attack or an accident. */
+/**
+ * Size limit for a request's line and headers. No real client sends this much, so a longer head is
+ * an attack or an accident.
+ */
 export const MAX_HEAD_BYTES = 64 * 1024;
 const MAX_HEADERS = 200;
 

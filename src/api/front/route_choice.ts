@@ -27,8 +27,9 @@ export function isRegistryRoute(target: string): boolean {
 }
 
 /**
- * Whether fleet always answers this kind of request. Requests that {@link readContainer} matches go
- * to fleet or to the engine, depending on the container's node.
+ * True if requests of this kind always go to fleet's own routes. This excludes the requests that
+ * {@link readContainer} matches: those go either to fleet or to the engine, depending on which node
+ * runs the container.
  */
 export function isFleetRoute(method: string, target: string): boolean {
   const segments = apiPath(target).split("/");
@@ -44,14 +45,14 @@ export function isFleetRoute(method: string, target: string): boolean {
 }
 
 /**
- * Requests that fleet's own routes answer if the container is on another node. All other allowed
- * requests go to the engine of the container's node.
+ * Container requests that fleet's own routes handle when the container is on another node. Any
+ * other request that is allowed for such a container is forwarded to that node's engine.
  */
 const ANSWERED = new Set(["GET json", "GET logs", "GET top", "GET stats", "POST exec"]);
 
 /**
- * Returns the container in the path if the request is listed in {@link ANSWERED}; otherwise
- * undefined.
+ * If the request is listed in {@link ANSWERED}, returns the container name or id from its path.
+ * Otherwise returns undefined.
  */
 export function readContainer(method: string, target: string): string | undefined {
   const found = containerRequest(target);
@@ -80,9 +81,9 @@ function containerRequest(target: string): { container: string; what: string } |
 }
 
 /**
- * Parses an exec request for a container on another node; undefined for all other requests. The id
- * in the path consists of the engine's exec id and the task's id, so that every manager knows where
- * the command runs.
+ * Parses an exec request for a container on another node. Returns undefined for all other requests.
+ * The id in the path consists of the engine's exec id and the task's id. From the task's id, any
+ * manager can find the node on which the command runs.
  */
 export function remoteExec(
   target: string,

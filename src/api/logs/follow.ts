@@ -20,10 +20,10 @@ interface Waiting {
 }
 
 /**
- * Streams the log lines of all selected tasks as they arrive, including tasks that start later. If
- * a running task's log stream breaks (its node was unreachable or its agent restarted), reading
- * resumes after the last line received. The stream ends when no more lines can come. At most two
- * batches per task are held, however slow the reader is.
+ * Streams the log lines of all selected tasks as they arrive, including tasks that start later. A
+ * running task's log stream can break, because its node becomes unreachable or its agent restarts.
+ * Reading then resumes after the last line received. The output ends when no more lines can come.
+ * At most two batches of lines per task are buffered, however slow the consumer is.
  */
 export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array> {
   const { backend, selection, query, seen, failures, signal } = gathering;
@@ -63,7 +63,10 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
     pauses.delete(task.ID);
     return !inner.aborted && await find(task).catch(() => task) !== undefined;
   };
-  /** Whether a task still runs although its log has ended: its container may be restarting. */
+  /**
+   * Called after a task's log has ended. True if the task is still `running`, in which case its
+   * container may be restarting.
+   */
   const mayRestart = async (task: Task) =>
     (await find(task).catch(() => undefined))?.Status.State === "running";
   const pump = async (task: Task) => {

@@ -34,7 +34,7 @@ async function* wholeFrames(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
       if (next === undefined) break;
       at = next;
     }
-    // A copy, so that the chunk can be freed.
+    // Copy the remaining bytes instead of keeping a view of them, so that the chunk can be freed.
     rest = bytes.slice(at);
     if (at > 0) yield bytes.subarray(0, at);
   }
@@ -74,7 +74,7 @@ export async function* readFrames(
   }
 }
 
-/** The end of the frame at `at`; undefined when the frame is incomplete. */
+/** Returns the end offset of the frame that starts at `at`, or undefined if it is incomplete. */
 function frameEnd(bytes: Uint8Array, at: number): number | undefined {
   if (bytes.length - at < HEAD_BYTES) return undefined;
   const length = bytes[at + 4]! * 2 ** 24 + (bytes[at + 5]! << 16) + (bytes[at + 6]! << 8) +
@@ -98,7 +98,10 @@ export function frame(stream: number, payload: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** Writes a frame's header into `bytes`, which must contain zeros there. */
+/**
+ * Writes a frame's header into `bytes` at offset `at`. The header's eight bytes must be zero
+ * beforehand.
+ */
 export function writeHead(bytes: Uint8Array, at: number, stream: number, length: number): void {
   bytes[at] = stream;
   bytes[at + 4] = length >>> 24;

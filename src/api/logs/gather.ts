@@ -8,10 +8,10 @@ import { linesOf, MAX_TASKS, withContainers } from "./task_log.ts";
 import type { Gathering, LogQuery, LogSelection } from "./task_log.ts";
 
 /**
- * The logs of the selected tasks, framed or plain. Existing lines come first, sorted by time. With
- * `follow`, new lines come next, also from tasks that start later, until no more can come. A log
- * that cannot be read does not delay the others. A message at the end of the stream says which
- * errors occurred.
+ * Streams the logs of the selected tasks, either in Docker's frames or as plain text. Existing
+ * lines come first, sorted by time. With `follow`, new lines are then streamed until no more can
+ * arrive, including lines from tasks that start later. A log that cannot be read does not delay the
+ * other logs. A message at the end of the stream lists the errors that occurred.
  */
 export async function* gatherLogs(
   backend: Backend,

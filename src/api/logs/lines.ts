@@ -17,13 +17,13 @@ export interface LogLine {
 export interface LineFormat {
   readonly timestamps: boolean;
   readonly details: boolean;
-  /** False for a terminal's log, which has only the lines themselves. */
+  /** True if each line is sent in a frame with a header. Logs of a terminal have no frames. */
   readonly framed: boolean;
 }
 
 /** Bytes per write; a single longer line is still written whole. */
 const MAX_PIECE_BYTES = 64 * 1024;
-/** Maximum number of lines that are merged before they are passed on together. */
+/** Maximum number of lines in one batch of merged output. */
 const MAX_MERGED = 1_024;
 const encoder = new TextEncoder();
 const ascii = new TextDecoder("latin1");
@@ -148,8 +148,9 @@ export function after(time: string): string {
 export type LineSource = AsyncGenerator<readonly LogLine[]>;
 
 /**
- * Merges the lines of several tasks by time. Only one batch per task is held; the rest waits in the
- * tasks' streams. Merged lines are passed on before the next batch of a task is read.
+ * Merges the log lines of several tasks in time order. Keeps only one batch per task in memory;
+ * later lines wait in the task's stream. Yields the lines merged so far before it reads another
+ * batch.
  */
 export async function* merged(sources: readonly LineSource[]): LineSource {
   try {

@@ -24,14 +24,15 @@ export interface LogSelection {
   /** The selected tasks that exist now. */
   tasks(view: View): readonly Task[];
   /**
-   * Whether more lines can come, from new tasks or from tasks whose log has ended but may continue.
+   * True if more log lines may still arrive, either because a new task may start or because a task
+   * that has not ended may resume its log.
    */
   goesOn(view: View): boolean;
 }
 
 /** Maximum number of task logs that one request reads concurrently. */
 export const MAX_TASKS = 1_024;
-/** Maximum size of the error response that is read when the engine returns no log. */
+/** Maximum number of bytes to read from the engine's error response to a log request. */
 const MAX_REFUSAL_BYTES = 64 * 1024;
 
 /** The state of one request while its tasks' logs are read. */
@@ -40,7 +41,10 @@ export interface Gathering {
   readonly selection: LogSelection;
   readonly query: LogQuery;
   readonly signal: AbortSignal;
-  /** The time of each task's last line; an empty string for a task without lines. */
+  /**
+   * The timestamp of the last log line read so far, by task id. An empty string means that the task
+   * has had no lines.
+   */
   readonly seen: Map<string, string>;
   /** Why a task's log could not be read, by task. */
   readonly failures: Map<string, string>;
@@ -64,8 +68,8 @@ export async function* linesOf(
 ): LineSource {
   // Use the task's TTY setting, not the service's: the service may have changed since.
   const terminal = task.Spec.ContainerSpec?.TTY ?? false;
-  // Do not request details for a TTY log. Parsing its long lines relies on the engine's fixed chunk
-  // length, and the details would change that length.
+  // Do not request `details` for a TTY log. The engine splits long lines into chunks of a fixed
+  // length, and the parser relies on that length. Added details would make the chunks longer.
   const hasDetails = query.details && !terminal;
   const params = new URLSearchParams({
     stdout: query.stdout ? "1" : "0",

@@ -3,7 +3,7 @@ import type { LogFrame } from "./frames.ts";
 
 /** The engine splits a long line into pieces of this many bytes, each with its own timestamp. */
 const PIECE_BYTES = 16 * 1024;
-/** Longer lines are passed on in parts. */
+/** A line longer than this is passed on in parts. */
 const MAX_LINE_BYTES = 1024 * 1024;
 /** Lines per batch. */
 const MAX_BATCH = 256;
@@ -14,16 +14,16 @@ const LONGEST_TIME = 40;
 const ascii = new TextDecoder("latin1");
 
 /**
- * Splits a terminal's log, which has no frames, into messages with their timestamps. The engine is
- * asked for timestamps, so each message begins with one. A last line without newline is returned
- * when the log ends.
+ * Splits the log of a container with a TTY into messages. Such a log does not use Docker's stream
+ * framing. Each message begins with a timestamp, because the log request asks the engine for
+ * timestamps. If the last line has no newline, it is yielded when the log ends.
  */
 export async function* readTerminalLines(
   body: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<readonly LogFrame[]> {
   let rest: Uint8Array = new Uint8Array(0);
   for await (const chunk of body) {
-    // `rest` was searched before and has no newline.
+    // The search for a newline starts after `rest`, which is already known to contain none.
     const bytes = rest.length === 0 ? chunk : joined(rest, chunk);
     let lines: LogFrame[] = [];
     let start = 0;

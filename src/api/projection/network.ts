@@ -20,7 +20,7 @@ export function networkJson(network: Network): Record<string, unknown> {
     Spec: {
       ...spec,
       Labels: spec.Labels ?? {},
-      // As in Docker, the mesh's network shows no driver: users do not choose it.
+      // As in Docker, the ingress network shows no driver, because users do not choose its driver.
       DriverConfiguration: spec.Ingress ? {} : withoutEmpty(Driver ?? {}),
       ...(IPAMOptions ? { IPAMOptions: ipamJson(IPAMOptions, spec.Ingress ? {} : undefined) } : {}),
     },
@@ -30,8 +30,8 @@ export function networkJson(network: Network): Record<string, unknown> {
 }
 
 /**
- * Inside a task, Docker calls these fields `Range` and `Configs`. The network routes use different
- * names.
+ * Formats IPAM options as Docker shows them inside a task. There, the fields `IPRange` and `Config`
+ * of the `/networks` routes are named `Range` and `Configs`.
  */
 function ipamJson({ Driver, Options, Config }: IPAMOptions, driver?: object): Json {
   return withoutEmpty({

@@ -69,9 +69,9 @@ function scheduleJson({ Spec, Schedule: status }: Service): Json {
 }
 
 /**
- * The service's endpoint in Docker's format: empty for a service without ports and networks,
- * because Docker's managers allocate nothing for it. `Source` is fleet's addition: it says which
- * client address the tasks see.
+ * Returns the service's endpoint in Docker's format. The endpoint is empty if the service has no
+ * ports and no networks, because Docker's managers allocate nothing for such a service. A port's
+ * `Source` field is a fleet extension that says which client address the tasks see.
  */
 function endpointJson({ Endpoint, Spec }: Service): Json {
   const { Ports = [], VirtualIPs, Spec: asked } = Endpoint ?? {};
@@ -118,7 +118,7 @@ export function serviceStatus(view: View, service: Service): Json {
 }
 
 /**
- * False if the task's node is down, because the task status that it last reported is then stale.
+ * Returns false if the task's node is down. The last reported status of such a task is stale.
  */
 function onLiveNode(view: View, task: Task): boolean {
   return view.get("node", task.NodeID ?? "")?.Status.State !== "down";

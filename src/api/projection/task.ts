@@ -12,8 +12,8 @@ function specJson({ Spec }: Task): Record<string, unknown> {
 }
 
 /**
- * Puts the mesh's network first, as Docker Swarm does. Tasks store it last, because the first
- * network becomes the container's network mode.
+ * Sorts the ingress network first, as Docker Swarm does in its API. Stored tasks list the ingress
+ * network last, because a task's first network becomes its container's network mode.
  */
 function meshFirst(view: View, attachments: readonly NetworkAttachment[]) {
   const isMesh = ({ NetworkID }: NetworkAttachment) =>

@@ -5,8 +5,8 @@ import type { TaskSpec } from "../../model/service_spec.ts";
 type Json = Record<string, unknown>;
 
 /**
- * Fields that Docker shows as they were set, even when empty or zero, because they are pointers in
- * Docker's own structures.
+ * Fields that Docker's API returns whenever they were set, even if they are empty or zero. Docker
+ * does not omit them because they are pointers in its Go structs.
  */
 const GIVEN: ReadonlySet<string> = new Set([
   "Privileges",

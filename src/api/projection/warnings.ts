@@ -10,7 +10,7 @@ const MAX_NAMED = 5;
 /** How long the count of used addresses is cached: counting them needs a pass over all tasks. */
 const COUNTED_FOR_MS = 10_000;
 
-/** Cluster problems that are shown to the owner unprompted. */
+/** Reports problems of the cluster that its owner should see without having to ask for them. */
 export interface Warnings {
   /**
    * Returns the warnings, without a `WARNING:` prefix. `voters` and `reachable` are the numbers of
@@ -37,8 +37,9 @@ export function clusterWarnings(): Warnings {
 }
 
 /**
- * Warns of an even number of managers; Docker only warns when there are exactly two. Four managers
- * tolerate only one failure, the same as three, so the fourth just adds a machine that can fail.
+ * Warns if the number of managers is even. Docker only warns when there are exactly two. For
+ * example, four managers tolerate only one failure, the same as three, so the fourth manager just
+ * adds a machine that can fail.
  */
 function managerWarnings(voters: number, reachable: number): string[] {
   return voters > 0 && voters % 2 === 0 ? [toleranceSentence(voters, reachable)] : [];

@@ -27,7 +27,10 @@ function network(tx: Transaction, name: string, bits = 24): void {
   });
 }
 
-/** Creates `count` services in `net`, with virtual addresses from 10.0.0.2 + `from` on. */
+/**
+ * Creates `count` services on the network `net`. They get consecutive virtual addresses, starting
+ * at `10.0.0.(2 + from)`.
+ */
 function fill(tx: Transaction, net: string, from: number, count: number): void {
   for (let n = from; n < from + count; n++) {
     tx.create("service", {
@@ -105,7 +108,8 @@ Deno.test("a certificate is overdue by its own lifetime, not by the lifetime of 
     });
     return clusterWarnings().sentences(store, 1, 1, NOW).filter((text) => /certificate/.test(text));
   };
-  // New certificates are valid for 90 days, but these two were issued for one day.
+  // The cluster issues certificates for 90 days, but the certificates in the next two checks are
+  // valid for only one day.
   assert.deepEqual(sentences(NOW - DAY / 2, NOW + DAY / 2), []);
   assert.equal(sentences(NOW - 0.9 * DAY, NOW + 0.1 * DAY).length, 1);
   // A node renews between day 45 and day 72, so there is no warning before day 72.

@@ -99,8 +99,9 @@ async function upload(
 }
 
 /**
- * Writes the manifest byte for byte as the engine would. So an image that the engine has pushed
- * keeps its digest, and its tasks are not replaced.
+ * Builds a manifest that is byte for byte the same as the engine's. An image that the engine pushed
+ * earlier therefore keeps its digest when it is imported, and tasks that run the image are not
+ * replaced.
  */
 function manifestOf({ id, config }: LocalImage, layers: readonly Blob[]): Uint8Array<ArrayBuffer> {
   const manifest = {

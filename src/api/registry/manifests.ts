@@ -105,7 +105,8 @@ async function collect(
 ): Promise<Pick<PushedImage, "Blobs" | "Manifests">> {
   const Manifests: string[] = [];
   const Blobs = [...blobs];
-  // Treat an unknown digest as a blob: the index of a build cache lists layers, not manifests.
+  // If an index entry is not a manifest that the cluster knows, treat the entry as a blob. The
+  // index of a build cache lists layers where other indexes list manifests.
   for (const part of manifests) {
     if (await cluster.find(name, part.Digest, signal)) Manifests.push(part.Digest);
     else Blobs.push(part);

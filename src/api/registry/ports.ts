@@ -4,12 +4,15 @@ import type { LocalImage } from "../../model/local_image.ts";
 /** The image files stored on this node. */
 export interface ImageFiles {
   size(digest: string): Promise<number | undefined>;
-  /** Each piece is only valid until the next one is requested. */
+  /** Streams a stored file. Each chunk is only valid until the next chunk is requested. */
   read(digest: string, offset?: number, end?: number): AsyncIterable<Uint8Array>;
   begin(): Promise<string>;
   uploaded(id: string): number | undefined;
   append(id: string, bytes: AsyncIterable<Uint8Array>): Promise<number>;
-  /** Returns the digest of the upload. Fails if `digest` is given and differs. */
+  /**
+   * Completes an upload and returns the digest of its content. Fails if `digest` is given and does
+   * not match the content.
+   */
   finish(id: string, digest?: string): Promise<string>;
   abandon(id: string): Promise<void>;
   put(digest: string, bytes: AsyncIterable<Uint8Array>): Promise<void>;

@@ -109,7 +109,10 @@ function stored(name: string, digest: string): Response {
   return new Response(null, { status: 201, headers });
 }
 
-/** The classic engine needs each of these headers. */
+/**
+ * Returns the response headers that report an upload's progress. Engines with the classic image
+ * store need every one of these headers.
+ */
 function progress({ name, id }: UploadPath, size: number): Record<string, string> {
   return {
     location: `/v2/${name}/blobs/uploads/${id}`,

@@ -14,8 +14,9 @@ function isCalled(table: TableName, object: Objects[TableName], name: string): b
 }
 
 /**
- * Drops nodes that match only by a host name that they have released, since another machine may use
- * that name now. If this would drop all matches, returns them all instead.
+ * Filters out nodes that match `name` only by a host name that they released when they left,
+ * because another machine may use that name now. If no match would remain, returns `found`
+ * unchanged.
  */
 function withoutLeft<T extends TableName>(found: Objects[T][], name: string): Objects[T][] {
   const here = found.filter((object) => {

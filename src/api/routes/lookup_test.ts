@@ -18,7 +18,8 @@ Deno.test("a node's name finds the machine that joined again, not its earlier en
   strictEqual(lookUp(view, "node", "h2").ID, "b1");
   strictEqual(lookUp(view, "node", "a1").ID, "a1");
   strictEqual(lookUp(viewOf(old), "node", "h2").ID, "a1", "nobody else has the name");
-  // The old node still has the name that a user set, so two nodes match.
+  // The old node has released its host name, but a user has also named it "h2" in its spec. So both
+  // nodes match.
   const named = { ...old, Spec: { Name: "h2" } } as Node;
   throws(() => lookUp(viewOf(named, node("b1", "h2")), "node", "h2"), /h2 is ambiguous \(2 /);
   throws(() => lookUp(viewOf(node("a1", "h2"), node("b1", "h2")), "node", "h2"), /ambiguous/);

@@ -83,7 +83,7 @@ export async function deployStack(
   return { Version, Services, Warnings };
 }
 
-/** @throws FleetError conflict when somebody has deployed the stack meanwhile */
+/** @throws FleetError conflict if someone has deployed a version newer than version `after` */
 async function checkNewest(backend: Backend, stack: string, after: number): Promise<void> {
   const { value: [newest] } = await backend.read((view) => versionsOf(view, stack));
   if ((newest?.Version ?? 0) <= after) return;
@@ -120,7 +120,8 @@ async function applyFile(
     const path = `/${kind}s/${current!.ID}/update?version=${current!.Version.Index}`;
     await ask("POST", path, { Name: name, Labels });
   } else if (step === "rotate") {
-    // Exclude the services in `own` from the rotation: the deployment itself updates them later.
+    // `own` lists this stack's existing services. Exclude them from the rotation, because the
+    // deployment itself updates them later.
     const path = `/fleet/${kind}s/${current!.ID}/rotate?version=${current!.Version.Index}`;
     await ask("POST", path, { ...data, Labels, Except: own });
   }

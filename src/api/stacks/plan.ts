@@ -31,7 +31,7 @@ export interface PreparedStack {
   readonly notes: readonly string[];
   /** One message for each reason why the API cannot deploy the stack, such as a missing secret. */
   readonly missing: readonly string[];
-  /** One message for each change that the person may not make. */
+  /** One message for each change that the logged-in user is not permitted to make. */
   readonly refused: readonly string[];
 }
 
@@ -65,9 +65,9 @@ export async function stackPlan(
 }
 
 /**
- * Compares a compose file with the cluster. Files and environment variables on the user's machine
- * are not available here, so secrets and configs that are read from them must already exist in the
- * cluster.
+ * Compares a compose file with the cluster. The server cannot read files or environment variables
+ * on the user's machine. If a secret or config takes its data from such a source, it must already
+ * exist in the cluster.
  * @throws FleetError invalid, usually with line and column
  */
 export async function prepareStack(
@@ -118,8 +118,8 @@ function missingObjects(view: View, { files, externalNetworks, services }: Desir
 }
 
 /**
- * One message for each image that is missing from the cluster's own registry. For example, a
- * service with `build:` expects its image there.
+ * Returns a message for each service whose image is missing from the cluster's own registry. This
+ * only concerns services that take their image from that registry, such as those with `build:`.
  */
 function missingImages(view: View, { services }: StackPlan): string[] {
   const imageOf = (spec?: ServiceSpec) => spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
@@ -134,8 +134,8 @@ function missingImages(view: View, { services }: StackPlan): string[] {
 }
 
 /**
- * Messages about services that the cluster's policy refuses. Checking before the first change keeps
- * a deployment from stopping halfway.
+ * Returns a message for each service that the cluster's policy refuses. The policy is checked
+ * before any change is made, so that a deployment does not stop halfway.
  */
 function refusedAccess(view: View, { services }: StackPlan): string[] {
   const policy = clusterOf(view)?.Policy;

@@ -19,8 +19,8 @@ export function plannedFile(view: View, file: FileRequest, person?: Person): Pla
   const current = view.byName(file.kind, file.name);
   if (!current) return { ...file, step: "create" };
   const { content } = file.entry;
-  // Compare values only for people with rights to the stack. Others could find out a secret by
-  // guessing values.
+  // Compare the content only if the person has rights to the stack. Anyone else could use the
+  // result of the comparison to test guesses at a secret's value.
   const isOpen = !person || person.role === "administrator" ||
     coversStack(person, stackOf(current.Spec.Labels)) && !isRepoSecret(file.name);
   const same = content === undefined || (isOpen && current.Spec.Data === encoded(content));

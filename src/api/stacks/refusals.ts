@@ -56,7 +56,8 @@ export function refusalsOf(
 }
 
 /**
- * The ids of the secrets and configs that the services refer to; "" for those that do not exist.
+ * Looks up the ids of the secrets and configs that the services refer to. The id is "" if the
+ * secret or config does not exist.
  */
 export function idsIn(view: View, specs: readonly ServiceSpec[]): ResolvedReferences {
   const uses = specs.map(referencesOf);

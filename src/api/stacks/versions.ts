@@ -22,8 +22,8 @@ import { serviceSpecJson } from "../projection/service.ts";
 import { encoded } from "./planned_file.ts";
 
 /**
- * The maximum length of the stack name within the name of a stored compose file. These files are
- * configs, and a config's name has at most 64 characters.
+ * Compose files are stored as configs whose names include the stack name. A config name has at most
+ * 64 characters, so the stack name is shortened to this length to leave room for the suffix.
  */
 const MAX_NAME = 44;
 /**
@@ -50,8 +50,9 @@ export function versionsOf(view: View, stack: string): readonly StackVersion[] {
 }
 
 /**
- * The compose file with version `wanted`, or the newest one. A stack that another client deployed
- * has no stored file, so a file is generated from its running services.
+ * Returns the stack's compose file at version `wanted`, by default the newest version. A stack that
+ * another client deployed has no stored file, so a file is generated from the stack's running
+ * services.
  * @throws FleetError not-found
  */
 export function fileOf(view: View, stack: string, wanted?: number): string {

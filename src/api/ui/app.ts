@@ -48,7 +48,10 @@ export interface UiOptions {
   readonly secure: boolean;
   /** Finds a static file by its path without the leading slash, such as `index.html`. */
   readonly asset: (path: string) => UiAsset | undefined;
-  /** The agent's API for one user, with the rights of their account if they have one. */
+  /**
+   * Returns a handler for the agent's API that acts as `user`. If the user has an account
+   * (`person`), the account's permissions apply.
+   */
   readonly api: (user: string, person?: Person) => (request: Request) => Promise<Response>;
   readonly passwords: Passwords;
   readonly signOn: SignOnProvider;
@@ -160,8 +163,9 @@ export function createUi(options: UiOptions): {
     const { role, user, person, csrf, expiresAtMs: untilMs } = c.get("session");
     const key = await hashOf(csrf);
     const login = person
-      // Send the role `account`, so that older managers reject the request. Given a role that they
-      // know, they would accept it but ignore the account's restrictions.
+      // Send the special role `account`, which older managers do not know and therefore reject. If
+      // we sent an ordinary role, they would accept the request but ignore the account's
+      // restrictions.
       ? { role: "account" as const, account: person.id, session: person.session ?? "" }
       : { role };
     return c.json(await others.links({ ...login, user, key, untilMs }, c.req.raw.signal));
@@ -216,8 +220,8 @@ export function createUi(options: UiOptions): {
     const headers = new Headers(response.headers);
     const isStream = headers.has(STREAM_HEADER);
     headers.delete(STREAM_HEADER);
-    // Some answers come from other nodes. Browsers must not interpret them as a page or script of
-    // the dashboard.
+    // Some responses come from other nodes, and a browser must never treat those as the dashboard's
+    // own pages or scripts. Serve any unexpected content type as plain binary data.
     if (!DATA.test(headers.get("content-type") ?? "")) {
       headers.set("content-type", "application/octet-stream");
     }
@@ -227,7 +231,8 @@ export function createUi(options: UiOptions): {
     return new Response(body, { status: response.status, headers });
   });
 
-  // A page served by another manager calls this route before it fails over to this dashboard.
+  // When a dashboard page needs to fail over from another manager to this one, it first calls this
+  // route to check that this manager is up.
   app.get("/alive", (c) => c.body(null, 204, { "cross-origin-resource-policy": "cross-origin" }));
   app.get("/*", async (c) => {
     const path = c.req.path === "/" ? "index.html" : c.req.path.slice(1);
@@ -270,7 +275,7 @@ async function hashOf(secret: string): Promise<string> {
   return new Uint8Array(hash).toHex().slice(0, 32);
 }
 
-/** The user, as the audit log names them. */
+/** Returns the name under which the audit log records the session's user. */
 function userOf({ user, person }: UiSession): string {
   if (person?.byToken) return user;
   return person ? `${person.name} (dashboard)` : `dashboard (${user})`;

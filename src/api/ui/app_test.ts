@@ -118,7 +118,8 @@ Deno.test("a forged cookie opens no session", async () => {
 Deno.test("the cookie alone opens nothing, and no answer to it contains the page's secret", async () => {
   const { fetch, logIn, asked, close } = setUp();
   const { cookie, csrf, headers } = await logIn("operator");
-  // Browsers also send the cookie to servers on other ports of this machine, which could use it.
+  // The cookie alone must not grant access: browsers also send it to servers on other ports of this
+  // machine, and those servers could replay it.
   const paths = ["/session", "/live/snapshot", "/live/stream", "/api/services", "/live/terminal/x"];
   for (const more of [{}, SAME, { "x-fleet-csrf": "guess" }, { "x-fleet-csrf": "" }]) {
     for (const path of paths) {

@@ -1,8 +1,8 @@
 import { FleetError } from "../../base/errors.ts";
 
 /**
- * Maximum size of a request body (a service spec or a compose file, for example) that the page
- * sends to the agent's API.
+ * Maximum size of a request body that the dashboard sends to the agent's API. A body can be a
+ * service spec or a compose file, for example.
  */
 const MAX_BODY_BYTES = 2 * 1024 * 1024;
 

@@ -12,8 +12,8 @@ import type { Batch, ClusterRow, Rows, RowTable } from "./rows.ts";
  */
 const GATHER_MS = 50;
 /**
- * Number of batches kept for readers that reconnect. In a busy cluster, they cover the last 25
- * seconds.
+ * Number of recent batches of changes that are kept, so that a reader can catch up after it
+ * reconnects. In a busy cluster, with one batch every `GATHER_MS`, this covers about 25 seconds.
  */
 const MAX_BATCHES = 512;
 /**
@@ -21,7 +21,10 @@ const MAX_BATCHES = 512;
  * store, so the feed is not notified when it changes.
  */
 const CLUSTER_LOOK_MS = 500;
-/** The maximum number of points per service history, and the maximum number of histories. */
+/**
+ * Limits on the history of task counts: `MAX_POINTS` is the number of points kept for each service,
+ * and `MAX_HISTORIES` is the number of services that have a history.
+ */
 const MAX_POINTS = 720;
 const MAX_HISTORIES = 2_000;
 
@@ -33,7 +36,8 @@ export interface Snapshot {
 }
 
 /**
- * `[seconds since 1970, running tasks, desired tasks]`, added whenever one of the counts changes.
+ * One point in a service's history: `[seconds since 1970, running tasks, desired tasks]`. A point
+ * is added whenever either count changes.
  */
 export type ReplicaPoint = readonly [number, number, number];
 
@@ -51,10 +55,16 @@ type Tables = { [T in RowTable]: Map<string, Rows[T]> };
 export class LiveFeed {
   readonly #backend: Backend;
   readonly #clock: Clock;
-  /** Distinguishes this process's positions from those of an earlier process. */
+  /**
+   * A prefix for positions in the feed. It differs for each process, so that a position from before
+   * a restart is not mistaken for a current position.
+   */
   readonly #epoch: string;
   readonly #rows = emptyTables();
-  /** Whether `#rows` has all objects, not only those that have changed since the agent's start. */
+  /**
+   * True once `#rows` has been filled with all objects from the store. Until then, it holds only
+   * the objects that have changed since the agent started.
+   */
   #isFilled = false;
   readonly #readers = new Set<FeedReader>();
   readonly #batches: { seq: number; text: string }[] = [];
@@ -122,8 +132,9 @@ export class LiveFeed {
     const seq = Number(text);
     const oldest = this.#seq - this.#batches.length;
     if (epoch !== this.#epoch || !(seq >= oldest && seq <= this.#seq)) return false;
-    // Add the reader before the loop, because a reader whose buffer overflows calls `leave` during
-    // the loop. Adding it afterwards would leave it subscribed forever.
+    // Add the reader before sending the missed batches. If its buffer overflows in the loop below,
+    // the reader calls `leave`. Adding the reader after the loop would undo that call, and the
+    // reader would stay subscribed forever.
     this.#readers.add(reader);
     for (const batch of this.#batches) {
       if (batch.seq > seq) reader.send(this.#at(batch.seq), batch.text);
@@ -187,7 +198,10 @@ export class LiveFeed {
     this.#publish({ put, gone } as Batch);
   }
 
-  /** Starts recording the history of all services. A failure is retried on the next change. */
+  /**
+   * Starts recording the history of task counts for all services. If the store cannot be read, the
+   * next change to the store triggers another attempt.
+   */
   async #beginHistory(): Promise<void> {
     await this.#backend.read((view) => this.#fill(view)).then(
       () => this.#notePoints(this.#rows.service.keys()),
@@ -230,7 +244,10 @@ export class LiveFeed {
     if (!isFirst) this.#publish({ put: {}, gone: {}, cluster });
   }
 
-  /** The managers as the leader sees them; undefined on a worker and on failure. Never throws. */
+  /**
+   * Returns the state of the managers as the leader sees it. Returns undefined if this node is a
+   * worker or the request fails. Never throws.
+   */
   async #heard(): Promise<ManagerState | undefined> {
     if (!this.#backend.localState().manager) return undefined;
     return await this.#backend.managersHeard(this.#closing.signal).catch(() => undefined);

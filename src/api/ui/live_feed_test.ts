@@ -14,8 +14,8 @@ Deno.test("a page that opens during a short loss of a node learns that the node 
   backend.managersHeard = () => Promise.resolve({ ...heard, silentNodes });
   const feed = new LiveFeed(backend, clock, "e");
   /**
-   * Opens a page. The page loads the managers' state from a snapshot, and then applies the feed's
-   * changes.
+   * Simulates opening the dashboard in a browser. The page loads the managers' state from a
+   * snapshot, and then applies the changes that the feed sends.
    */
   const open = async () => {
     const snapshot = await feed.snapshot();

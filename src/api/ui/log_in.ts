@@ -42,8 +42,11 @@ export class LogIn {
   }
 
   /**
-   * @throws FleetError unauthorized, forbidden for a disabled account, unavailable after too many
-   * wrong passwords
+   * Logs in with an account name and a password.
+   * @throws FleetError unauthorized if the name or password is wrong, or the account has just
+   * changed
+   * @throws FleetError forbidden if the account is disabled
+   * @throws FleetError unavailable after too many wrong passwords
    */
   async byPassword(typed: string, password: string, origin: Origin): Promise<UiSession> {
     const { backend, passwords } = this.#options;

@@ -1,12 +1,20 @@
 import type { Backend } from "../backend.ts";
 
-/** How long a registry's answer is cached: some registries count these requests as pulls. */
+/**
+ * How long a registry's answer is cached. Lookups are kept rare because some registries count each
+ * lookup as an image pull.
+ */
 const KEPT_MS = 60 * 60_000;
 const MAX_KEPT = 500;
 const MAX_SEEN = 50;
-/** If a registry does not answer, the check of all services skips the image for this long. */
+/**
+ * After a registry fails to answer for an image, `NewerImages.all` skips that image for this long.
+ */
 const SILENT_MS = 10 * 60_000;
-/** Limits when checking all services: the total number of images, and concurrent lookups. */
+/**
+ * Limits for one call of `NewerImages.all`: it looks up at most `MAX_ASKED` images, and runs at
+ * most `AT_ONCE` lookups concurrently.
+ */
 const MAX_ASKED = 100;
 const AT_ONCE = 4;
 const TIMEOUT_MS = 15_000;
@@ -18,8 +26,9 @@ interface Known {
   readonly digest: string;
   readonly atMs: number;
   /**
-   * The digests that services were using when the registry was queried. A service with any other
-   * digest may be running an image newer than `digest`, so it triggers a new query.
+   * The digests of this image that services were using when the registry was queried. If a service
+   * uses neither one of these nor the cached `digest`, its image may be newer than the cached
+   * answer, so the registry is queried again.
    */
   readonly seen: readonly string[];
 }
@@ -37,8 +46,9 @@ export class NewerImages {
   }
 
   /**
-   * Returns the name of the service's image if its registry now has another image under this name.
-   * Returns an empty object otherwise, or if the registry does not answer.
+   * Checks whether the tag of a service's image now points to a different digest in the registry.
+   * If so, returns the image's name and tag. Returns an empty object if the digest is unchanged or
+   * the registry does not answer.
    */
   async of(
     serviceId: string,
@@ -89,8 +99,9 @@ export class NewerImages {
   }
 
   /**
-   * The cached newest digest of an image. Undefined if the cache entry has expired, or if `digest`
-   * was neither the newest nor in use when the registry was queried.
+   * Returns the newest digest of `image` from the cache. `digest` is the digest that a service uses
+   * now. Returns undefined if the cache entry has expired, or if the entry does not know the
+   * service's digest, because the service's image may then be newer than the cached answer.
    */
   #kept(image: string, digest: string): string | undefined {
     const known = this.#known.get(image);

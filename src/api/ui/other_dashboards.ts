@@ -13,8 +13,8 @@ export interface OtherDashboard {
 }
 
 /**
- * The login that a link carries over to another dashboard. For a person with an account, this is a
- * cluster-wide session.
+ * The login that a link transfers to another manager's dashboard. For a person with an account, the
+ * login consists of a session that is valid across the cluster.
  */
 type Login =
   & Continued
@@ -33,12 +33,13 @@ const KNOWN_MS = 60_000;
  * but cannot fail over to another manager.
  */
 const PATIENCE_MS = 300;
-/** Maximum number of managers to query; a cluster has three, five or seven. */
+/** Maximum number of managers to query. This is above the usual three, five or seven managers. */
 const MAX_ASKED = 9;
 
 /**
- * The dashboards of the other managers. The page fails over to one of them when its own manager
- * goes down. It fetches the login links in advance, while its manager is still up.
+ * Finds the dashboards of the other managers. If the manager that serves the page goes down, the
+ * page fails over to another manager's dashboard. The page fetches the login links for those
+ * dashboards in advance, while its own manager is still up.
  */
 export class OtherDashboards {
   readonly #backend: Backend;
@@ -60,7 +61,10 @@ export class OtherDashboards {
     return found.filter(({ url }) => new URL(url).hash !== "");
   }
 
-  /** The addresses of the other dashboards, for the page's security policy. Never throws. */
+  /**
+   * Returns the addresses of the other dashboards, for the page's Content-Security-Policy. Never
+   * throws.
+   */
   async origins(signal: AbortSignal): Promise<readonly string[]> {
     if (this.#clock.monotonic() - this.#askedAtMs > KNOWN_MS) {
       const late = new Promise((resolve) => this.#clock.after(PATIENCE_MS, () => resolve(null)));

@@ -8,8 +8,8 @@ import type { UiSession } from "./sessions.ts";
 const OWN_ACCOUNT = /^\/fleet\/account(\/|$)/;
 
 /**
- * Refuses requests that the dashboard does not pass on to the agent's API. The API itself checks
- * which objects a person's account may change.
+ * Throws unless the dashboard may forward this request to the agent's API. Permissions on
+ * individual objects are not checked here: the API itself checks them against the person's account.
  * @throws FleetError forbidden
  */
 export function checkForwarded({ role, person }: UiSession, method: string, path: string): void {

@@ -14,8 +14,9 @@ import type { Task } from "../../model/task.ts";
 import type { Volume } from "../../model/volume.ts";
 
 /**
- * A node in the dashboard. The dashboard gets one small row like this per object, without values of
- * secrets and configs. In all rows, times are in milliseconds since 1970; 0 means none.
+ * A node as the dashboard shows it. The dashboard receives one small row for each object in the
+ * cluster. Rows never contain the values of secrets or configs. In all rows, times are in
+ * milliseconds since 1970, and 0 means that the time is not set.
  */
 export interface NodeRow {
   readonly id: string;
@@ -118,13 +119,16 @@ export interface FileRow {
   readonly updated: number;
 }
 
-/** What is wrong with a volume's data. */
+/** The problems with a volume's data. */
 export interface VolumeRow {
   readonly id: string;
   readonly v: number;
-  /** Nodes whose tasks started with outdated data. `data` is the node that had the newer data. */
+  /**
+   * Each entry names a `node` on which a task started with an outdated copy of the volume. The
+   * field `data` names the node that had the newer copy.
+   */
   readonly without: readonly { readonly node: string; readonly data: string }[];
-  /** Why the last copy or backup failed; empty if neither did. */
+  /** The error of the volume's last copy or backup; empty if neither failed. */
   readonly problem: string;
 }
 
@@ -139,7 +143,7 @@ export interface CertificateRow {
   readonly problem: string;
 }
 
-/** What is wrong with a Git repository and its stacks. */
+/** The problems of a Git repository and of its stacks. */
 export interface RepoRow {
   readonly id: string;
   readonly v: number;
@@ -176,7 +180,7 @@ export interface ClusterRow {
   readonly id: string;
   readonly self: string;
   readonly leader: string;
-  /** How many managers can fail, as a sentence. */
+  /** A sentence that says how many managers the cluster can lose. */
   readonly tolerance: string;
   readonly quorum: boolean;
   /** Nodes that have just lost their connection and are not marked down yet. */

@@ -26,7 +26,10 @@ export function sessionCookie(
   return cookieText(ids, secure, others.length > 0 ? SESSION_LIFE_MS : ownMs);
 }
 
-/** The cookie after a log-out, which still contains the sessions of other dashboards. */
+/**
+ * Returns the cookie to set after a log-out. It keeps `others`, the session ids of other
+ * dashboards.
+ */
 export function endedCookie(others: readonly string[], secure: boolean): string {
   return cookieText(others, secure, others.length > 0 ? SESSION_LIFE_MS : 0);
 }
@@ -60,9 +63,9 @@ export function pageSecretOf({ headers }: Request): string | undefined {
 }
 
 /**
- * Headers that allow content from this server only, and no inline code. `nonce` is for the style
- * sheets that the terminal creates at run time. `origins` are the other managers' dashboards: the
- * page must be able to probe them before it fails over.
+ * Returns headers that allow content from this server only, and no inline code. `nonce` permits the
+ * style sheets that the terminal creates at run time. `origins` lists the other managers'
+ * dashboards. The page may connect to those dashboards, because it probes them before failing over.
  */
 export function securityHeaders(
   nonce: string,
@@ -107,8 +110,8 @@ export function isSameOrigin({ headers, url }: Request): boolean {
 }
 
 /**
- * Routes of the agent's API that both roles can read. `mayPass` refuses any route that is not
- * listed here, in `READ_TO_CHANGE` or in `CHANGE`.
+ * Routes of the agent's API that both operators and read-only users can read. `mayPass` refuses
+ * every route that is in none of `READ`, `READ_TO_CHANGE` and `CHANGE`.
  */
 const READ = [
   /^\/services(\/[^/]+(\/logs)?)?$/,

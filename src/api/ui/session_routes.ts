@@ -43,8 +43,8 @@ interface SessionOptions {
  */
 const MAX_LOG_IN_BYTES = 8_192;
 /**
- * The error for a request without the CSRF secret. The cookie alone proves nothing, because
- * browsers send it to every server on this machine, whatever its port.
+ * The error for a request without the CSRF secret. The session cookie alone proves nothing, because
+ * browsers also send it to servers on every other port of the same host.
  */
 const COOKIE_ALONE =
   "the cookie alone opens nothing: send the header x-fleet-csrf with every request, with the value of csrf from " +
@@ -84,8 +84,8 @@ export function sessionRoutes(app: Hono<Variables>, options: SessionOptions): vo
   };
 
   /**
-   * Session ids in the browser's cookie that this server does not know. They can belong to
-   * dashboards on other ports of this address.
+   * Returns those session ids from the browser's cookie that this server does not know. The ids may
+   * belong to dashboards on other ports of the same host.
    */
   const othersIn = (c: Context<Variables>) =>
     cookiesOf(c.req.header("cookie") ?? null, secure)
@@ -137,8 +137,8 @@ export function sessionRoutes(app: Hono<Variables>, options: SessionOptions): vo
     return session;
   };
   /**
-   * A request with a token needs neither the cookie nor the page's secret, because browsers never
-   * send a token by themselves.
+   * Returns a session for a request that carries an API token. Such a request needs neither the
+   * cookie nor the CSRF secret, because browsers never attach a token automatically.
    */
   const sessionOfToken = async (token: string): Promise<UiSession> => {
     const { actor, person } = await clientOfToken(backend, token);

@@ -15,8 +15,8 @@ export interface UiSession {
    */
   readonly user: string;
   /**
-   * The person's account and session in the cluster. Absent if the session began with a link from
-   * the agent's socket.
+   * The person's account and cluster-wide session. Absent if the user logged in with a link that
+   * was requested through the agent's socket.
    */
   readonly person?: Person | undefined;
   /**
@@ -28,7 +28,10 @@ export interface UiSession {
   readonly expiresAtMs: number;
 }
 
-/** The session on another manager that a link continues. */
+/**
+ * A dashboard session that began on another manager. A login link can carry it over to this
+ * manager.
+ */
 export interface Continued {
   /** Identifies the session; a new link replaces the previous link for the same session. */
   readonly key: string;
@@ -75,8 +78,8 @@ export class UiSessions {
   }
 
   /**
-   * Creates a link and returns its secret. The new link replaces an earlier one for the same
-   * continued session. If there are too many links, the oldest is removed.
+   * Creates a login link and returns its secret. If `continued` is given, any earlier link that
+   * continues the same session is removed. If there are too many links, the oldest is removed.
    */
   createLink(
     role: UiRole,
@@ -114,7 +117,10 @@ export class UiSessions {
     return link;
   }
 
-  /** Begins a session. If it continues another session, it lasts no longer than that session. */
+  /**
+   * Begins a session. If `continued` is given, the new session expires no later than the session
+   * that it continues.
+   */
   open(
     { role, user, person, continued }: Pick<UiSession, "role" | "user" | "person"> & {
       readonly continued?: Continued | undefined;

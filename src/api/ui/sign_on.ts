@@ -30,7 +30,9 @@ export interface SignOnProvider<Begun = unknown> {
 
 /** How long a person can take to log in at the provider. */
 const PATIENCE_MS = 10 * 60_000;
-/** The maximum number of pending logins. Beyond it, the oldest is dropped. */
+/**
+ * The maximum number of pending logins. When the limit is exceeded, the oldest login is dropped.
+ */
 const MAX_BEGUN = 1_000;
 const ACTOR = "single sign-on";
 /** The maximum length of an account name. */
@@ -49,7 +51,10 @@ export class SignOns<Begun> {
     this.#provider = provider;
   }
 
-  /** The provider's name for the login page; undefined if single sign-on is not set up. */
+  /**
+   * Returns the provider name to show on the login page, or undefined if single sign-on is not set
+   * up.
+   */
   async name(): Promise<string | undefined> {
     return (await this.#backend.read((view) => clusterOf(view)?.SignOn?.Name)).value;
   }
@@ -151,7 +156,8 @@ function userOf(view: View, { Issuer: issuer }: SignOn, claims: Claims): User | 
   return users.find(({ Spec: { SignOn }, Issuer }) =>
     SignOn !== undefined && SignOn === subject && (Issuer ?? issuer) === issuer
   ) ??
-    // Accounts created by a rule are named after the verified email address, if there is one.
+    // Also compare the email address with the account's name: an account that a sign-on rule
+    // created is named after the person's verified email address, if the person has one.
     users.find(({ Spec: { SignOn, Name }, ByRule }) =>
       email !== "" && (SignOn?.toLowerCase() === email || (ByRule && Name === email))
     );
@@ -164,10 +170,10 @@ function confirmedAddress(claims: Claims): string {
 }
 
 /**
- * The name for a new account: the verified email address, or else the person's name combined with
- * the provider's host. Many providers let people choose their own name. Without the host, that name
- * could match the name in someone else's client certificate, and the certificate would get the
- * account's rights.
+ * Returns the name for a new account: the person's verified email address, or else `username@host`,
+ * where `host` is the provider's host name. The host is appended because many providers let people
+ * choose their username. A bare username could match the name in someone else's client certificate,
+ * and that certificate would then get the account's rights.
  */
 function newName({ Issuer }: SignOn, claims: Claims): string {
   const address = confirmedAddress(claims);

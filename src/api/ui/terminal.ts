@@ -44,7 +44,7 @@ export function openTerminal(
   if (session.role !== "operator") {
     throw new FleetError("forbidden", "this session may only look: get a link with fleet ui");
   }
-  // A page cannot set headers on a WebSocket, so the secret is in the protocol name.
+  // A web page cannot set headers on a WebSocket, so it sends the CSRF token in the protocol name.
   const protocol = `fleet.${session.csrf}`;
   if (c.req.header("sec-websocket-protocol") !== protocol) {
     throw new FleetError("forbidden", "this request does not come from the dashboard's own page");

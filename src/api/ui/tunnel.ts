@@ -32,7 +32,7 @@ export function openTunnel(
     readonly protocol: string;
     readonly clock: Clock;
     readonly upgrade: WebSocketUpgrade;
-    /** Polled to check whether the reader's session still exists. */
+    /** Called before each heartbeat to check that the user's session still exists. */
     readonly valid: () => boolean;
     readonly answer: (path: string, signal: AbortSignal) => Promise<Response>;
   },
@@ -86,8 +86,8 @@ async function run(
     socket.send(JSON.stringify({ status, type: headers.get("content-type") ?? "" }));
     beat();
     const reader = body?.getReader();
-    // Cancel the reader when the page is closed. Otherwise, a log without new lines would stay open
-    // until its next line.
+    // Cancel the reader when the page is closed. Otherwise, the stream of an idle log would stay
+    // open until the next line is logged.
     controller.signal.addEventListener("abort", () => void reader?.cancel().catch(() => {}));
     for (let next = await reader?.read(); next && !next.done; next = await reader?.read()) {
       if (!isOpen()) return;

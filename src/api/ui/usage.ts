@@ -4,9 +4,9 @@ import { answerOfNode } from "../node_answer.ts";
 
 /** The resource usage of a node's tasks, measured by the node's engine over one second. */
 export interface Usage {
-  /** Running tasks on the node. */
+  /** Number of running tasks on the node. */
   readonly tasks: number;
-  /** Tasks that were measured. */
+  /** Number of tasks that were measured. */
   readonly asked: number;
   /** In billionths of a CPU. */
   readonly cpus: number;

@@ -20,10 +20,12 @@ const MAX_HEAD_BYTES = 64 * 1024;
 const encoder = new TextEncoder();
 
 /**
- * Reads the answer to the only request on a connection. The engine writes each log line as a chunk.
- * `fetch` would deliver the chunks one by one, at some 20 µs each; this function joins the chunks
- * that arrive together. The connection closes when the body ends, when the caller stops reading it,
- * and when `signal` is aborted.
+ * Reads the HTTP response on a connection that carries a single request. The connection closes when
+ * the body ends, when the caller stops reading the body, or when `signal` is aborted.
+ *
+ * This is faster than `fetch` for logs. The engine sends each log line as a separate chunk, and
+ * `fetch` delivers chunks one by one, at about 20 µs each. This function joins the chunks that
+ * arrive together.
  * @throws FleetError unavailable for an answer that is malformed or incomplete
  */
 export async function readAnswer(

@@ -8,8 +8,8 @@ import { readAnswer } from "./answer.ts";
 const encoder = new TextEncoder();
 
 /**
- * A connection to an engine that sends `pieces`. The engine then closes the connection or, with
- * `stays`, sends nothing more until the client closes it.
+ * Fakes a connection to an engine. The engine sends `pieces` and then closes the connection. If
+ * `options.stays` is true, the engine instead stays silent until the client closes the connection.
  */
 function engine(pieces: readonly string[], options: { stays?: boolean } = {}) {
   const left = pieces.map((piece) => encoder.encode(piece));

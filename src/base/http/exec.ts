@@ -35,9 +35,9 @@ export async function createExec(
 }
 
 /**
- * Runs a command in a terminal in a container, and returns the terminal's output. The connection of
- * the start request stays open, and then carries the terminal's input and output.
- * @throws FleetError invalid without a command, unavailable with the engine's message
+ * Runs a command with a terminal inside a container, and returns the terminal's output. The
+ * connection that starts the command stays open and carries the terminal's input and output.
+ * @throws FleetError invalid if the command is empty, unavailable with the engine's error message
  */
 export async function runInTerminal(
   open: OpenRequest,

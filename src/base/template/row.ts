@@ -1,7 +1,8 @@
 /**
- * An object with known fields, such as a row of a table. A template that uses an unknown field
- * fails, and the error lists the known fields. In a plain object, a missing field is just unset. A
- * field whose value is a function is a method with arguments, such as `.Label "key"`.
+ * An object with a fixed set of fields, such as a table row. A template that uses any other field
+ * fails with an error that lists the valid fields. (On a plain object, by contrast, a missing field
+ * is simply unset.) If a field's value is a function, templates call it as a method with arguments,
+ * such as `.Label "key"`.
  */
 export class TemplateRow {
   constructor(readonly fields: Readonly<Record<string, unknown>>) {}
@@ -16,8 +17,8 @@ export class TemplateRow {
 }
 
 /**
- * A string map with arbitrary keys, such as labels. For an unknown key, `.key` is an error, while
- * `index` gives the empty string, as in Go.
+ * A string map with arbitrary keys, such as labels. Looking up an unknown key with `.key` is an
+ * error. Looking it up with the `index` function returns the empty string, as in Go.
  */
 export class TemplateMap {
   constructor(readonly values: Readonly<Record<string, string>>) {}

@@ -71,7 +71,7 @@ export class AddressPool {
     return undefined;
   }
 
-  /** Assigns this address if it is free, without moving the cursor of {@link take}. */
+  /** Assigns this address if it is free. Does not change where {@link take} searches next. */
   takeAgain(address: string, owner: string): string | undefined {
     const value = ipv4ToInt(address);
     if (value === undefined || !this.isFree(address)) return undefined;
@@ -80,8 +80,8 @@ export class AddressPool {
   }
 
   /**
-   * Records that `owner` holds the address. Moves the cursor of {@link take} past the address, but
-   * never backwards.
+   * Records that `owner` holds the address. If {@link take} has not reached this address yet, its
+   * search for a free address will continue after it.
    */
   claim(address: string, owner: string): void {
     const value = ipv4ToInt(address);

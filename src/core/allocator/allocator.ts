@@ -84,8 +84,8 @@ export class Allocator {
   }
 
   /**
-   * Differences between the incrementally updated state and the stored objects. Empty unless there
-   * is a bug.
+   * Lists the differences between the incrementally updated state and the stored objects. The list
+   * is empty unless there is a bug.
    */
   audit(view: View): string[] {
     const fresh = new Allocator();
@@ -144,15 +144,24 @@ export class Allocator {
   }
 }
 
-/** One pass over all objects. Addresses that the pass assigns count as used until it ends. */
+/**
+ * One allocation pass over all objects. An address that the pass assigns counts as used until the
+ * end of the pass.
+ */
 class Pass {
   readonly #view: View;
   readonly #pools: ReadonlyMap<string, AddressPool>;
   readonly #nowMs: number;
   readonly #taken: (() => void)[] = [];
-  /** For each service that is waiting for a virtual address: the id of the full network. */
+  /**
+   * Maps the id of each service that is waiting for a virtual address to the id of the network that
+   * has run out of addresses.
+   */
   readonly #waiting = new Map<string, string>();
-  /** The nodes' addresses by network id, including the changes of {@link gateways}. */
+  /**
+   * The nodes' addresses by network id, including the changes that {@link gateways} has made in
+   * this pass.
+   */
   readonly #gateways = new Map<string, Readonly<Record<string, string>>>();
   #room: Room | undefined;
   /** Id of the network of the routing mesh. */
@@ -179,8 +188,8 @@ class Pass {
         if (kept.some(({ NetworkID }) => NetworkID === networkId)) continue;
         const isRoom = this.#free(networkId) > this.#roomForNodes().kept(networkId);
         const address = isRoom ? this.#take(networkId, vipOwner(service)) : undefined;
-        // A service does not wait for a virtual address on the routing mesh's network, because no
-        // packets are ever sent to that address.
+        // If the routing mesh's network is full, the service goes ahead without a virtual address
+        // there. It has no need to wait, because no packets are ever sent to that address.
         if (address === undefined) {
           if (networkId !== this.#mesh) this.#waiting.set(service.ID, networkId);
         } else vips.push({ NetworkID: networkId, Addr: this.#withLength(networkId, address) });
@@ -224,7 +233,10 @@ class Pass {
     }
   }
 
-  /** Whether a container has started again after its address was released. */
+  /**
+   * True if the task represents a standalone container that has started again after its address was
+   * released.
+   */
   #comesBack(task: Task): boolean {
     const spec = task.Spec.NetworkAttachmentSpec;
     if (!spec || spec.Idle || !occupiesNode(task)) return false;
@@ -234,10 +246,10 @@ class Pass {
   }
 
   /**
-   * Gives each node an address on every network that its tasks use, and releases the address when
-   * the last such task ends. The release is delayed until the task's successor has been scheduled;
-   * otherwise every restart would delete and recreate the network on the node. On a network with
-   * few free addresses, there is no such delay.
+   * Gives each node an address on every network that the node's tasks use. When the node's last
+   * task on a network ends, the address is kept until that task's replacement has been scheduled.
+   * Otherwise, every restart would delete and recreate the network on the node. If the network has
+   * few free addresses, the address is released at once.
    */
   *gateways(): Iterable<Change> {
     const needed = new Map<string, Set<string>>();
@@ -256,8 +268,8 @@ class Pass {
     const meshed = [...this.#view.all("service")].some(isMeshed);
     for (const network of sorted(this.#view.all("network"))) {
       if (!this.#pools.has(network.ID)) continue;
-      // A published port answers on every node, so every node needs an address on the mesh's
-      // network.
+      // A published port accepts connections on every node, so every node needs an address on the
+      // routing mesh's network.
       if (network.Spec.Ingress && meshed) {
         needed.set(network.ID, new Set([...this.#view.all("node")].map(({ ID }) => ID)));
       }
@@ -337,8 +349,8 @@ class Pass {
   #vipNetworks(service: Service): string[] {
     if (service.Spec.EndpointSpec?.Mode === "dnsrr") return [];
     const targets = (service.Spec.TaskTemplate?.Networks ?? []).map(({ Target }) => Target ?? "");
-    // The mesh's network comes first, as in Swarm: its entry tells clients that the service
-    // publishes ports.
+    // As in Swarm, the routing mesh's network comes first. A virtual address on that network tells
+    // API clients that the service publishes ports.
     if (this.#mesh !== undefined && ingressPorts(service.Spec).length > 0) {
       targets.unshift(this.#mesh);
     }
@@ -358,8 +370,9 @@ class Pass {
   }
 
   /**
-   * The message for a full network, which is stored in every waiting task. It contains no counts
-   * that vary, because every new value would mean rewriting all those tasks.
+   * Builds the message saying that a network has run out of addresses. The message is stored in
+   * every waiting task, so it contains no counts that vary: each new value would mean rewriting all
+   * those tasks.
    */
   #fullSentence(networkId: string, whom: string): string {
     const network = this.#view.get("network", networkId);
@@ -376,8 +389,8 @@ class Pass {
 }
 
 /**
- * Returns a predicate for ended tasks: true if the task's successor has yet to be created or
- * scheduled. Always false if the ended task's node is down or drained.
+ * Returns a predicate that is true for an ended task whose replacement has not been created or
+ * scheduled yet. The predicate is always false if the ended task's node is down or drained.
  */
 function awaitingSuccessor(view: View): (task: Task) => boolean {
   const replaced = new Set<string>();
@@ -389,8 +402,8 @@ function awaitingSuccessor(view: View): (task: Task) => boolean {
     if (ServiceID === undefined || !isTerminal(Status.State)) return false;
     const node = view.get("node", NodeID ?? "");
     if (node?.Status.State === "down" || node?.Spec.Availability === "drain") return false;
-    // `unseen`: the orchestrator has not yet reacted to the task ending. A completed task of a job
-    // is excluded, because it has no successor.
+    // `unseen` is true if the orchestrator has not yet reacted to the end of the task. It is false
+    // for a job's task that completed successfully, because such a task is never replaced.
     const unseen = compareStates(DesiredState, "running") <= 0 ||
       (DesiredState === "complete" && Status.State !== "complete");
     return unseen || replaced.has(ID);
@@ -440,9 +453,9 @@ const NETWORKS: Holders<Network> = {
 };
 
 /**
- * The address of the newest task on each network, by network id, even if the task has ended. A new
- * leader resumes allocation after this address, to avoid reusing the most recently released
- * addresses.
+ * Maps each network's id to the address of the newest task on that network, even if the task has
+ * ended. A new leader resumes allocation after this address, to avoid reusing the most recently
+ * released addresses.
  */
 function newestAddresses(view: View): Map<string, string> {
   const newest = new Map<string, { readonly task: Task; readonly address: string }>();

@@ -13,7 +13,7 @@ interface Expected {
   readonly nodes: Set<string>;
   /** Number of unscheduled tasks, each of which may land on any node. */
   loose: number;
-  /** Number of schedulable nodes that have no address on the network and are not in `nodes`. */
+  /** Number of schedulable nodes that have neither an address nor a task on the network. */
   others: number;
 }
 
@@ -57,8 +57,9 @@ export class Room {
   }
 
   /**
-   * Number of addresses to keep free for nodes. `more` adds one hypothetical task, which runs on
-   * `more.nodeId`, or on any node if that is undefined.
+   * Returns the number of the network's addresses that must stay free for nodes. If `more` is
+   * given, the result allows for one additional task. That task runs on `more.nodeId`, or on any
+   * node if `more.nodeId` is undefined.
    */
   kept(networkId: string, more?: { readonly nodeId: string | undefined }): number {
     let { nodes: { size: named }, loose, others } = this.#on(networkId);

@@ -11,7 +11,10 @@ import type { View } from "../../model/view.ts";
 
 /** Lower VNIs stay free for other software; Swarm starts at the same number. */
 const FIRST_VNI = 4096;
-/** The highest VNI for networks. Nodes reserve `LAST_VNI + 1` for a test device. */
+/**
+ * The highest VNI that a network can have. Nodes use `LAST_VNI + 1` for a temporary device that
+ * tests whether the kernel supports VXLAN.
+ */
 const LAST_VNI = 2 ** 24 - 2;
 /** Longest prefix with enough room for a gateway, a node, a service and a task. */
 const LONGEST_PREFIX = 29;
@@ -50,8 +53,8 @@ interface Taken {
 /**
  * Returns the subnet, IP range, gateway and reserved addresses of a new network. If the user gave
  * no subnet, the network gets the first free subnet in the cluster's address pools.
- * @throws FleetError invalid, if the settings are wrong or the subnet is taken; the message names
- * its owner
+ * @throws FleetError invalid if the settings are wrong or the subnet is taken. For a taken subnet,
+ * the message names the subnet's owner.
  */
 export function chooseSubnet(view: View, spec: NetworkSpec): IPAMConfig {
   const given = (spec.IPAMOptions?.Config ?? []).filter((config) => Object.keys(config).length > 0);
@@ -193,8 +196,8 @@ function takenBy(view: View): Taken[] {
 }
 
 /**
- * The nodes' name servers, each as a range of one address. A node could not reach a name server
- * whose address is also in a container network.
+ * Returns the addresses of the nodes' name servers, each as a /32 range. If a container network
+ * included such an address, the node could no longer reach that name server.
  */
 function resolvers(view: View): Taken[] {
   return [...view.all("node")].flatMap((node) =>
@@ -206,10 +209,10 @@ function resolvers(view: View): Taken[] {
 }
 
 /**
- * The ranges in the nodes' routing tables that go through a router, except the default route. New
- * networks avoid them if possible. A user who chooses an overlapping subnet only gets a warning:
- * some shadowing is unavoidable, since every subnet hides addresses that the default route would
- * otherwise reach.
+ * Returns the address ranges that nodes reach through a router, leaving out the default route.
+ * Automatically chosen subnets avoid these ranges if possible. If a user chooses a subnet that
+ * overlaps such a range, the result is only a warning. Hiding some outside addresses is
+ * unavoidable: every subnet hides addresses that the default route would otherwise reach.
  */
 function routes(view: View): Taken[] {
   return [...view.all("node")].flatMap((node) =>
@@ -221,8 +224,8 @@ function routes(view: View): Taken[] {
 }
 
 /**
- * Describes addresses outside the cluster that a network with this subnet would shadow; undefined
- * when there are none.
+ * Returns a warning if a network with this subnet would make a name server or a routed address
+ * range unreachable. Returns undefined otherwise.
  */
 export function hiddenBy(view: View, subnet: string): string | undefined {
   const range = parseCidr(subnet);
@@ -250,7 +253,8 @@ function fromPools(view: View, spec: NetworkSpec): Cidr {
     parseCidr(Subnet) ?? []
   );
   const routed = routes(view).map(({ range }) => range);
-  // If all of 10.0.0.0/8 is routed, as in some company networks, use another private range.
+  // The nodes' routes may cover all of the default pool, 10.0.0.0/8, as in some company networks.
+  // In that case, use another private range.
   return firstFree(pools, length, [...taken, ...lingering, ...routed]) ??
     (isDefault ? firstFree(OTHER_POOLS, length, [...taken, ...lingering, ...routed]) : undefined) ??
     firstFree(pools, length, [...taken, ...lingering]) ?? firstFree(pools, length, taken) ??

@@ -14,9 +14,9 @@ const KEPT_KEYS = 2;
 export interface IssuedCertificate {
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** Digest of its public key. */
+  /** Digest of the certificate's public key. */
   readonly keyId: string;
-  /** Public key of the root that signed it. */
+  /** Public key of the root CA that signed the certificate. */
   readonly issuerKey: string;
 }
 
@@ -156,8 +156,8 @@ export function retireKey(
   });
   tx.update("node", {
     ...node,
-    // Also remove the blocked keys from this list, because a listed key can request a renewal even
-    // after its certificate has expired.
+    // Also remove the blocked keys from `CertificateKeys`. The holder of a key in that list can
+    // request a renewal even after the key's certificate has expired.
     CertificateKeys: CertificateKeys.filter((id) => !gone.has(id)),
     ...(node.CertificateBegin ? { CertificatesFrom: node.CertificateBegin } : {}),
   });

@@ -37,8 +37,8 @@ export function performAudited<M extends ControlMethod>(
 }
 
 /**
- * Writes an audit log entry for a refused control call or other request, such as a stack
- * deployment.
+ * Writes an audit log entry for a refused request. The request can be a control call or another
+ * operation, such as a stack deployment.
  */
 export function auditRefusal(
   context: ControlContext,

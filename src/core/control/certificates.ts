@@ -67,8 +67,9 @@ function withoutFailure(record: Certificate): Certificate {
 }
 
 /**
- * Stores keys that the leader has generated, for its account at a public CA or for the cluster's
- * own CA. If `lost` names a CA, the stored account for that CA is removed.
+ * Stores keys that the leader has generated: the key of its account at a public CA (`account`), or
+ * the root of the cluster's own CA (`root`). If the argument `lost` is set, it names a CA whose
+ * stored account is removed.
  */
 export function keepWebKeys(
   { tx }: ControlContext,
@@ -101,7 +102,8 @@ export function putCertificate(
     context,
     name,
   );
-  // An order that was already in progress must not replace a user-supplied certificate.
+  // The leader may have ordered a certificate before the user supplied one. The ordered certificate
+  // must not replace the user's certificate.
   if (record.Signer === "own" && signer !== "own") return null;
   store(context, {
     ...record,

@@ -10,8 +10,8 @@ import { findCluster } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
 
 /**
- * Shortest election timeout, in heartbeats. With a shorter one, a single lost heartbeat could cause
- * an election.
+ * The shortest election timeout allowed, in heartbeats. With a shorter timeout, a single lost
+ * heartbeat could cause an election.
  */
 const MIN_ELECTION_HEARTBEATS = 3;
 const MIN_CERT_EXPIRY_NS = MIN_VALIDITY_MS * NS_PER_MS;
@@ -55,9 +55,9 @@ export function updateCluster(context: ControlContext, args: ControlArgs<"cluste
 }
 
 /**
- * Strips the signing CA from a spec once the root has been changed, so that its key is stored in
- * one place only. `ForceRotate` is preserved even if the client omits it, because clients request
- * the next rotation by incrementing this counter.
+ * Removes the signing CA's certificate and key from a spec. Any change of root has been applied by
+ * this point, and the key must be stored in only one place. `ForceRotate` is preserved even if the
+ * client omits it, because clients request the next rotation by incrementing this counter.
  */
 function withoutSigningCa(spec: ClusterSpec, forcedRotations: number | undefined): ClusterSpec {
   const { SigningCACert: _cert, SigningCAKey: _key, ...CAConfig } = spec.CAConfig ?? {};
@@ -155,8 +155,9 @@ export function initialClusterSpec(given: ClusterSpec | undefined): ClusterSpec 
 }
 
 /**
- * Refuses a spec that supplies its own root, or an external CA for the initial root. A new cluster
- * generates its initial root itself, so no external CA can have that root's key yet.
+ * Refuses the spec of a new cluster if it supplies a root certificate, or if it configures an
+ * external CA to sign for the initial root. A new cluster generates its initial root itself, so no
+ * external CA can have that root's key yet.
  * @throws FleetError invalid
  */
 function refuseExternalRoot({ CAConfig }: ClusterSpec): void {

@@ -9,12 +9,13 @@ import type { ControlContext } from "./context.ts";
 import type { ControlArgs } from "./methods.ts";
 
 /**
- * Called when a container that a user attached to a network has stopped. Its name no longer
- * resolves. Its address is released, unless the user chose the address or the engine may restart
- * the container by itself.
+ * Called when a container that a user attached to a network has stopped. The container's name no
+ * longer resolves. Its address is released, unless the user chose the address or the engine may
+ * restart the container by itself.
  *
- * The container's task stays until the container is removed, so that the node keeps the network:
- * the engine's record of the container refers to this network and its name server.
+ * The container's task stays until the container is removed, so that the node keeps the network.
+ * The network is still needed, because the engine's record of the stopped container refers to the
+ * network and its name server.
  * @throws FleetError forbidden if the container belongs to another node
  */
 export function stopContainer(
@@ -77,8 +78,8 @@ function attachment(
 }
 
 /**
- * Ids of the attachment tasks of stopped containers on a network. These tasks are removed with the
- * network.
+ * Returns the ids of the tasks that attach stopped containers to this network. These tasks are
+ * removed together with the network.
  */
 export function idlePlaces(view: View, { ID }: Network): string[] {
   return [...view.all("task")].filter(({ Spec, NetworksAttachments }) =>

@@ -12,7 +12,10 @@ export interface ControlContext {
   readonly roots: RootTools;
   /** The W3C trace context of the request; absent when tracing is off. */
   readonly trace?: string;
-  /** A new root that an external CA has cross-signed for this change. */
+  /**
+   * The new root CA certificate, if this request needed an external CA to cross-sign it before the
+   * transaction began.
+   */
   readonly prepared?: PreparedRoot;
   /** The members of the raft group as the leader sees them. */
   readonly managers: readonly { readonly nodeId: string; readonly reachable: boolean }[];

@@ -3,8 +3,8 @@ import { controlContext } from "../../../tests/support/control_context.ts";
 import { updateNode } from "./nodes.ts";
 
 /**
- * Demotes `m1`. The nodes `m1` and `others` have the role manager, but only `m1` and `members` are
- * in the raft group.
+ * Demotes the node `m1`. `others` lists the other nodes that have the manager role, and `members`
+ * lists the other nodes that are in the raft group. `m1` is both a manager and in the raft group.
  */
 function demote(others: readonly string[], members: readonly string[]): void {
   const managers = ["m1", ...members].map((nodeId) => ({ nodeId, reachable: true }));

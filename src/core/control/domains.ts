@@ -12,7 +12,7 @@ import { checkVolumeManagers } from "./volumes.ts";
 type Context = Pick<ControlContext, "tx" | "newId">;
 
 export interface ServiceDomains {
-  /** Fields to store with the service; empty without domains. */
+  /** Fields to store with the service; empty if the service has no domains. */
   readonly stored: Pick<Service, "Domains">;
   readonly warnings: readonly string[];
 }
@@ -59,10 +59,12 @@ export function settleDomains(
 }
 
 /**
- * Removes the proxy if `spec` publishes port 80 or 443, unless some service uses the label
- * `fleet.domain`. Domains derived from Traefik labels do not prevent this and are removed with the
- * proxy, because the new service may be Traefik itself. Docker's client creates a stack's services
- * in any order, so Traefik can be created after the services that it routes to.
+ * Removes fleet's proxy to free ports 80 and 443 if `spec` publishes either of them. The proxy
+ * stays if any service has the label `fleet.domain`.
+ *
+ * Domains that come from Traefik labels do not keep the proxy in place, and are removed with it.
+ * The reason is that `spec` may be Traefik itself: Docker's client creates a stack's services in
+ * any order, so Traefik can be created after the services that it routes to.
  */
 export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, id: string): void {
   const cluster = clusterOf(tx);

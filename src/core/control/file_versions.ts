@@ -24,9 +24,9 @@ const MAX_TOGETHER = 1.4 * 1024 * 1024;
 
 /**
  * Creates a new version of a secret or config under the same name. The old version is renamed to
- * `NAME.vN` and kept for the tasks that still use it. It is removed once nothing refers to it.
- * Services that use the old version are updated in the same transaction, except those in `except`,
- * which the caller updates itself. If the data is unchanged, no version is created.
+ * `NAME.vN` and kept until no task or other object refers to it. Services that use the old version
+ * are updated in the same transaction. Services listed in `args.except` are skipped, because the
+ * caller updates them. If the data is unchanged, no version is created.
  */
 export function rotateFileObject(
   context: ControlContext,
@@ -67,8 +67,8 @@ export function rotateFileObject(
     if (args.except.includes(service.ID)) continue;
     const spec = withVersions(service.Spec, kind, old.ID, id);
     if (spec === service.Spec) continue;
-    // A new version must not trigger a rerun of a job. The job uses the new version on its next
-    // run.
+    // A new version of a secret or config must not make a job run again. The job picks up the new
+    // version on its next run.
     if (isJobMode(modeOf(spec))) tx.update("service", { ...service, Spec: spec });
     else storeNewSpec(context, service, spec);
     services.push(service.Spec.Name ?? service.ID);

@@ -12,22 +12,24 @@ import type { ControlArgs } from "./methods.ts";
 /** The maximum number of images in the cluster. Each takes a few kilobytes on every manager. */
 const MAX_IMAGES = 5_000;
 const MAX_TAGS = 100;
-/** The most images that one worker may push, so that it cannot use up the cluster's limit. */
+/**
+ * The most images that one worker may push, so that a single worker cannot exhaust `MAX_IMAGES`.
+ */
 const MAX_OF_WORKER = 500;
 /**
- * The maximum number of digests in one record. A typical image has about twenty layers, and engines
- * accept 127.
+ * The maximum number of digests in one image record. The limit is generous: a typical image has
+ * about twenty layers, and Docker Engine accepts at most 127.
  */
 const MAX_PARTS = 1_000;
 const NAME = /^[a-z0-9._/-]{1,255}$/;
 const TAG = /^[\w][\w.-]{0,127}$/;
 
 /**
- * Records an image that a node has stored, and points the tag at it. A worker cannot retarget the
- * tag of an image that was pushed on another node, because services would then run the worker's
- * image after their next update.
- * @throws FleetError invalid, forbidden for such a tag, conflict when a limit is reached,
- * unavailable while a manager is too old to support images
+ * Records an image that a node has stored, and points the tag at that image. A worker may not move
+ * a tag away from an image that was pushed on another node. Otherwise, services that use the tag
+ * would run the worker's image after their next update.
+ * @throws FleetError invalid; forbidden if a worker tries to move such a tag; conflict when a limit
+ * is reached; unavailable while a manager is too old to support images
  */
 export function putImage(
   { tx, newId }: ControlContext,

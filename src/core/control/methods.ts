@@ -63,7 +63,10 @@ export interface ControlMethods {
   "secret.create": { args: { spec: SecretSpec }; result: { id: string } };
   "secret.update": { args: { id: string; version: number; spec: SecretSpec }; result: null };
   "secret.remove": { args: { id: string }; result: null };
-  /** Creates a new version under the same name; the services that use it are updated. */
+  /**
+   * Creates a new version of a secret under the same name, and updates the services that use the
+   * secret.
+   */
   "secret.rotate": {
     args: {
       id: string;
@@ -133,8 +136,9 @@ export interface ControlMethods {
     result: null;
   };
   /**
-   * Records that an attached container runs again. Its name resolves again. If it has no address,
-   * it gets its previous address back, or a new one if the previous address is in use.
+   * Records that an attached container is running again, so that its name resolves again. If the
+   * container has no address, it gets its previous address back, or a new address if the previous
+   * one is in use.
    */
   "network.container-started": { args: { taskId: string; nodeId: string }; result: null };
   /** Records an image that a node has stored. */
@@ -215,12 +219,15 @@ export interface ControlMethods {
   /** Lets tasks that are waiting for a volume's data start without that data. */
   "volume.reset": { args: { name: string }; result: null };
   "volume.update": { args: { name: string; plan: Partial<CopyPlan> }; result: null };
-  /** Records a completed copy, or why the copy failed. `lost` is a node that has lost its copy. */
+  /**
+   * Records a completed copy of a volume, or the reason why copying failed. `lost` is the id of a
+   * node that no longer has its copy.
+   */
   "volume.copied": {
     args: { name: string; copy?: VolumeCopy; problem?: string; lost?: string };
     result: null;
   };
-  /** Switches a volume's tasks over to the copy on this node. */
+  /** Switches the tasks that use a volume over to the volume's copy on the node `nodeId`. */
   "volume.take-over": { args: { name: string; nodeId: string }; result: null };
   /** Sets the repository for backups of volumes. */
   "repository.set": {
@@ -228,7 +235,7 @@ export interface ControlMethods {
     result: null;
   };
   "repository.remove": { args: Record<string, never>; result: null };
-  /** Records that unneeded data was removed from the repository. */
+  /** Records that unneeded data was removed from the backup repository. */
   "repository.pruned": { args: Record<string, never>; result: null };
   "volume.plan-backups": {
     args: { name: string; plan: Partial<Omit<BackupPlan, "Since">> };
@@ -268,8 +275,8 @@ export interface ControlMethods {
     result: { wish: string };
   };
   /**
-   * Records the result of the leader's check of a repository, and what it deployed. `done` is the
-   * id of the request (`Wish`) that the leader has handled.
+   * Records the result of the leader's check of a Git repository, including what the leader
+   * deployed. `done` is the id of the request (a `Wish`) that the leader has handled.
    */
   "repo.looked": {
     args: {
@@ -295,8 +302,9 @@ export interface ControlMethods {
   "user.update": { args: { id: string; spec: UserSpec; change?: UserChange }; result: null };
   "user.remove": { args: { id: string }; result: null };
   /**
-   * `password` is a hash. All sessions of the account end, except the one with the id `keep`.
-   * `replaces` is the hash that the person's old password was checked against.
+   * Sets an account's password hash to `password`, and ends all of the account's sessions except
+   * the session with the id `keep`. `replaces` is the hash that the person's old password was
+   * checked against; the call fails if the account's hash has changed since that check.
    */
   "user.set-password": {
     args: { id: string; password: string; keep?: string; replaces?: string };

@@ -32,12 +32,16 @@ const MIN_MTU = 576;
 const MAX_MTU = 65_485;
 /** The maximum number of names for one container on one network. */
 const MAX_ALIASES = 64;
-/** The maximum number of custom name servers for a container. A resolver only uses three. */
+/**
+ * The maximum number of custom name servers for a container. The limit is generous: resolvers only
+ * use the first three.
+ */
 const MAX_NAMESERVERS = 16;
 /** The most standalone containers that one node may attach to cluster networks. */
 const MAX_ATTACHMENTS = 4_096;
 /**
- * How many removed networks are remembered, so that their VNI and subnet are not reused at once.
+ * How many removed networks are remembered, so that new networks do not immediately reuse their
+ * VXLAN ids (VNIs) and subnets.
  */
 const MAX_REMEMBERED = 32;
 /** The maximum number of services and containers listed in a "network is in use" error. */
@@ -75,9 +79,10 @@ export function createNetwork(
 }
 
 /**
- * Creates the routing mesh's network if there is none. The first call comes after the cluster's
- * first node has reported its machine's networks, so that the subnet overlaps with none of them. If
- * a user removes the network, the next published port creates it again.
+ * Creates the routing mesh's network if it does not exist. This function is first called after the
+ * cluster's first node has reported its machine's networks, so that the chosen subnet overlaps with
+ * none of them. If a user removes the mesh's network, it is created again the next time a port is
+ * published.
  */
 export function ensureIngress(tx: ControlContext["tx"], newId: () => string): void {
   if ([...tx.all("network")].some(({ Spec }) => Spec.Ingress)) return;
@@ -160,7 +165,8 @@ export function rotateNetworkKeysNow({ tx, nowMs, randomBytes }: ControlContext)
   if (keys.length === 0) {
     throw new FleetError("invalid", "there is no encrypted network, and so no keys to rotate");
   }
-  // The date can be in the future if the clock of an earlier leader was ahead.
+  // Use the absolute value: the key's creation time can be in the future if an earlier leader's
+  // clock was ahead.
   const ageMs = Math.abs(nowMs - Date.parse(keys.at(-1)!.CreatedAt));
   if (ageMs < MIN_ROTATION_MS) {
     throw new FleetError(
@@ -193,15 +199,16 @@ export function removeNetwork({ tx }: ControlContext, args: ControlArgs<"network
     );
   }
   remember(tx, network);
-  // As in Docker, stopped containers do not block the removal; starting them again will be refused.
+  // As in Docker, stopped containers do not block the network's removal. A later attempt to start
+  // such a container is refused.
   for (const taskId of idlePlaces(tx, network)) tx.remove("task", taskId);
   tx.remove("network", network.ID);
   return null;
 }
 
 /**
- * Records a removed network's VNI and subnet, so that new networks do not reuse them while a node
- * may still have its devices.
+ * Records a removed network's VXLAN id (VNI) and subnet. New networks must not reuse either while a
+ * node may still have the removed network's devices.
  */
 function remember(tx: ControlContext["tx"], network: Network): void {
   const cluster = clusterOf(tx);
@@ -298,8 +305,10 @@ export function attachContainer(
 }
 
 /**
- * Validates a node's report about a container, because the names in it are sent on to other nodes.
- * @throws FleetError invalid, unavailable when the node has too many attached containers
+ * Validates a node's request to attach a container. The names in the request must be checked
+ * because they are passed on to other nodes.
+ * @throws FleetError invalid for bad names or name servers, unavailable if the node has too many
+ * attached containers
  */
 function checkAttachment(view: View, args: ControlArgs<"network.attach">): void {
   const words = [...args.aliases, args.name ?? "", args.containerId ?? ""];

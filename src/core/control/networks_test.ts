@@ -88,7 +88,7 @@ Deno.test("networks: an automatic subnet hides no node's name server and no netw
     spec: { Name: "c", IPAMOptions: { Config: [{ Subnet: "10.0.2.0/24" }] } },
   });
   match(warning, /has the address of 10\.0\.2\.2, a name server of node h1/);
-  // The whole default pool is routed, as in some company networks.
+  // The node has routes that cover the whole default address pool, as in some company networks.
   const routed = { Hostname: "h1", Overlay: { Routes: ["10.0.0.0/8", "172.16.0.0/16"] } };
   tx.update("node", { ...tx.get("node", "n1")!, Description: routed });
   strictEqual(create("d").IPAMOptions?.Config?.[0]?.Subnet, "172.17.0.0/24");
@@ -106,7 +106,7 @@ Deno.test("networks: a new network does not reuse a removed one's VNI and subnet
   }
   strictEqual(numbers.size, 5);
   deepStrictEqual(seen.slice(0, 4), ["10.0.0.0/24", "10.0.1.0/24", "10.0.2.0/24", "10.0.3.0/24"]);
-  // No other subnet is left.
+  // The pool has only four subnets, so the fifth network has to reuse the first subnet.
   strictEqual(seen[4], "10.0.0.0/24");
   const cluster = tx.get("cluster", "c")!;
   strictEqual(cluster.RemovedNetworks?.length, 5);

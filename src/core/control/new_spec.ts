@@ -77,8 +77,8 @@ export function storeNewSpec(
 }
 
 /**
- * Whether an update reruns a job. A job that has a schedule, before or after the update, is rerun
- * only by a forced update.
+ * True if the update starts a new run of the job. If either the old or the new spec has a schedule,
+ * only a forced update starts a run.
  */
 function startsRun(before: ServiceSpec, spec: ServiceSpec): boolean {
   const forced = ({ TaskTemplate }: ServiceSpec) => TaskTemplate?.ForceUpdate ?? 0;

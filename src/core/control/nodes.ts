@@ -107,8 +107,8 @@ export function assertQuorumWithout(
 
 /**
  * Removes a node and blocks its certificate from now on.
- * @throws FleetError invalid for a manager, and without `force` for a node that has connected and
- * is not down
+ * @throws FleetError invalid if the node is a manager. Unless `force` is set, also throws if the
+ * node has connected at least once and is not down.
  */
 export function removeNode(context: ControlContext, args: ControlArgs<"node.remove">): null {
   const { tx, nowMs, managers } = context;

@@ -9,8 +9,8 @@ const IMAGE = "haproxy:3.2-alpine";
 const STOP_MS = 10_000;
 
 /**
- * The reverse proxy for the domains of all services, with one task on every node. Users may change
- * its image and its placement.
+ * Returns the spec of the cluster's reverse proxy, which serves the domains of all services. The
+ * proxy runs one task on every node. Users may change its image and its placement.
  */
 export function proxySpec(hostNetwork: string): ServiceSpec {
   return {

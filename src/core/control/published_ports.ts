@@ -53,8 +53,9 @@ export function checkPublishedPorts(view: View, spec: ServiceSpec, id: string): 
 }
 
 /**
- * Refuses ports that the cluster itself uses, because the routing mesh or a container would take
- * them over. The managers' port is only refused in ingress mode.
+ * Refuses to publish ports that the cluster itself uses, because the routing mesh or a container
+ * would take them over. The port that managers listen on is refused only in ingress mode, not in
+ * host mode.
  * @throws FleetError invalid
  */
 function refuseOwnPorts(view: View, spec: ServiceSpec): void {
@@ -74,8 +75,8 @@ function refuseOwnPorts(view: View, spec: ServiceSpec): void {
 }
 
 /**
- * Refuses the UDP ports that carry overlay traffic between nodes. Host mode is no exception: the
- * node's engine would bind the port before the kernel's VXLAN does.
+ * Refuses to publish the UDP ports that carry overlay traffic between nodes. This applies in host
+ * mode too, because the node's engine would bind the port before the kernel's VXLAN device could.
  * @throws FleetError invalid
  */
 function refuseDataPath(view: View, spec: ServiceSpec): void {

@@ -21,8 +21,8 @@ const MAX_REPOS = 100;
 const MIN_EVERY_MS = 10_000;
 const MAX_EVERY_MS = 24 * 60 * 60_000;
 /**
- * The maximum length of a repository's name. Its secrets are named after it, with a suffix and
- * possibly a version number, and a secret's name has at most 64 characters.
+ * The maximum length of a repository's name. The name of each of its secrets consists of the
+ * repository's name, a suffix and possibly a version number, and must fit in 64 characters.
  */
 const MAX_NAME = 45;
 const MAX_SENTENCE = 1_000;
@@ -104,8 +104,8 @@ export function lookAtRepo(
   { id, all = false, approved, stacks }: ControlArgs<"repo.look">,
 ): { wish: string } {
   const repo = find(tx, "repo", id);
-  // Keep the `All` flag of a pending request. Webhooks never set this flag, so they would otherwise
-  // clear it.
+  // If a request is already pending, keep its `All` flag. Otherwise a request from a webhook, which
+  // never sets `All`, would clear the flag.
   const Wish = { ...repo.Wish, ID: newId(), ...(all ? { All: true } : {}) };
   const Stacks = approved === undefined ? repo.Stacks : agreed(repo, approved, stacks);
   tx.update("repo", { ...repo, Stacks, Wish });
@@ -142,8 +142,8 @@ export function recordLook(
   const [here, left] = [true, false].map((isHere) =>
     known.filter(({ Folder }) => (Folder !== undefined) === isHere)
   );
-  // The leader refuses repositories with more than `MAX_STACKS` stacks, so truncating the list can
-  // only drop stacks that were removed from the repository.
+  // Truncating the list can only drop stacks that were deleted from the repository. Those stacks
+  // come last, and the leader refuses a repository that contains more than `MAX_STACKS` stacks.
   const Stacks = [...here!, ...left!].slice(0, MAX_STACKS)
     .sort((a, b) => a.Name < b.Name ? -1 : 1);
   const next: Repo = {

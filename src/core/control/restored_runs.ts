@@ -3,8 +3,9 @@ import { workingSchedule } from "../../model/schedule.ts";
 import type { Transaction } from "../store/transaction.ts";
 
 /**
- * Called after a restore. If the backup shows a scheduled run in progress and it is now too late to
- * start that run, marks the run as failed. Otherwise the restored cluster would run it again.
+ * Called after a restore. Marks a scheduled run as failed if the backup shows it as running and the
+ * deadline for starting it has passed. Without this step, the restored cluster would repeat the
+ * run.
  */
 export function endOldRuns(tx: Transaction): void {
   const now = timeText(tx.nowMs);

@@ -22,7 +22,7 @@ const replicas = (cluster: TestCluster) => cluster.service("app").Spec.Mode?.Rep
 
 Deno.test("Docker's client cannot reset the replicas of a service that scales by its load, and gets a warning", () => {
   const cluster = created({ Labels: RANGE, Mode: { Replicated: { Replicas: 4 } } });
-  // The spec that `docker stack deploy` sends for a file without a number of replicas.
+  // This is the spec that `docker stack deploy` sends if the compose file does not set `replicas`.
   const warnings = update(cluster, (spec) => ({ ...spec, Mode: { Replicated: {} } }));
   assert.equal(replicas(cluster), 4);
   assert.deepEqual(warnings, [

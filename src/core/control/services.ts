@@ -144,7 +144,8 @@ function settle(view: View, spec: ServiceSpec): ServiceSpec {
     : { ...mode, Replicated: { Replicas: mode.Replicated?.Replicas ?? 1 } };
   const template: TaskSpec = rest.TaskTemplate ?? {};
   const named = template.Networks?.length ? template.Networks : legacy;
-  // Clients may give a network's name, but its id is stored. `check` refuses an unknown network.
+  // Clients may refer to a network by name, but the spec is stored with the network's id. An
+  // unknown network is left as it is here, and `check` rejects it.
   const networks = named?.map((network) => {
     const { Target = "" } = network;
     const found = view.get("network", Target) ?? view.byName("network", Target);
@@ -159,8 +160,10 @@ function settle(view: View, spec: ServiceSpec): ServiceSpec {
 }
 
 /**
- * Preserves the current replica count when the cluster controls it. This applies to autoscaled
- * services, and to a swarm-cronjob service during a run (its compose file says 0 replicas).
+ * Keeps the service's current replica count, instead of the count in `spec`, if the cluster
+ * controls that count. This applies to autoscaled services. It also applies to a swarm-cronjob
+ * service while a run is in progress, because the compose file of such a service specifies 0
+ * replicas.
  */
 function keepReplicas(spec: ServiceSpec, { Spec, Schedule }: Service): ServiceSpec {
   // With the `STOPPED` label, 0 replicas means that a user stopped the service. Without the label,
@@ -174,8 +177,8 @@ function keepReplicas(spec: ServiceSpec, { Spec, Schedule }: Service): ServiceSp
 }
 
 /**
- * Keeps the backoff setting when Docker's client writes a spec back. The client does not know this
- * setting and leaves it out.
+ * Keeps the service's `Backoff` setting if the new spec has none. Docker's client does not know
+ * this field, so it omits the field when it updates a service.
  */
 function keepBackoff(spec: ServiceSpec, { Spec: { Backoff } }: Service): ServiceSpec {
   return spec.Backoff === undefined && Backoff !== undefined ? { ...spec, Backoff } : spec;
@@ -204,8 +207,8 @@ function withCredentials(
 function check(view: View, spec: ServiceSpec, id: string): void {
   validateServiceSpec(spec);
   parseConstraints(spec.TaskTemplate?.Placement?.Constraints ?? []);
-  // Only new and changed services are checked: existing ones keep running when the policy becomes
-  // stricter.
+  // The host access policy is checked only when a service is created or updated. Existing services
+  // therefore keep running when the policy becomes stricter.
   checkHostAccess(spec.TaskTemplate?.ContainerSpec ?? {}, clusterOf(view)?.Policy);
   scalingOf(spec);
   checkFiles(view, spec);
@@ -250,8 +253,9 @@ function checkNetworks(view: View, spec: ServiceSpec): void {
 }
 
 /**
- * Refuses a schedule that is invalid or never fires. A bad schedule in swarm-cronjob labels only
- * produces a warning, so that existing services with these labels still deploy.
+ * Rejects a schedule that is invalid or never fires. If the schedule comes from swarm-cronjob
+ * labels, returns a warning instead, so that existing services with these labels can still be
+ * deployed.
  */
 function checkSchedule(spec: ServiceSpec, nowMs: number): string[] {
   try {

@@ -7,15 +7,18 @@ import { checkVolumeManagers } from "./volumes.ts";
 
 const MAX_RULES = 50;
 const MAX_NAME = 40;
-/** Issuers that may use plain HTTP: only those on the manager itself, such as in a test. */
+/**
+ * Matches the issuer URLs that may use plain HTTP. These are the loopback URLs, where the provider
+ * runs on the manager's own machine, as in a test.
+ */
 const LOOPBACK = /^http:\/\/(localhost|127\.\d+\.\d+\.\d+|\[::1\])(:\d+)?(\/|$)/;
 
 /** Sets or removes single sign-on. @throws FleetError invalid, not-found, unavailable */
 export function setSignOn({ tx }: ControlContext, { signOn }: ControlArgs<"sign-on.set">): null {
   const { SignOn: before, ...cluster } = findCluster(tx);
   if (before && before.Issuer !== signOn?.Issuer) {
-    // The provider is changing. Accounts with no recorded provider belong to the old provider, so
-    // store it in those accounts now.
+    // The provider is changing. A single sign-on account without an `Issuer` belongs to the old
+    // provider, so record the old issuer in each such account now.
     for (const user of [...tx.all("user")]) {
       if (user.Spec.SignOn === undefined || user.Issuer !== undefined) continue;
       tx.update("user", { ...user, Issuer: before.Issuer });

@@ -87,7 +87,7 @@ Deno.test("a certificate request works for one node only: its key gets no second
   strictEqual(nodes.size, 1);
   admit("n2", "k2");
   noteRenewal(context, "n1", certificate("k3"));
-  // k1 still belongs to n1, because the newest certificate may not have reached the node.
+  // The old key k1 stays reserved for n1, because n1 may not have received its renewed certificate.
   for (const keyId of ["k1", "k3"]) {
     throws(() => noteRenewal(context, "n2", certificate(keyId)), conflict);
   }

@@ -27,7 +27,9 @@ const PATTERN = /^[\w*?-]{1,63}$/;
 export const isUserName = (text: string): boolean => NAME.test(text);
 
 /**
- * @throws FleetError conflict, invalid, unavailable while a manager is too old to support accounts
+ * Creates an account.
+ * @throws FleetError conflict if the name or sign-on identity is taken, or the cluster has too many
+ * users; invalid for a bad spec; unavailable while any manager is too old to support accounts
  */
 export function createUser(
   { tx, newId }: ControlContext,
@@ -102,8 +104,9 @@ export function checkRights({ Role, Stacks }: Pick<UserSpec, "Role" | "Stacks">)
 }
 
 /**
- * The current sign-on provider. It is stored with the account, because the identity in `SignOn` is
- * only meaningful at that provider.
+ * Returns the `Issuer` field for an account that uses single sign-on: the cluster's current sign-on
+ * provider. The account stores the provider because its `SignOn` identity is only meaningful at
+ * that provider.
  */
 function issuerOf(view: View, { SignOn }: UserSpec): Pick<User, "Issuer"> {
   const issuer = clusterOf(view)?.SignOn?.Issuer;
@@ -111,14 +114,16 @@ function issuerOf(view: View, { SignOn }: UserSpec): Pick<User, "Issuer"> {
 }
 
 /**
- * The arguments of `user.update` for a change to `user`, in a form that older leaders also accept.
+ * Builds the arguments of `user.update`. They contain both the change and the complete resulting
+ * spec, because a leader that runs an older version reads only the spec.
  */
 export function updateArgs({ ID, Spec }: User, change: UserChange): ControlArgs<"user.update"> {
   return { id: ID, spec: changedUserSpec(Spec, change), change };
 }
 
 /**
- * Changes an account, except its name. Ends its sessions, because they carry the old permissions.
+ * Updates an account; its name cannot change. Also ends the account's sessions, because they carry
+ * the old permissions.
  */
 export function updateUser(
   { tx }: ControlContext,
@@ -144,8 +149,9 @@ export function removeUser({ tx }: ControlContext, { id }: ControlArgs<"user.rem
 }
 
 /**
- * Sets a password's hash. Ends all sessions except `keep`, the session that is making the change.
- * @throws FleetError not-found; conflict if the account's hash is no longer `replaces`
+ * Stores the hash of a new password. Ends all of the account's sessions except `keep`, the session
+ * that is making the change. If `replaces` is given, it must equal the currently stored hash.
+ * @throws FleetError not-found; conflict if the stored hash differs from `replaces`
  */
 export function setPassword(
   { tx }: ControlContext,
@@ -267,7 +273,10 @@ export type Proof = { readonly name: string } | { readonly token: string };
 export interface FoundPerson {
   readonly person: Person;
   readonly disabled: boolean;
-  /** Id of the token that the client presented. Set only if today's use is not recorded yet. */
+  /**
+   * Id of the token that the client presented. Set only if the store does not yet record that the
+   * token was used today.
+   */
   readonly unrecorded?: string;
   /** Name of the token that the client presented. */
   readonly token?: string;
@@ -293,9 +302,10 @@ export function findPerson(view: View, proof: Proof, nowMs: number): FoundPerson
 }
 
 /**
- * Normalizes the name in a certificate. `openssl req` without `-utf8` encodes each byte as a
- * separate character, and some keyboards produce combining accents. The account must still be found
- * in these cases, because a certificate that matches no account has full rights.
+ * Normalizes the user name from a certificate, so that it matches the account's name. The two can
+ * differ because `openssl req` without `-utf8` encodes each byte as a separate character, and
+ * because some keyboards produce combining accents. A missed match would be dangerous: a
+ * certificate that matches no account has full rights.
  */
 function meantName(name: string): string {
   const codes = Array.from(name, (letter) => letter.codePointAt(0)!);

@@ -33,14 +33,14 @@ Deno.test("users: names are unique whatever their case, and roles need fitting s
   for (const Name of ["", " ann", "a/b", "a\nb", "-a", "x".repeat(65)]) {
     throws(() => create({ Name, Role: "viewer" }), /invalid user name/, Name);
   }
-  // Certificates can contain names like these. Accounts must accept them too, because only an
-  // account can limit a certificate's rights.
+  // Certificates can contain names like these. They must be valid account names too, because the
+  // only way to limit a certificate's rights is to create an account with the same name.
   for (const Name of ["Ann Lee", "Lee, Ann", "Sinéad O'Connor", "Ann B. Lee Jr."]) {
     create({ Name, Role: "viewer" });
     deepEqual(findPerson(context.tx, { name: Name }, 0)?.person.role, "viewer");
   }
-  // `openssl req` without -utf8 encodes each byte as a separate character, and some keyboards
-  // produce combining accents.
+  // Other encodings of the name must find the same account. `openssl req` without -utf8 encodes
+  // each byte as a separate character, and some keyboards produce combining accents.
   for (const name of ["Sin\u00c3\u00a9ad O'Connor", "Sine\u0301ad O'Connor"]) {
     deepEqual(findPerson(context.tx, { name }, 0)?.person.name, "Sinéad O'Connor", name);
   }

@@ -72,8 +72,8 @@ export function recordPrune({ tx, nowMs }: ControlContext): null {
 }
 
 /**
- * Changes when a volume is backed up and which snapshots are kept.
- * @throws FleetError invalid, not-found, conflict if no backup repository is set
+ * Sets a volume's backup schedule and the rules for which snapshots to keep.
+ * @throws FleetError invalid or not-found; conflict if no backup repository is set
  */
 export function planBackups(
   { tx, nowMs }: ControlContext,
@@ -104,7 +104,7 @@ export function planBackups(
 }
 
 /**
- * Begins a backup, a restore or a check.
+ * Starts a job that backs up a volume, restores it, or verifies its backup.
  * @throws FleetError conflict, invalid, not-found, unavailable
  */
 export function startJob(
@@ -129,7 +129,7 @@ export function startJob(
     tx.update("volume", { ...begun, Job });
   } catch (error) {
     if (!scheduled) throw error;
-    // Record the failure, because people must learn of a backup that could not even begin.
+    // A scheduled backup could not start. Record this as a failed backup, so that users find out.
     const result = { ID: id, NodeID: chosen ?? "", At: now, Problem: messageOf(error) };
     tx.update("volume", withPlaceBackup(tx, withResult(begun, "backup", result), result));
   }
@@ -137,8 +137,8 @@ export function startJob(
 }
 
 /**
- * @throws FleetError conflict if the node's data might differ from the data that earlier backups
- * covered
+ * Checks that the node holds the same volume data that earlier backups were made from.
+ * @throws FleetError conflict if the node's data might be different
  */
 function checkSameData(view: View, { ID: name, BackupOf, Places }: Volume, nodeId: string): void {
   if (BackupOf === undefined || BackupOf === nodeId) return;
@@ -199,8 +199,8 @@ function jobFor(
 }
 
 /**
- * The node that verifies a backup. Prefers the node that made the last good backup, because other
- * nodes may not have the repository's folder.
+ * Chooses the node that verifies a backup. Prefers the node that made the last successful backup,
+ * because the repository may be a folder that other nodes do not have.
  */
 function checkNode(view: View, volume: Volume): string {
   const nodes = nodesForBackups(view);
@@ -218,10 +218,14 @@ function volumeToFill({ tx }: ControlContext, name: string): Volume {
 }
 
 /**
- * Updates the volume records after the cluster's state was restored from a backup. The machines may
- * no longer hold the data that was backed up, so `BackupOf` is set to empty, which makes
- * {@link checkSameData} refuse scheduled backups. Unfinished moves are dropped: they may have
- * completed since, and repeating a move would overwrite the data with the leftovers at its source.
+ * Updates the volume records after the cluster's state was restored from a backup.
+ *
+ * The nodes may no longer hold the volume data that was last backed up. `BackupOf` is therefore set
+ * to the empty string, which makes {@link checkSameData} refuse scheduled backups.
+ *
+ * Moves that are recorded as unfinished are dropped, because they may have completed since the
+ * state was saved. Repeating such a move would overwrite the moved data with whatever is left on
+ * the source node.
  */
 export function doubtVolumes(tx: Transaction): void {
   for (const { Job: _, Move: __, ...volume } of [...tx.all("volume")]) {
@@ -241,7 +245,7 @@ export function progressJob(
   return true;
 }
 
-/** Ends a backup, a restore or a check. */
+/** Records the result of a volume's backup, restore or backup check, and ends that job. */
 export function endJob(
   { tx, nowMs }: ControlContext,
   { name, id, result }: ControlArgs<"volume.job-ended">,
@@ -269,7 +273,8 @@ export function endJob(
     tx.update("volume", next);
     return null;
   }
-  // The restore moved this node's copy of the volume aside, so drop the record of that copy.
+  // If this node held a standby copy of the volume, the restore has moved that copy aside. Remove
+  // it from `Copies`.
   const Copies = (next.Copies ?? []).filter((copy) => copy.NodeID !== NodeID);
   tx.update("volume", {
     ...next,
@@ -296,8 +301,9 @@ function withResult(volume: Volume, kind: VolumeJob["Kind"], result: JobResult):
  */
 function withPlaceBackup(view: View, volume: Volume, result: JobResult): Volume {
   const nodes = nodesInUse(view, volume);
-  // Once only one node's data is in use, the per-node results are removed, but only after a
-  // successful backup. Until then they are needed to show whose data has been backed up.
+  // When the volume is no longer in use on several nodes, the next successful backup removes the
+  // per-node results. A failed backup keeps them, because they still show which nodes' data has
+  // been backed up.
   if (nodes.length < 2 && result.Problem !== undefined) return volume;
   const Places = volume.Places.map((place) => {
     const { Backup: known, ...rest } = place;
@@ -308,8 +314,9 @@ function withPlaceBackup(view: View, volume: Volume, result: JobResult): Volume 
 }
 
 /**
- * The volume's places after a restore. Records which slots use the restored data from now on, so
- * that their tasks start on the node that holds this data.
+ * Returns the volume's `Places` (its per-node data records) after a restore to the node `nodeId`.
+ * That node's record lists the slots that use the restored data from now on, so that the tasks of
+ * those slots start there.
  */
 function restoredPlaces({ Places }: Volume, nodeId: string, nowMs: number): VolumePlace[] {
   const Users = restoredSlots({ Places }, nodeId).map((Slot) => ({ Slot, At: timeText(nowMs) }));
@@ -324,7 +331,7 @@ function restoredPlaces({ Places }: Volume, nodeId: string, nowMs: number): Volu
   }];
 }
 
-/** Cancels a backup, a restore or a check. @throws FleetError not-found */
+/** Cancels a volume's backup, restore or backup check. @throws FleetError not-found */
 export function cancelJob(
   context: ControlContext,
   { name }: ControlArgs<"volume.cancel-job">,

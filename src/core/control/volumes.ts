@@ -22,9 +22,15 @@ const MAX_VOLUMES = 10_000;
 const MAX_USERS = 50;
 const MAX_COPIES = 5;
 const MAX_SENTENCE = 500;
-/** The minimum time for which users are shown the warning that a service started from a copy. */
+/**
+ * After a service starts from a standby copy of its volume, users see a warning for at least this
+ * long.
+ */
 const TOLD_MS = 24 * 60 * 60_000;
-/** The minimum interval between copies. With a shorter one, copying might run nonstop. */
+/**
+ * The minimum interval between updates of a standby copy. With a shorter interval, copying might
+ * run nonstop.
+ */
 const MIN_EVERY_MS = 60_000;
 
 /** Maps each volume name to the running tasks that use the volume on this node. */
@@ -70,8 +76,8 @@ export function reportVolumes(
 }
 
 /**
- * Records that the slots of `tasks` now use the volume's data at `place`. Sets `NewerOn` if one of
- * these slots has its own data on another node.
+ * Returns `place`, updated to record that the slots of `tasks` now use the volume's data there. If
+ * one of these slots had been using data on another node, sets `NewerOn` to that node's id.
  */
 function seen(
   { tx }: ControlContext,
@@ -114,11 +120,12 @@ function dropPlace({ tx }: ControlContext, volume: Volume, nodeId: string): void
     !(volume.Copies?.length) && !volume.BackupPlan && !volume.Job;
   if (isOver) tx.remove("volume", volume.ID);
   else {
-    // The existing backups are of the removed data. A new volume with the same name will hold
-    // unrelated data.
+    // Clear `BackupOf`, because the existing backups belong to the data that was removed. A new
+    // volume with the same name will hold unrelated data.
     const BackupOf = volume.BackupOf === nodeId ? { BackupOf: "" } : {};
-    // Clear `From` in copies whose source data is gone. If no node has the volume any more, also
-    // clear it in copies whose source node was removed earlier.
+    // A standby copy's `From` names the node that holds the original data. Clear `From` if it names
+    // the node that is being dropped. If no node has the volume any more, also clear `From` if it
+    // names a node that was removed from the cluster earlier.
     const isGone = (id: string) => id === nodeId || (Places.length === 0 && !tx.get("node", id));
     const Copies = (volume.Copies ?? []).map((copy) =>
       isGone(copy.From) ? { ...copy, From: "" } : copy
@@ -148,16 +155,17 @@ export function forgetNode(context: ControlContext, nodeId: string): void {
       context.tx.update("volume", { ...volume, Copies: rest });
     }
     const now = context.tx.get("volume", volume.ID)!;
-    // If a copy of the lost data exists, keep the record of the lost data, so that tasks wait for
-    // the copy instead of starting with an empty volume.
+    // If another node has a standby copy of the removed node's data, keep the removed node in
+    // `Places`. Tasks then wait for the copy to take over, instead of starting with an empty
+    // volume.
     const isHere = now.Places.some(({ NodeID }) => NodeID === nodeId);
     if (isHere && !hasCopyOf(now, nodeId)) dropPlace(context, now, nodeId);
   }
 }
 
 /**
- * Refuses a change while a manager has an older version, because that manager would halt on the
- * unknown log entry. `what` names the new feature in the message.
+ * Throws if any manager runs a version of fleet that does not support volumes. Such a manager would
+ * halt on a log entry that it does not know. `what` is the feature's name in the error message.
  * @throws FleetError unavailable
  */
 export function checkVolumeManagers(view: View, what = "volumes"): void {
@@ -217,8 +225,9 @@ export function moveVolume(
 }
 
 /**
- * Checks that a volume can move. `isChosen` means that a user has chosen the data to keep, so other
- * data at the target may be set aside.
+ * Throws unless the volume can move to the node `to`. `isChosen` is true if the user has explicitly
+ * chosen which node's data to keep. The move may then set aside data that the target node already
+ * has for this volume.
  */
 function checkMove(
   view: View,
@@ -280,7 +289,10 @@ function ownerOn(view: View, name: string, nodeId: string): string | undefined {
   )?.Slot;
 }
 
-/** Whether a replica of a service would start with the volume's data on this node. */
+/**
+ * A volume can have different data on several nodes. Returns true if some service replica would use
+ * the data on `nodeId` when that replica next starts.
+ */
 function isHome(view: View, name: string, nodeId: string): boolean {
   const volume = findVolume(view, name);
   return volume.Places.some(({ NodeID, Users = [] }) =>
@@ -306,8 +318,9 @@ function bestTarget(view: View, name: string, from: string): Node {
 }
 
 /**
- * Chooses which node's data a request refers to. `flag` is the option that selects the node, and is
- * named in the error message.
+ * A volume can have different data on several nodes. Returns the entry of `volume.Places` that a
+ * request refers to. `flag` is the command-line option that selects a node; the error message names
+ * this option if the choice is ambiguous.
  * @throws FleetError not-found, invalid
  */
 export function choosePlace(
@@ -366,7 +379,8 @@ export function endMove(
     const { From, To } = Move!;
     const LastMove = { ID: id, From, To, At: timeText(nowMs), ...result };
     if (Problem !== undefined) {
-      // By the `switch` phase, the move has already consumed the target's existing copy.
+      // A move uses up any standby copy on the target node. If the move failed in the `switch`
+      // phase, that copy is already gone, so drop its record.
       const Copies = (rest.Copies ?? []).filter(({ NodeID }) =>
         Move!.Phase === "copy" || NodeID !== To
       );
@@ -420,8 +434,8 @@ export function resetVolume(
     const { NewerOn: _, FromCopy: __, ...rest } = place;
     return [rest];
   });
-  // Tasks wait for a copy whose source is lost (`From` is empty). To stop the wait, set `From` to
-  // the copy's own node.
+  // If a standby copy has an empty `From`, the original data is lost and tasks wait for the copy to
+  // take over. To end that wait, set `From` to the node that holds the copy.
   const Copies = (volume.Copies ?? []).map((copy) =>
     copy.From === "" ? { ...copy, From: copy.NodeID } : copy
   );
@@ -430,7 +444,8 @@ export function resetVolume(
 }
 
 /**
- * Changes how a volume is copied. The count includes the original, so 1 means no extra copies.
+ * Changes a volume's plan for standby copies. `plan.Count` includes the original data, so 1 means
+ * that no copies are made.
  * @throws FleetError invalid, not-found
  */
 export function planCopies(
@@ -487,9 +502,9 @@ export function recordCopy(
 }
 
 /**
- * Switches tasks over to a copy. The data on the lost node is not deleted, but is treated as older
- * than the copy.
- * @throws FleetError not-found, conflict if the lost node is back
+ * Switches tasks over to a standby copy after the node with the original data is lost. The original
+ * data is not deleted, but is treated as older than the copy.
+ * @throws FleetError not-found, or conflict if the lost node is back
  */
 export function takeOver(
   { tx, nowMs }: ControlContext,

@@ -11,7 +11,10 @@ import { Sessions } from "./sessions.ts";
 
 const NOW = { wallMs: Date.UTC(2026, 0, 1), monotonicMs: 0 };
 
-/** A cluster with real sessions, control methods and store; a node joins with its first session. */
+/**
+ * A test cluster that uses the real sessions, control methods and store. A node is created when it
+ * opens its first session.
+ */
 class Cluster {
   readonly store = new MemoryStore();
   readonly #sessions = new Sessions();
@@ -138,8 +141,9 @@ Deno.test("a machine that left, or whose node was removed, can join again under 
   cluster.change("b", { HostnameReleased: true });
   cluster.says("c", "h2");
   assert.equal(cluster.name("c"), "h2");
-  // A machine that comes back with its old certificate is still node b, and its new host name does
-  // not rename the node.
+  // The machine that left comes back with its old certificate, so it is still node b. It now
+  // reports the host name `vault`, but that does not rename the node. Node b becomes `h2-2`,
+  // because node c has taken `h2`.
   cluster.says("b", "vault");
   assert.equal(cluster.name("b"), "h2-2");
   assert.equal(cluster.node("b").HostnameReleased, undefined);
@@ -153,8 +157,8 @@ Deno.test("a machine that left and joins again has one entry, without its old la
   cluster.says("a", "h1");
   cluster.says("b", "h2");
   cluster.change("b", { Spec: { Labels: { vault: "yes" } } });
-  // The node has left but is not down yet. Another machine may take its name, but its node object
-  // is not removed.
+  // Node b has left the cluster but is not marked as down yet. Another machine may take b's host
+  // name, but b's node object stays in the store.
   cluster.change("b", { HostnameReleased: true });
   cluster.says("c", "h2");
   assert.ok(cluster.store.get("node", "b"));
@@ -179,7 +183,8 @@ Deno.test("after a recovery, a worker that is off keeps its entry when its name 
   assert.ok(cluster.store.get("node", "b"), "its entry is gone, and its certificate refused");
   cluster.says("b", "raspberry-b");
   assert.equal(cluster.name("b"), "raspberry-b-2", "it is a node as before");
-  // Former managers must join again, so node e is the same machine as node c, and replaces it.
+  // After a recovery, a former manager such as node c must join again as a new node. Node e has c's
+  // host name, so it is taken to be the same machine and replaces c.
   cluster.says("e", "raspberry-c");
   assert.equal(cluster.store.get("node", "c"), undefined);
 });

@@ -40,8 +40,8 @@ interface OnNetworks {
 
 const cache = new WeakMap<View, OnNetworks>();
 /**
- * Caches each task's assignment for each phase. A changed task is a new object, so it begins
- * without cached assignments.
+ * Caches the endpoint assignment of each task, by phase. Changing a task creates a new object and
+ * thus a new key, so a changed task starts with no cached assignments.
  */
 const endpoints = new WeakMap<Task, Map<Phase, Assignment>>();
 type Phase = "serving" | "draining" | "idle";
@@ -139,7 +139,8 @@ function tasksOnNetworks(view: View): OnNetworks {
   const tasks = new Map<string, Task[]>();
   for (const task of view.attachedTasks()) {
     if (!task.NetworksAttachments || !hasContainer(task)) continue;
-    // A stopped container needs no names or forwarding entries, but its node stays on the network.
+    // Skip stopped containers, which need no DNS names or forwarding entries. Their nodes still
+    // stay attached to the network.
     if (task.Spec.NetworkAttachmentSpec?.Idle) continue;
     for (const { NetworkID, Addresses } of task.NetworksAttachments) {
       if (task.Spec.NetworkAttachmentSpec && !Addresses) continue;

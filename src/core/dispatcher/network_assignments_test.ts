@@ -183,7 +183,8 @@ Deno.test("a node's networks: a running task can also be found by its hostname a
   } as const;
   deepStrictEqual(namesOf({ Spec, Status }), ["db.2.t-n2", "db-2-n2", "0123456789ab"]);
   deepStrictEqual(namesOf({ Status }), ["db.2.t-n2", "0123456789ab"]);
-  // A task that must stop has only its full name, because its successor can have the same hostname.
+  // A task that is being shut down resolves only by its full task name. Its hostname is left out,
+  // because the replacement task can have the same hostname.
   deepStrictEqual(namesOf({ Spec, Status, DesiredState: "shutdown" }), ["db.2.t-n2"]);
   deepStrictEqual(namesOf({ Spec, Status: { ...Status, State: "starting" } }), ["db.2.t-n2"]);
   const unknown = { ContainerSpec: { Hostname: "{{.Nope}}" } };

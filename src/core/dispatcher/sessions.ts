@@ -27,8 +27,8 @@ export const CLOSED_GRACE_MS = 2_000;
 export const AGENT_GRACE_MS = 45_000;
 const AGENT_LOST = "the agent does not answer, its machine does: waiting for the agent";
 /**
- * How long agents have to reconnect after a change of leader. Then the leader probes the machines
- * of missing nodes, such as the previous leader's.
+ * After a change of leader, the new leader waits this long for agents to reconnect. It then probes
+ * the machines of the nodes that are still missing. The previous leader may be among these nodes.
  */
 export const ASK_AFTER_LEADER_CHANGE_MS = 10_000;
 /**
@@ -44,8 +44,8 @@ export const RESTART_GRACE_MS = 90_000;
 /** Tasks of a node that stays down are marked orphaned after this long. */
 export const ORPHAN_AFTER_MS = 24 * 3600 * 1000;
 /**
- * A node that opens more sessions than this within the window is rate-limited. Ordinary restarts
- * stay below the limit.
+ * A node that opens more than this many sessions within `SESSION_WINDOW_MS` is rate-limited.
+ * Ordinary restarts stay below the limit.
  */
 const MAX_SESSIONS = 10;
 const SESSION_WINDOW_MS = 8_000;
@@ -79,9 +79,12 @@ interface Session {
 interface Waiting {
   /** Monotonic time until which the node may come back. */
   deadlineMs: number;
-  /** The node's status message once the deadline has passed. */
+  /** The status message to give the node if it has not reconnected by the deadline. */
   readonly message: string;
-  /** The agent announced a restart or an absence (`away`), so its machine is not probed. */
+  /**
+   * True if the agent announced that it is restarting or that the node will run no tasks. In both
+   * cases, the leader does not probe the node's machine.
+   */
   readonly settled?: true;
   /** Set when this manager starts probing whether the node's machine is still up. */
   machine?: {
@@ -101,7 +104,7 @@ interface Waiting {
  */
 export class Sessions {
   readonly #sessions = new Map<string, Session>();
-  /** Nodes without a session that may still come back. */
+  /** Nodes that have no session at the moment but may still reconnect. */
   readonly #waiting = new Map<string, Waiting>();
   /** Monotonic times at which each node opened its latest sessions. */
   readonly #opened = new Map<string, number[]>();
@@ -200,8 +203,8 @@ export class Sessions {
   }
 
   /**
-   * Whether a change from {@link expire} or {@link takeOver} is outdated, because its node has a
-   * session again.
+   * True if the node that `change` affects has reconnected. A change from {@link expire} or
+   * {@link takeOver} is then outdated.
    */
   isBack(change: Change): boolean {
     if (change.op === "remove") return false;
@@ -213,7 +216,7 @@ export class Sessions {
     return this.#sessions.get(nodeId)?.id === sessionId;
   }
 
-  /** Nodes without a session that are not down yet. */
+  /** The ids of nodes that have no session but have not been marked as down yet. */
   get silent(): readonly string[] {
     return [...this.#waiting.keys()];
   }
@@ -234,8 +237,9 @@ export class Sessions {
   }
 
   /**
-   * Prepares to probe whether the machine of a lost agent still runs; {@link machineSaid} records
-   * the results. Returns false when no probe is needed.
+   * Prepares to probe the machine of a node whose agent is disconnected. A probe checks whether the
+   * machine itself is still up. Returns false if no probe is needed. The caller passes each probe's
+   * result to {@link machineSaid}.
    */
   askMachine(nodeId: string, now: Now): boolean {
     const waiting = this.#waiting.get(nodeId);
@@ -313,13 +317,14 @@ export class Sessions {
         }
       }
       if (!isOver(deadlineMs)) continue;
-      // Emit the change on every check until it has been stored.
+      // Keep the node in `#waiting` until the store shows it as down. Until then, every call
+      // returns the change again.
       if (!node || node.Status.State === "down") this.#waiting.delete(nodeId);
       else changes.push(withState(node, "down", message, now));
     }
     for (const node of sorted(view.all("node"), ({ Status }) => Status.State === "down")) {
-      // Without `DownSince`, the node went down under a version that did not record the time. Its
-      // tasks are orphaned `ORPHAN_AFTER_MS` from now.
+      // If `DownSince` is missing, the node went down under an older fleet version that did not
+      // record the time. Set it now, so that the node's tasks are orphaned after `ORPHAN_AFTER_MS`.
       if (!node.DownSince) changes.push(withState(node, "down", node.Status.Message ?? "", now));
       else {
         const left = timeMs(node.DownSince) + ORPHAN_AFTER_MS - now.wallMs;
@@ -332,7 +337,8 @@ export class Sessions {
   }
 
   /**
-   * Extends all deadlines after the leader was stalled, because it read no heartbeats meanwhile.
+   * Extends all deadlines if the leader was stalled. A stalled leader reads no heartbeats, so
+   * healthy nodes would otherwise be marked as down.
    */
   #forgive(view: View, now: Now): void {
     const lateMs = now.monotonicMs - this.#plannedMs;

@@ -104,7 +104,7 @@ Deno.test("a lost agent may take longer to come back while its machine answers",
     sessions.closed(id, `s${id}`, at(1_000));
     assert.equal(sessions.askMachine(id, at(1_000)), true);
   }
-  // The leader is busy, so the first answer comes late.
+  // The leader is busy, so it gets the first answer from the nodes' machines late.
   state.expire(sessions, at(3_500));
   assert.deepEqual(["a", "b"].map((id) => state.state(id)), ["ready", "ready"]);
   for (let ms = 3_500; ms < 40_000; ms += 500) {
@@ -227,7 +227,8 @@ Deno.test("a leader that was paused gives nodes time for a heartbeat before it m
   const sessions = new Sessions();
   state.open(sessions, "a", "s1", at(0));
   assert.equal(state.expire(sessions, at(1_000)), 14_000);
-  // This call was due at 15 s and comes at 60 s: the heartbeats in between are still unread.
+  // `expire` was due at 15 s but is called at 60 s. Any heartbeats that arrived during the pause
+  // are still unread.
   assert.equal(state.expire(sessions, at(60_000)), 5_000);
   assert.equal(state.state("a"), "ready");
   state.expire(sessions, at(65_000));

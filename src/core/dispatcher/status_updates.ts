@@ -7,8 +7,8 @@ import { mayMove } from "../../model/task_transitions.ts";
 import type { Change, View } from "../../model/view.ts";
 
 /**
- * Messages from agents are cut to this many characters. Every manager keeps them in memory, and
- * only people read them.
+ * Status messages from agents are truncated to this many characters. Every manager keeps these
+ * messages in memory, so they must stay small. Truncating is safe because only people read them.
  */
 const MAX_SENTENCE = 2_000;
 
@@ -20,13 +20,14 @@ export interface RefusedClaim {
 }
 
 /**
- * Applies a node's reports on its tasks. Reports on another node's tasks, and states that only
- * managers may set, are ignored. A task's state never moves backwards. If a task has several
- * updates, the last one that advances its state wins.
+ * Applies a node's status reports to its tasks. A report is ignored if it is about another node's
+ * task, or if it sets a state that only managers may set. A task's state never moves backwards. If
+ * a task has several updates, the last update that advances its state wins.
  *
- * Commands and files for a container are routed to the node of the task that owns it. To stop other
- * tasks from diverting them, a container belongs to the first task that reported it. `refused` is
- * called when another task claims the container.
+ * A container belongs to the first task that reported it. Commands and files for a container are
+ * routed to the node of the owning task, so this rule stops another task from diverting that
+ * traffic. The `refused` callback is called when a task claims a container that already has an
+ * owner.
  */
 export function applyStatusUpdates(
   view: View,
@@ -61,7 +62,10 @@ export function applyStatusUpdates(
   return [...changed.values()].map((object) => ({ op: "update", table: "task", object }));
 }
 
-/** The reported status, but with the container ID that the task had before, if any. */
+/**
+ * Returns the reported status without the container ID that it claims. If the task already had a
+ * container ID, that ID is kept.
+ */
 function withoutClaim(said: TaskStatus, before: TaskStatus): TaskStatus {
   const { ContainerID: _, ...rest } = said.ContainerStatus ?? {};
   const id = before.ContainerStatus?.ContainerID;

@@ -93,7 +93,8 @@ Deno.test("a container belongs to the task that named it first, also by its shor
     return store.get("task", taskId)!.Status.ContainerStatus?.ContainerID;
   };
   assert.equal(claim("t2", victim), own);
-  // This id starts with the 12-digit short id of t1's container. Users often type short ids.
+  // This id is refused because its first 12 digits equal the short id of t1's container. Users
+  // often type short ids, so a short id must identify only one container.
   assert.equal(claim("t3", "1".repeat(12) + "3".repeat(52)), undefined);
   assert.deepEqual(refused, ["t1", "t1"]);
   assert.equal(claim("t3", "4".repeat(64)), "4".repeat(64));

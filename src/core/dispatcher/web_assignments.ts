@@ -6,7 +6,7 @@ import type { View } from "../../model/view.ts";
 import { wildcardFor } from "../../model/listed_domain.ts";
 import { authorityOf } from "../../model/certificate.ts";
 
-/** The assignments at one index of the store, shared by all sessions. */
+/** The assignments computed from the store at the Raft index `index`. All sessions share them. */
 interface Shared {
   readonly index: number;
   readonly assignments: readonly Assignment[];
@@ -46,8 +46,9 @@ function webAssignments(view: View, proxy: string): Assignment[] {
   const certificates = [...view.all("certificate")].flatMap((one): Assignment[] => {
     const { ID: id, Chain, Key } = one;
     if (Chain === undefined || Key === undefined) return [];
-    // If a wildcard certificate covers the host, omit the certificate from the cluster's own CA.
-    // HAProxy would prefer that certificate as the exact match, but browsers do not trust that CA.
+    // If a wildcard certificate covers the host, omit the host's cluster-signed certificate.
+    // HAProxy would choose it over the wildcard because it matches the name exactly, but browsers
+    // do not trust the cluster's CA.
     if (one.Signer === "cluster" && wildcardFor(view, one.Spec.Name)) return [];
     return [{ kind: "certificate", id, pem: `${Chain.trim()}\n${Key.trim()}\n` }];
   });
@@ -55,8 +56,8 @@ function webAssignments(view: View, proxy: string): Assignment[] {
 }
 
 /**
- * Whether the host's certificate has been issued. Issuing usually takes only a moment, so a new
- * site is withheld until then: the proxies reload once instead of twice.
+ * True if the host's certificate has been issued. A new site is not sent to the proxies until then,
+ * so that they reload once instead of twice. Issuing usually takes only a moment.
  */
 const hasCertificate = (view: View, host: string): boolean =>
   (view.byName("certificate", host) ?? wildcardFor(view, host))?.Chain !== undefined;

@@ -16,14 +16,20 @@ export function findImage(view: View, name: string, reference: string): Image | 
   return undefined;
 }
 
-/** The image itself and, for an index, the images of its platforms. */
+/**
+ * Returns the image itself. For a multi-platform image (an index), also returns the image of each
+ * platform.
+ */
 export function partsOf(view: View, image: Image): Image[] {
   if (image.Manifests.length === 0) return [image];
   const parts = image.Manifests.flatMap((digest) => findImage(view, image.Name, digest) ?? []);
   return [image, ...parts];
 }
 
-/** Digests of all files of an image. For an index, this includes the files of its images. */
+/**
+ * Returns the digests of all files of an image. For a multi-platform image (an index), this
+ * includes the files of each platform's image.
+ */
 export function filesOf(view: View, image: Image): Set<string> {
   return new Set(
     partsOf(view, image).flatMap(({ Digest, Blobs }) => [
@@ -70,7 +76,10 @@ export function usersOfTags(view: View, { Name, Tags }: Image): string[] {
   ).map(({ ID, Spec }) => Spec.Name ?? ID);
 }
 
-/** The images that services run or can roll back to, as their specs name them. */
+/**
+ * Returns the image references in every service's current spec and in its previous spec, which a
+ * rollback would restore.
+ */
 export function imagesOfServices(view: View): string[] {
   const images = new Set<string>();
   for (const { Spec, PreviousSpec } of view.all("service")) {
@@ -88,9 +97,9 @@ function imagesIn(view: View, reference: string | undefined): Image[] {
 }
 
 /**
- * Whether a worker may fetch this file: only if one of its tasks uses the file. An attacker on a
- * worker therefore learns nothing about other images, whatever images the worker claims to have
- * pushed.
+ * True if the worker `nodeId` may fetch the image file with this digest. A worker may only fetch
+ * the files of images that its tasks use. An attacker who controls a worker therefore learns
+ * nothing about other images, even by claiming to have pushed them.
  */
 export function mayHave(view: View, nodeId: string, digest: string): boolean {
   for (const task of view.tasksOfNode(nodeId)) {
@@ -103,7 +112,7 @@ export function mayHave(view: View, nodeId: string, digest: string): boolean {
 
 /** How many nodes store each image, in a cluster with enough nodes. */
 const COPIES = 2;
-/** After a node has been down for this long, its copies count as lost. */
+/** After a node has been down for this long, the image copies that it stores count as lost. */
 const LOST_AFTER_MS = 10 * 60_000;
 
 /** An image, and a node that must store a copy of it. */
@@ -115,7 +124,7 @@ export interface Copy {
 export interface CopyState {
   /** Number of copy operations in progress for an image. */
   readonly copying: (imageId: string) => number;
-  /** Whether a copy of the image to the node is under way or failed recently. */
+  /** True if this image is being copied to this node, or if such a copy failed recently. */
   readonly isBlocked: (imageId: string, nodeId: string) => boolean;
   /**
    * Id of the leader. It is the preferred target for copies, because transfers between other nodes
@@ -125,10 +134,12 @@ export interface CopyState {
 }
 
 /**
- * Chooses which of `images` to copy next, and to which node; undefined if all have enough copies.
- * Images that no running node stores are skipped. Prefers the leader as the target, then other
- * managers, then nodes with images from the same repository, which often share layers. Ties are
- * broken using the repository's name, so that all parts of an index end up on the same node.
+ * Chooses the next image to copy and the node to copy it to. Returns undefined if all `images` have
+ * enough copies. An image is skipped if no running node stores it.
+ *
+ * The preferred target is the leader, then another manager, then a node that has images from the
+ * same repository, because such images often share layers. The tie-breaker depends on the
+ * repository's name, so that all parts of a multi-platform image end up on the same node.
  */
 export function nextCopy(
   view: View,
@@ -151,8 +162,8 @@ export function nextCopy(
 }
 
 /**
- * Whether an image has too few copies while a node in the state `unknown` could store another.
- * After a leader change, all nodes are in this state until they connect to the new leader.
+ * True if the image has too few copies, and a node that could store another copy is in the state
+ * `unknown`. After a leader change, every node is `unknown` until it connects to the new leader.
  */
 export function awaitsNode(view: View, { Nodes }: Image): boolean {
   return Nodes.length < COPIES &&
@@ -168,9 +179,10 @@ export function awaitsNode(view: View, { Nodes }: Image): boolean {
 const SMALL_CLUSTER = 3;
 
 /**
- * The nodes that get the layers of an image while it is still being pushed, in order of preference.
- * A small cluster uses all nodes that can store images, except the pusher. A larger cluster uses
- * only the node that will store the image. After some hours, nodes delete unneeded layers.
+ * Returns the nodes that receive an image's layers while the push is still in progress, in order of
+ * preference. In a small cluster, these are all nodes that can store images, except `pusher`. In a
+ * larger cluster, only the node that will store the image receives them. A node deletes layers that
+ * it does not need after a few hours.
  */
 export function earlyPlaces(
   view: View,

@@ -183,7 +183,7 @@ Deno.test("an image that a service runs or can roll back to is not removed", () 
 
 Deno.test("on a full disk, old builds are removed, but neither the newest one nor images that services need", () => {
   const { tx, push, use } = world();
-  // All images have the same age here, so the first id counts as the newest.
+  // All images have the same age here, so the image whose id sorts first counts as the newest.
   const [, needed, old] = ["a", "b", "c"].map((letter) => push(letter, { Tag: `v${letter}` }));
   const found = (nodeId: string, beforeMs = CONTROL_NOW) =>
     supersededImages(tx, nodeId, beforeMs).map(({ ID }) => ID);

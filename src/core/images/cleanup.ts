@@ -13,7 +13,7 @@ export interface CleanupFacts {
   readonly used: ReadonlySet<string>;
   /** The images of all services, as their specs name them. */
   readonly needed: readonly string[];
-  /** Names under which the node pulled images for tasks, with the time of the last pull. */
+  /** Maps each image name that the node has pulled for a task to the time of the last such pull. */
   readonly pulled: ReadonlyMap<string, number>;
   /** When each image name was last pulled on this engine, including pulls by users. */
   readonly allPulls: ReadonlyMap<string, number>;

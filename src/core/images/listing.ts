@@ -7,8 +7,8 @@ import type { View } from "../../model/view.ts";
 import { findImage, partsOf, usedImages } from "./catalogue.ts";
 
 /**
- * Lists all images, sorted by name and then newest first. Parts of an index are only listed if they
- * have a tag.
+ * Lists all images, sorted by name and then newest first. An image that is part of a multi-platform
+ * index is listed only if it has its own tag.
  */
 export function listImages(view: View): ListedImage[] {
   const users = usedImages(view);
@@ -21,7 +21,7 @@ export function listImages(view: View): ListedImage[] {
     .map((image) => listed(view, image, users.get(image.ID) ?? []));
 }
 
-/** Names (`name@digest`) of all images that are part of an index. */
+/** Returns the names (`name@digest`) of all images that are part of a multi-platform index. */
 const partNames = (view: View): Set<string> =>
   new Set(
     [...view.all("image")].flatMap(({ Name, Manifests }) =>
@@ -84,8 +84,8 @@ export function lookUpImage(view: View, reference: string): NamedImage {
 }
 
 /**
- * The tagged images on a node that are unused by services and superseded by a newer image in the
- * same repository, oldest first. Images created after `beforeMs` are left out.
+ * Returns a node's tagged images that no service uses, oldest first. The newest image of each
+ * repository is left out, as are images created after `beforeMs`.
  */
 export function supersededImages(view: View, nodeId: string, beforeMs: number): ListedImage[] {
   const newest = new Set<string>();

@@ -8,8 +8,8 @@ import type { Blob } from "../../model/image.ts";
  */
 export const MAX_MANIFEST_BYTES = 4 * 1024 * 1024;
 /**
- * The maximum number of layers in an image, and of manifests in an index. An index usually has one
- * manifest for each platform, and one for the attestation of each platform.
+ * The maximum number of layers in an image, and also the maximum number of manifests in an index.
+ * An index usually has two manifests per platform: the image and its attestation.
  */
 const MAX_REFERENCES = 1_000;
 

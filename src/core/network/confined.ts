@@ -13,8 +13,8 @@ export function ownerOf(id: string, { nodeId, container }: EndpointAssignment): 
 export function ownersWithWayOut({ networks, endpoints }: Picture): ReadonlySet<string> {
   const found = new Set<string>();
   for (const [id, endpoint] of endpoints) {
-    // Assume that an unknown network has outside access. This only affects containers on other
-    // nodes, because this node knows all the networks of its own containers.
+    // Treat an unknown network as having outside access. This node knows all the networks of its
+    // own containers, so the assumption only affects containers on other nodes.
     const confined = endpoint.addresses.every((on) => networks.get(on.networkId)?.internal);
     if (!confined) found.add(ownerOf(id, endpoint));
   }

@@ -14,11 +14,11 @@ const VXLAN_OVERHEAD = 50;
 /** Facts about this node that its overlay networks depend on. */
 export interface NodeFacts {
   readonly nodeId: string;
-  /** Address of the data path on this machine. */
+  /** This machine's IP address for overlay network traffic (Docker's "data path address"). */
   readonly dataPathAddr: string;
   /** The MTU of the interface that has `dataPathAddr`, in bytes. */
   readonly dataPathMtu: number;
-  /** TCP port of the managers, which containers must not reach. */
+  /** The TCP port of the managers' API. Containers must not be able to reach this port. */
   readonly apiPort: number;
 }
 
@@ -36,7 +36,8 @@ export const bridgeName = (vni: number): string => `fl-${vni}`;
 const vxlanName = (vni: number): string => `flx-${vni}`;
 
 /**
- * What this node must set up for its networks. Leaves out networks on which it has no address yet.
+ * Computes the network setup that this node must have. A network is left out if the node has no
+ * address on it yet.
  */
 export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
   const picture = { ...told, networks: withUsablePeers(told.networks) };
@@ -97,9 +98,9 @@ function mtuOf(network: NetworkAssignment, facts: NodeFacts): number {
 }
 
 /**
- * Remote addresses by network: those of tasks on other nodes, and those of the other nodes
- * themselves. Node addresses are needed because a task sends its replies to the node that forwarded
- * the connection.
+ * Returns the addresses on each network that belong to other nodes: the addresses of their tasks,
+ * and the nodes' own addresses. The nodes' own addresses are needed because a task sends its
+ * replies to the node that forwarded the connection.
  */
 function remotesByNetwork({ networks, endpoints }: Picture, facts: NodeFacts) {
   const found = new Map<string, Remote[]>();

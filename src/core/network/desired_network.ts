@@ -27,9 +27,10 @@ export interface DesiredNetwork {
   /** Addresses of the tasks that run on this node, sorted. */
   readonly tasks: readonly string[];
   /**
-   * For internal networks only: the sorted addresses of this node's containers that are also on a
-   * non-internal network. Their outbound packets may still leave through the internal network,
-   * because the engine routes a container through whichever network's name sorts first.
+   * For internal networks only: the sorted addresses of local containers that are also attached to
+   * a non-internal network. Such a container is allowed to reach the outside. Its outbound packets
+   * may use this internal network, because the engine routes them through the attached network
+   * whose name sorts first.
    */
   readonly leaving: readonly string[];
   /** Virtual addresses that this node answers for, sorted. */

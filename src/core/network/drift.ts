@@ -5,10 +5,10 @@ import { describeOperation, planOperations } from "./operations.ts";
 import type { Operation, Plan } from "./operations.ts";
 
 /**
- * Describes the operations in a plan that repair drift: changes made by other programs since the
- * last check. `known` is the state after that check. An operation that would also be needed if the
- * node were still in the state `known` is not a repair: it applies a change from the managers, and
- * is omitted.
+ * Returns a description of each planned operation that repairs drift. Drift is any change that
+ * another program has made since the last check, and `known` is the node's state after that check.
+ * Operations that would be needed even without drift are omitted, because they only apply changes
+ * from the managers.
  */
 export function repairsOf(
   { operations }: Plan,

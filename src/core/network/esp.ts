@@ -5,8 +5,9 @@ import type { DesiredNetwork } from "./desired_network.ts";
 
 /**
  * Kernel state for encrypted networks. These networks use their own UDP port, and packets to that
- * port are protected with ESP in transport mode. Each pair of nodes has one security association
- * per cluster key and direction, each with its own derived key.
+ * port are protected with ESP in transport mode. For every cluster key, each pair of nodes has two
+ * security associations, one per direction. Each association uses its own key, which is derived
+ * from the cluster key.
  */
 export interface EspState {
   readonly associations: readonly Association[];
@@ -32,7 +33,10 @@ export interface EspPolicy {
   readonly spi: number;
 }
 
-/** The request id that identifies fleet's entries among the machine's associations and policies. */
+/**
+ * The IPsec request id (`reqid`) that distinguishes fleet's security associations and policies from
+ * any others on the machine.
+ */
 const REQID = 0x0f1ee7;
 /**
  * Bytes that ESP with AES-GCM adds to a packet in transport mode, rounded up: header, IV, padding,
@@ -43,7 +47,10 @@ export const ESP_OVERHEAD = 38;
 /** Derives the key for packets from `src` to `dst`. Implemented in `src/adapters/network`. */
 export type DeriveKey = (key: NetworkKey, src: string, dst: string) => string;
 
-/** The kernel state for the encrypted networks among `networks`, sorted. */
+/**
+ * Returns the sorted associations and policies that the kernel should have for `networks`.
+ * Unencrypted networks are skipped.
+ */
 export function desiredEsp(networks: readonly DesiredNetwork[], derive: DeriveKey): EspState {
   const associations = new Map<string, Association>();
   const policies = new Map<string, EspPolicy>();

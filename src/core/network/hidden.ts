@@ -1,7 +1,10 @@
 import { cidrText, overlap, parseCidr } from "../../base/cidr.ts";
 import type { OverlaySupport } from "../../model/node.ts";
 
-/** Outside addresses that a node cannot reach, because a container network uses the same ones. */
+/**
+ * A range of external addresses that a node cannot reach, because the range overlaps the subnet of
+ * a container network.
+ */
 export interface Hidden {
   /** Name of the container network. */
   readonly network: string;

@@ -5,9 +5,9 @@ export interface ObservedState {
   /** Engine networks with fleet's label. */
   readonly engineNetworks: readonly EngineNetwork[];
   /**
-   * Whether the engine filters with nftables itself (from version 29, if configured). Such an
-   * engine has no chain for other programs' rules, and only networks created as `open` accept
-   * packets from outside.
+   * True if the engine's firewall uses nftables directly, which is an option from version 29. Such
+   * an engine offers no chain for other programs' rules. Its networks accept packets from outside
+   * only if they were created with {@link EngineNetwork.open} set.
    */
   readonly engineFilters?: boolean;
   /** Names of the engine networks without fleet's label. */
@@ -25,8 +25,8 @@ export interface ObservedState {
   /** Permanent neighbour entries. For each VXLAN device, maps an IP address to a MAC address. */
   readonly neighbours: ReadonlyMap<string, ReadonlyMap<string, string>>;
   /**
-   * Forwarding entries for other nodes. For each VXLAN device, maps a MAC address to the data path
-   * addresses of the nodes that its frames are sent to.
+   * Forwarding entries for other nodes. For each VXLAN device, maps a destination MAC address to
+   * the nodes that receive frames for that address. Nodes are given by their data path addresses.
    */
   readonly forwarding: ReadonlyMap<string, ReadonlyMap<string, readonly string[]>>;
   /**
@@ -35,8 +35,8 @@ export interface ObservedState {
    */
   readonly ruleset: string;
   /**
-   * IPVS services by firewall mark, including other programs' services; absent when nftables
-   * balances connections.
+   * All IPVS services that are identified by a firewall mark, including those of other programs.
+   * Absent when load balancing uses nftables instead of IPVS.
    */
   readonly ipvs?: readonly IpvsService[];
 }
@@ -52,8 +52,8 @@ export interface EngineNetwork {
   /** Whether the engine allows outside packets into this network. */
   readonly open?: boolean;
   /**
-   * The engine does not masquerade packets that leave the network, because its
-   * `default-network-opts` said so when it created the network.
+   * True if the engine does not masquerade packets that leave this network. The engine's
+   * `default-network-opts` setting determines this when the network is created.
    */
   readonly routed?: boolean;
 }

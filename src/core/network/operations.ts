@@ -15,7 +15,10 @@ export type Operation =
     readonly op: "create-engine-network";
     readonly network: string;
     readonly spec: DesiredNetwork;
-    /** The engine lets packets from outside into the network; fleet's own rules filter them. */
+    /**
+     * If set, the engine lets packets from outside the node into the network, and fleet's own rules
+     * filter those packets.
+     */
     readonly open?: true;
   }
   /**
@@ -31,7 +34,7 @@ export type Operation =
     readonly op: "remove-engine-network";
     readonly engineId: string;
     readonly name: string;
-    /** Id of the cluster's network, if the engine network is created again afterwards. */
+    /** Id of the cluster network. Set only if the engine network is removed to be recreated. */
     readonly network?: string;
   }
   | { readonly op: "add-vxlan"; readonly network: string; readonly spec: DesiredNetwork }
@@ -49,7 +52,7 @@ export type Operation =
     readonly op: "add-address" | "remove-address";
     readonly network: string;
     readonly device: string;
-    /** With prefix length. */
+    /** The address with its prefix length, such as `10.0.1.2/24`. */
     readonly address: string;
   }
   | {
@@ -76,7 +79,7 @@ export type Operation =
 /** Why a network cannot be set up on this node, by network id. */
 export type Problems = ReadonlyMap<string, string>;
 
-/** Operations for one network, or removals of leftovers (without `network`). */
+/** The operations for one network. A group without a `network` field removes leftovers. */
 export interface OperationGroup {
   readonly network?: string;
   readonly operations: readonly Operation[];
@@ -124,8 +127,9 @@ function problemOf(network: DesiredNetwork, observed: ObservedState): string | u
 }
 
 /**
- * Plans the removal of devices and engine networks that the node no longer needs. Engine networks
- * that do not clash with a desired network are returned in `last`; everything else is in `first`.
+ * Plans the removal of devices and engine networks that the node no longer needs. `first` holds the
+ * removals that run before the desired networks are set up: devices, and engine networks that
+ * conflict with a desired network. `last` removes the remaining engine networks.
  */
 function removals(
   desired: DesiredState,
@@ -345,8 +349,8 @@ export function assume(
         waiting.has(id) || kept.has(engineId)
       ),
       ...done.map((network) => ({
-        // The engine's id of a network that was just created is unknown, but the engine accepts the
-        // name, too.
+        // The engine id of a newly created network is not known yet. Use the network's name, which
+        // the engine accepts in place of the id.
         engineId: observed.engineNetworks.find(({ id }) => id === network.id)?.engineId ??
           network.name,
         name: network.name,

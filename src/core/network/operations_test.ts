@@ -99,8 +99,8 @@ Deno.test("network operations: several limited passes lead to the same state as 
     (before, now, renamed) => {
       const desired = desiredState(picture(now), FACTS);
       let observed = assume(desiredState(picture(before), FACTS), NOTHING_OBSERVED);
-      // Leftover engine networks block the wanted ones, because they have the same names and
-      // subnets.
+      // Turn some engine networks into leftovers by giving them other ids. They keep their names
+      // and subnets, so they block the creation of the desired networks.
       const engineNetworks = observed.engineNetworks.map((one, i) =>
         i < renamed ? { ...one, id: `old${i}`, engineId: `e${i}` } : one
       );
@@ -291,7 +291,8 @@ Deno.test("network rules: only containers that have another network leave throug
   const closed = rules([]);
   ok(closed.includes('iifname "fl-4096" oifname != "fl-4096" drop'));
   ok(!closed.includes("masquerade"));
-  // A container on another node changes no rule here, because its packets leave from that node.
+  // A container on another node does not affect this node's rules, because the container's outgoing
+  // packets leave through its own node.
   strictEqual(rules([["t", { ...both, nodeId: "n2" }]]), closed);
   const open = rules([["t", both]]);
   ok(open.includes('iifname "fl-4096" oifname != "fl-4096" ip saddr != { 10.0.0.20 } drop'));

@@ -1,8 +1,9 @@
 import type { Operation, OperationGroup } from "./operations.ts";
 
 /**
- * The most operations on engine networks in one pass; the rest are deferred. A stock engine takes a
- * third of a second for each.
+ * Limit on the number of operations on the Docker engine's networks in one pass. Further groups of
+ * operations are deferred to a later pass. An unmodified engine takes a third of a second for each
+ * operation.
  */
 const ENGINE_WORK = 4;
 
@@ -12,10 +13,11 @@ export interface Portion {
 }
 
 /**
- * Selects the groups for one pass, so that some networks become ready early instead of all at the
- * very end. Groups that failed before come last, so that they do not delay other networks.
- * @param failed subjects of the failed groups ({@link subjectsOf}), in the order of their next
- * attempts
+ * Splits the groups of operations into those to run in this pass and those to defer. Working in
+ * portions lets some networks become ready early, instead of all of them at the very end. Groups
+ * that failed before come last, so that they do not delay other networks.
+ * @param failed The keys of the groups that failed before (see {@link subjectsOf}), in the order in
+ * which to retry them.
  */
 export function portionOf(
   groups: readonly OperationGroup[],
@@ -31,8 +33,9 @@ export function portionOf(
     .sort((a, b) => a.turn - b.turn).map(({ group }) => group);
   for (const group of sorted) {
     const isFirst = isRemoval(group, groups);
-    // A removal that failed before does not count towards the limit: it can fail for minutes, until
-    // a container has stopped, and must not delay other networks.
+    // A network removal that failed before does not count towards the `ENGINE_WORK` limit. Such a
+    // removal can keep failing for minutes while a container stops, and it must not delay other
+    // networks.
     const work = group.operations.filter((operation) =>
       isEngineWork(operation) &&
       !(isFirst && operation.op === "remove-engine-network" && failed.has(operation.engineId))
@@ -47,8 +50,8 @@ export function portionOf(
 }
 
 /**
- * Whether the group is the plan's initial cleanup of leftovers. This group always runs, because
- * leftovers can block other networks.
+ * True if the group is the cleanup step at the start of the plan, which removes what is left of old
+ * networks. This group is never deferred, because the leftovers can block other networks.
  */
 function isRemoval(group: OperationGroup, groups: readonly OperationGroup[]): boolean {
   return group === groups[0] && group.network === undefined;

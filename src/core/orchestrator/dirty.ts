@@ -23,8 +23,8 @@ export function isDirty(service: Service, task: Task, node: Node | undefined): b
   if (lacksMesh(service, task)) return true;
   const constraints = wanted.Placement?.Constraints ?? [];
   if (sameList(constraints, task.Spec.Placement?.Constraints ?? [])) return false;
-  // The scheduler reads the constraints from the waiting task's spec, so the task must have the
-  // current ones.
+  // A task that still waits for a node must be replaced. The scheduler reads the constraints from
+  // the task's own spec, and would otherwise use the old constraints.
   if (!node || compareStates(task.Status.State, "assigned") < 0) {
     return !isTerminal(task.Status.State);
   }
@@ -32,10 +32,10 @@ export function isDirty(service: Service, task: Task, node: Node | undefined): b
 }
 
 /**
- * Whether a rollout must create a new task for the slot of `task`. Besides dirty tasks, this
- * includes a task that has the desired spec but keeps failing, as can happen after a resumed update
- * or a rollback to a spec that never worked. Replacing that task tests the spec before the rollout
- * stops a serving task.
+ * Whether a rollout must create a new task for the slot of `task`. True if the task is dirty (see
+ * {@link isDirty}). Also true if the task has the desired spec but keeps failing, as can happen
+ * after a resumed update or a rollback to a spec that never worked. By replacing the failing task,
+ * the rollout tests the spec before it stops a task that still serves traffic.
  */
 export function isOutdated(service: Service, task: Task, node: Node | undefined): boolean {
   if (isDirty(service, task, node)) return true;

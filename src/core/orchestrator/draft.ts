@@ -102,7 +102,10 @@ export class Draft {
     return next;
   }
 
-  /** Drops all planned task changes, so that the next pass can plan them for a changed service. */
+  /**
+   * Drops all task changes that this pass has planned. Used when a rollout is paused or rolled
+   * back, so that the next pass plans the tasks from the service's new state.
+   */
   startOver(): void {
     this.#planned.clear();
     this.#touched.clear();

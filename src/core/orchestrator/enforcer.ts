@@ -37,8 +37,8 @@ export function enforce(situation: Situation, nodeId: string): Outcome {
   const left = new Budget(node);
   const here = new Set(tasks.map(({ ID }) => ID));
   for (const task of tasks) {
-    // A waiting successor uses its predecessor's resources, because the two never run at the same
-    // time.
+    // A task that is waiting to replace another task on this node needs no resources of its own,
+    // because the two tasks never run at the same time.
     const shares = task.DesiredState === "ready" && here.has(task.Replaces ?? "");
     if (constraintsHold(view, task, node) && (shares || left.take(task))) continue;
     changes.push(rejected(task, nowMs));
@@ -47,8 +47,8 @@ export function enforce(situation: Situation, nodeId: string): Outcome {
 }
 
 /**
- * The tasks that must not use one of their volumes now, because of a move, a backup or a restore. A
- * move copies the volume's last changes after the tasks have ended.
+ * Returns the node's tasks that must stop because one of their volumes is being moved, backed up or
+ * restored. When a volume is moved, its last changes are copied after these tasks have ended.
  */
 function leavingWithData(view: View, nodeId: string): ReadonlySet<Task> {
   const isLeaving = (task: Task) =>
@@ -57,8 +57,9 @@ function leavingWithData(view: View, nodeId: string): ReadonlySet<Task> {
 }
 
 /**
- * Checks the service's current constraints, not those of the task's own spec: constraints can
- * change without replacing tasks. A task always passes if a rollout is going to replace it anyway.
+ * True if the node meets the current placement constraints of the task's service. The constraints
+ * in the task's own spec may be outdated, because a service's constraints can change without its
+ * tasks being replaced. Also true if a rollout is going to replace the task anyway.
  */
 function constraintsHold(view: View, task: Task, node: Node): boolean {
   const service = view.get("service", task.ServiceID ?? "");
@@ -81,7 +82,10 @@ class Budget {
     for (const resource of resources?.GenericResources ?? []) this.#add(resource, 1);
   }
 
-  /** Returns false, and takes nothing, when a task reserves more than is left. */
+  /**
+   * Subtracts the task's reservations from the remaining resources. If the reservations do not fit,
+   * subtracts nothing and returns false.
+   */
   take(task: Task): boolean {
     const reserved = task.Spec.Resources?.Reservations;
     const cpus = reserved?.NanoCPUs ?? 0;
@@ -108,7 +112,8 @@ class Budget {
 }
 
 /**
- * A named resource has a count of 1 and is keyed by its name. Discrete resources are keyed by kind.
+ * Returns the key under which a generic resource is counted, and its amount. A named resource has
+ * the key `kind=name` and the amount 1. A discrete resource uses its kind as the key.
  */
 function amountOf(resource: GenericResource): { key: string; count: number } {
   const { NamedResourceSpec: named, DiscreteResourceSpec: discrete } = resource;

@@ -63,8 +63,8 @@ export function sortedNodes(draft: Draft): Node[] {
 }
 
 /**
- * Removes the slot's tasks if their node was removed. Otherwise the node is no longer eligible, and
- * the tasks are only stopped.
+ * Ends the tasks of a slot whose node must no longer run the service. If the node was removed from
+ * the cluster (`node` is undefined), the tasks are removed too. Otherwise they are only stopped.
  */
 export function stopOrRemove(draft: Draft, slot: Slot, node: Node | undefined): void {
   for (const task of node ? slot.tasks : occupantsOf(slot)) {

@@ -10,8 +10,8 @@ import type { SlotState } from "./supervise.ts";
 
 /**
  * Runs a job's slots (0, 1, …) to completion, at most `MaxConcurrent` at a time. A completed slot
- * stays done until the job's next run. A failed slot gets new tasks until the restart policy allows
- * no more. In a scheduled job, each open run has its own slots.
+ * stays done until the job's next run. A failed slot is retried with new tasks for as long as the
+ * restart policy allows. In a scheduled job, each run in progress has its own slots.
  */
 export function reconcileReplicatedJob(draft: Draft): void {
   const open = openIterations(draft.service);
@@ -100,8 +100,8 @@ function finish(draft: Draft, index: number, slots: readonly Slot[], complete: b
 }
 
 /**
- * Stops the tasks of all runs that are not open. If the job has a schedule, the stopped tasks and
- * their logs are kept as history; otherwise they are removed.
+ * Stops the tasks of all runs except those in `open`, which lists the runs in progress. If the job
+ * has a schedule, the stopped tasks and their logs are kept as history; otherwise they are removed.
  */
 function stopOtherRuns(draft: Draft, open: readonly number[]): void {
   const desired = draft.service.Schedule ? "shutdown" : "remove";
@@ -112,8 +112,9 @@ function stopOtherRuns(draft: Draft, open: readonly number[]): void {
 }
 
 /**
- * All slots, each with its tasks of run `index`. `older` holds the slot's tasks from closed runs,
- * which must stop before the slot's next task starts.
+ * Returns all slots of the job. In each slot, `tasks` holds only the tasks of the run with the
+ * number `index`. `older` holds the tasks of runs that are no longer in progress; those tasks must
+ * stop before the slot's next task starts.
  */
 function slotsOfRun(
   draft: Draft,
@@ -129,8 +130,8 @@ function slotsOfRun(
 }
 
 /**
- * Returns whether the slot completed. If so, stops the slot's other tasks, which were started when
- * a node seemed lost.
+ * Returns true if one of the slot's tasks has completed, and in that case stops the slot's other
+ * tasks. A slot can have several live tasks if a replacement was started while a node seemed lost.
  */
 function settleCompleted(draft: Draft, slot: Slot): boolean {
   const done = slot.tasks.some(({ Status }) => Status.State === "complete");

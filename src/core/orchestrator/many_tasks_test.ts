@@ -5,7 +5,10 @@ import type { ServiceSpec } from "../../model/service_spec.ts";
 import { orchestrate } from "./orchestrate.ts";
 
 const REPLICAS = 7_000;
-/** Maximum changes per pass. A larger pass could keep the leader from sending its heartbeats. */
+/**
+ * Maximum changes allowed in one pass: the orchestrator's limit of 2,000, plus a margin because a
+ * pass may overshoot. A much larger pass could keep the leader from sending its heartbeats.
+ */
 const MOST_CHANGES = 2_100;
 
 function spec(replicas: number, image = "app:1"): ServiceSpec {

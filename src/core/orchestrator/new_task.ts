@@ -78,8 +78,9 @@ export function newTask(
 }
 
 /**
- * Whether the task belongs to the trace of the request that changed its service. A successor with
- * the same spec as its predecessor does not, because it only replaces a task that ended or moved.
+ * True if the new task belongs to the trace of the request that last changed its service. A task
+ * that replaces an earlier task with the same spec is not part of that trace: it was created
+ * because the earlier task ended or moved, not because of the request.
  */
 function isTraced(
   { view, nowMs }: Situation,
@@ -93,8 +94,8 @@ function isTraced(
 }
 
 /**
- * A task's first state: it waits for the allocator when it needs addresses, otherwise for the
- * scheduler.
+ * Returns the first state of a new task. A task that needs addresses waits for the allocator. Any
+ * other task waits for the scheduler.
  */
 function initialState(view: View, service: Service): Pick<TaskStatus, "State" | "Message"> {
   const attached = (service.Spec.TaskTemplate?.Networks ?? []).some(({ Target }) => {
@@ -107,14 +108,14 @@ function initialState(view: View, service: Service): Pick<TaskStatus, "State" | 
 }
 
 /**
- * Whether the cluster assigns the network's addresses. On an engine's own networks, the engine
- * assigns them.
+ * True if the cluster assigns the addresses on this network. On a network that is local to one
+ * engine, that engine assigns the addresses.
  */
 function needsAllocation(network: Network): boolean {
   return (network.Spec.Driver?.Name || "overlay") === "overlay";
 }
 
-/** The routing mesh's network, if the service publishes ports or the proxy serves it. */
+/** Returns the routing mesh's network if the service publishes ports or is served by the proxy. */
 function ingressOf(view: View, service: Service): Network | undefined {
   if (!isMeshed(service)) return undefined;
   for (const network of view.all("network")) if (network.Spec.Ingress) return network;

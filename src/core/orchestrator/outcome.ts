@@ -18,7 +18,7 @@ export interface Situation {
   newId(): string;
 }
 
-/** Creates an outcome; `Infinity` means that no later pass is needed. */
+/** Creates an outcome. A `wakeAtMs` of `Infinity` means that no later pass is needed. */
 export function outcomeOf(changes: readonly Change[], wakeAtMs = Infinity): Outcome {
   return wakeAtMs === Infinity ? { changes } : { changes, wakeAtMs };
 }

@@ -41,8 +41,8 @@ export function reap(situation: Situation, serviceId: string): Outcome {
       continue;
     }
     if (tasks.length <= limit) continue;
-    // The newest task always stays: it shows that the slot has done its work, and how often it was
-    // restarted.
+    // Always keep the slot's newest task. That task records whether the slot has done its work, and
+    // how often the slot's tasks were restarted.
     const needed = service && lastBeforeRestart(service, tasks);
     const history = tasks.slice(1).filter((task) => task !== needed && isHistory(service, task));
     const surplus = Math.min(tasks.length - limit, history.length);
@@ -63,7 +63,10 @@ function placeKey(task: Task): string {
   return task.Slot === undefined ? `node ${task.NodeID ?? ""}` : String(task.Slot);
 }
 
-/** The runs of a scheduled job whose tasks are kept; undefined for other services. */
+/**
+ * For a scheduled job, returns the indexes of the runs whose tasks are kept: the current run and
+ * the runs listed in `Schedule.Runs`. Returns undefined for other services.
+ */
 function keptRuns(service: Service | undefined): ReadonlySet<number> | undefined {
   if (!service?.Schedule || !isJobMode(modeOf(service.Spec))) return undefined;
   return new Set([
@@ -72,7 +75,7 @@ function keptRuns(service: Service | undefined): ReadonlySet<number> | undefined
   ]);
 }
 
-/** Each run of a schedule has a history of its own. */
+/** Groups a scheduled job's tasks by run and slot, so that each run has its own task history. */
 function runKey(task: Task): string {
   return `${task.JobIteration?.Index ?? 0} ${placeKey(task)}`;
 }
@@ -92,7 +95,8 @@ function mayForget({ view }: Situation, service: Service | undefined, task: Task
 function isHistory(service: Service | undefined, task: Task): boolean {
   const { State } = task.Status;
   if (service && isJobMode(modeOf(service.Spec)) && isTerminal(State)) {
-    // Tasks of older runs are history, even completed tasks for which `isWanted` is still true.
+    // A task is history if its run is no longer kept. This applies even to a completed task, for
+    // which `isWanted` is still true.
     if (!isOfKeptRun(service, task)) return true;
     if (State === "complete") return false;
   }
@@ -102,8 +106,8 @@ function isHistory(service: Service | undefined, task: Task): boolean {
 }
 
 /**
- * Whether a job's task belongs to the current run or, for a scheduled job, to a run that is kept.
- * The tasks that completed in such a run are part of its result.
+ * True if the task belongs to the job's current run, or to an earlier run that the job's schedule
+ * still lists. The completed tasks of these runs are part of each run's result.
  */
 function isOfKeptRun(service: Service, task: Task): boolean {
   const index = task.JobIteration?.Index ?? 0;

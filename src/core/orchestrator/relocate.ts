@@ -16,12 +16,12 @@ export interface Relocation {
 }
 
 /**
- * Marks tasks for moving, at most `movesPerMinute` within a minute. The orchestrator then starts
- * each marked task's successor before stopping the task. Call this function again at `wakeAtMs`,
- * with a fresh plan or with `remaining`.
+ * Marks tasks for moving, at most `movesPerMinute` within a minute. The orchestrator then starts a
+ * replacement for each marked task before stopping the task. Moves over the limit are returned in
+ * `remaining`. Call this function again at `wakeAtMs`, with those moves or with a fresh plan.
  *
  * Skips tasks that are gone or already moving. Also skips a task that is waiting for its
- * predecessor to stop, because the moved task would start while the predecessor still runs.
+ * predecessor to stop, because the task's replacement would start while the predecessor still runs.
  */
 export function relocate(
   view: View,
@@ -59,8 +59,8 @@ function marksWithin(view: View, sinceMs: number): number[] {
 }
 
 /**
- * Whether the task is marked to be moved by a rebalance. If so, schedules a pass for when the mark
- * expires.
+ * True if a rebalance has marked the task for moving. In that case, also schedules the orchestrator
+ * to run again when the mark expires.
  */
 export function isRelocating(draft: Draft, task: Task): boolean {
   const untilMs = relocatesUntilMs(task, draft.nowMs);

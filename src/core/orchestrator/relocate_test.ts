@@ -39,8 +39,8 @@ Deno.test("tasks that are gone, ended, waiting or already moving are skipped", (
     { DesiredState: "shutdown" },
     { Relocate: { At: timeText(NOW - 1) } },
     {},
-    // This task is waiting for its predecessor to stop. It is not moved, because the moved task
-    // would start while the predecessor still runs.
+    // This task is waiting for its predecessor to stop. It must not be moved, because its
+    // replacement on the new node would start while the predecessor still runs.
     { DesiredState: "ready" },
   );
   const plan = relocate(state, moves(6), { nowMs: NOW });

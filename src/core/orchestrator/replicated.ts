@@ -76,8 +76,9 @@ const NO_PAST = { tasks: [] };
 
 /**
  * Selects the slots to remove when scaling down, so that the nodes stay evenly loaded (as in
- * SwarmKit). Each node's slots are ranked 1, 2, …: running slots first, then by slot number. Slots
- * without a node are removed first, then those with the highest rank number.
+ * SwarmKit). Slots without a node are removed first. The other slots are numbered 1, 2, … on each
+ * node: running slots come before the rest, and ties go by slot number. The slots that come last in
+ * this per-node numbering are removed next.
  */
 function chooseSurplus(
   draft: Draft,

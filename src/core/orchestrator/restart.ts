@@ -17,8 +17,8 @@ const BACKOFF_BASE_MS = 1_000;
 /** Maximum restart attempts within the policy's `Window`, even if `MaxAttempts` allows more. */
 const MAX_ATTEMPT_TIMES = 200;
 /**
- * A task that ran this long was not in a crash loop; the engine uses the same limit for its
- * restarts.
+ * A task that ran for this long is not considered to be in a crash loop. The Docker Engine uses the
+ * same threshold when it restarts containers.
  */
 const BACKOFF_RESET_MS = 10_000;
 /** How long a replacement waits for its predecessor to stop, in addition to the grace period. */
@@ -52,8 +52,8 @@ function attemptTimes(task: Task, sinceMs: number): readonly string[] {
 }
 
 /**
- * Whether a task that lost its node may run elsewhere. Only the condition "none" forbids this,
- * because it means that a task runs at most once.
+ * True if the service's tasks may be replaced on another node when their node is lost. Only the
+ * restart condition "none" forbids this, because that condition means "run at most once".
  */
 export function mayMove(service: Service): boolean {
   return restartPolicyOf(service.Spec).Condition !== "none";
@@ -63,7 +63,10 @@ export function isOfVersion(service: Service, task: Task): boolean {
   return (task.SpecVersion?.Index ?? 0) === (service.SpecVersion?.Index ?? 0);
 }
 
-/** Fields for the successor of a task that ended: its restart history and its earliest start. */
+/**
+ * Returns the fields to set on the task that replaces the ended `task`: the restart history, and
+ * the earliest time at which the replacement may start.
+ */
 export function restartFields(service: Service, task: Task, nowMs: number): Partial<Task> {
   const inARow = ranLong(task) ? 1 : (task.RestartCount ?? 0) + 1;
   const { MaxAttempts, Window } = restartPolicyOf(service.Spec);
@@ -107,7 +110,10 @@ export function restartDelayMs(service: Service, inARow: number): number {
   return Math.max(base, Math.min(delay, BACKOFF_LIMIT_MS));
 }
 
-/** The deadline for a task that was told to stop, in milliseconds since 1970. */
+/**
+ * Returns the time at which a replacement gives up waiting for `task` to stop, in milliseconds
+ * since 1970. The task must already have been told to stop.
+ */
 export function stopDeadlineMs(task: Task): number {
   const graceNs = task.Spec.ContainerSpec?.StopGracePeriod ?? DEFAULT_STOP_GRACE_NS;
   return timeMs(task.UpdatedAt) + graceNs / NS_PER_MS + OLD_TASK_TIMEOUT_MS;

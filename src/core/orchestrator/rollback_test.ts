@@ -12,7 +12,8 @@ const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: timeT
 Deno.test("an automatic rollback keeps the published port that was assigned automatically", () => {
   const spec = (Image: string) => ({
     Name: "web",
-    // No proxy is running, so the rollback must not give the service this domain.
+    // This label asks for a domain. The cluster runs no web proxy, so the rollback must not assign
+    // the domain to the service.
     Labels: { "traefik.http.routers.a.rule": "Host(`a.lan`)" },
     TaskTemplate: { ContainerSpec: { Image } },
     Mode: { Replicated: { Replicas: 1 } },

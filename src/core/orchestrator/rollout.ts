@@ -14,15 +14,18 @@ export interface Stage {
   readonly slot: SlotState;
   /** Live tasks that must be replaced: they have an old spec, or must leave their node. */
   readonly stale: readonly Task[];
-  /** Live tasks that may stay; the first one is kept. */
+  /** Live tasks that need no replacement. The rollout keeps the first and shuts down the rest. */
   readonly fresh: readonly Task[];
-  /** A live task has an old spec, or the slot's last task ended with an old spec. */
+  /**
+   * True if a live task has an old spec, or if the slot's last task had an old spec and has ended.
+   */
   readonly outdated: boolean;
-  /** A stale task must leave its node, whatever its spec. */
+  /** True if a live task must leave its node, whether or not its spec is current. */
   readonly misplaced: boolean;
   /**
-   * The newest task in the slot that is a first attempt at the current spec (see `isFirstAttempt`).
-   * Restarts and retries are not first attempts. The task may have ended.
+   * The task with which the rollout first tried to run the current spec in this slot. Restarts and
+   * retries do not count. If several tasks qualify (see `isFirstAttempt`), this is the newest. The
+   * task may have ended.
    */
   readonly attempt: Task | undefined;
 }
@@ -57,14 +60,18 @@ export function stageOf(draft: Draft, slot: SlotState, rules: StageRules): Stage
 }
 
 /**
- * Whether the task is the rollout's first attempt in its slot, or that attempt's successor after a
- * move. Restarts and retries are not first attempts.
+ * Whether the task is the rollout's first attempt to run the current spec in the task's slot. If
+ * that attempt is moved to another node, the task created by the move also counts. Restarts and
+ * retries do not count.
  */
 function isFirstAttempt(draft: Draft, task: Task): boolean {
   return task.Replaces !== undefined && !task.RestartCount && isOfVersion(draft.service, task);
 }
 
-/** Prefers tasks that are closer to serving; among equals, the newer one. */
+/**
+ * Comparator for choosing which task to keep. The task that is closer to running sorts first. If
+ * both are in the same state, the newer task sorts first.
+ */
 function keepFirst(a: Task, b: Task): number {
   return compareStates(b.Status.State, a.Status.State) ||
     (a.CreatedAt < b.CreatedAt ? 1 : a.CreatedAt > b.CreatedAt ? -1 : a.ID < b.ID ? 1 : -1);
@@ -99,10 +106,12 @@ function isSecondTry(draft: Draft, task: Task): boolean {
 }
 
 /**
- * Whether a retry currently counts towards the update's parallelism. A retry counts from when it is
- * told to start alongside the old task, or the old task is stopped to make way for it, until it is
- * running. The time spent preparing does not count, because an image that cannot be pulled would
- * then block the rollout.
+ * Whether the slot has a retry (see `isSecondTry`) that currently counts towards the update's
+ * parallelism. A retry begins to count when it is told to start alongside the old task, or when the
+ * old task is stopped to make way for it. It stops counting once it is running.
+ *
+ * A retry does not count while it is being prepared. Otherwise, an image that cannot be pulled
+ * would block the rollout.
  */
 function hasSecondTurn(draft: Draft, { fresh, stale }: Stage): boolean {
   return fresh.some((task) =>
@@ -112,8 +121,9 @@ function hasSecondTurn(draft: Draft, { fresh, stale }: Stage): boolean {
 }
 
 /**
- * When the slot's replacement began to run or failed, in milliseconds since 1970; 0 before that.
- * The slot stops counting towards the update's parallelism one update delay later.
+ * Returns the time at which the slot's replacement began to run or failed, in milliseconds since
+ * 1970, or 0 if neither has happened. From this time, the slot still counts towards the update's
+ * parallelism until the update delay has passed.
  */
 function replacedAtMs(draft: Draft, stage: Stage): number {
   const later = stage.fresh.filter((task) => isReplacement(task) || isSecondTry(draft, task))
@@ -121,7 +131,10 @@ function replacedAtMs(draft: Draft, stage: Stage): number {
   return Math.max(attemptedAtMs(stage), ...later);
 }
 
-/** When the slot's first replacement began to run, or ended without running; 0 before that. */
+/**
+ * Returns the time at which the slot's first replacement began to run, or ended without ever
+ * running. Returns 0 if neither has happened.
+ */
 export function attemptedAtMs({ attempt }: Stage): number {
   if (!attempt) return 0;
   if (attempt.RunningAt) return timeMs(attempt.RunningAt);
@@ -145,7 +158,7 @@ export function isAhead(draft: Draft, stage: Stage): boolean {
 export interface Pace {
   /** Slots that may be replaced at the same time; `Infinity` for all. */
   readonly parallelism: number;
-  /** Milliseconds to wait after a slot's replacement is running before updating the next slot. */
+  /** Milliseconds between the moment a slot's replacement is running and the next slot's update. */
   readonly delayMs: number;
   readonly startFirst: boolean;
 }
@@ -197,7 +210,10 @@ export function advance(
   }
 }
 
-/** Whether the slot's last replacement ended on its own, which makes the next one a retry. */
+/**
+ * Whether the slot's next task will be a retry. This is the case if the previous replacement ended
+ * without being shut down, for example because it failed.
+ */
 function isRetry(draft: Draft, { slot, attempt }: Stage): boolean {
   const last = slot.tasks[0];
   return attempt !== undefined && last !== undefined && isTerminal(last.Status.State) &&
@@ -256,9 +272,9 @@ function preference(draft: Draft, old: Task): Partial<Task> {
 }
 
 /**
- * Handles a slot that has a new task: keeps one new task, and stops the old ones when the update
- * order allows it. Returns true when a waiting task goes ahead: either it is started, or the old
- * tasks are stopped to make way for it.
+ * Advances a slot that already has a new task. Shuts down any surplus new tasks, and stops the old
+ * tasks when the update order allows it. Returns true if the new task was waiting and now goes
+ * ahead: either it is started, or the old tasks are stopped to make way for it.
  */
 function proceed(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean {
   const { fresh, stale } = stage;
@@ -280,9 +296,9 @@ function proceed(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean 
 }
 
 /**
- * Handles a new task for which there is no room while the old task runs: replaces the new task with
- * a waiting task, which may reuse the old task's resources. This happens when the update order
- * changes to stop-first during an update.
+ * Handles a new task that fits on no node while the old task is running. This happens when the
+ * update order changes to stop-first during an update. The new task is replaced by a task that
+ * waits for the old task to stop, and can therefore reuse the old task's resources.
  */
 function waitInstead(draft: Draft, { slot, stale }: Stage, kept: Task, place: Place): void {
   if (!stale.some(({ Status }) => Status.State === "running")) return;
@@ -318,7 +334,8 @@ function startBeside(draft: Draft, { slot, stale }: Stage, kept: Task, place: Pl
 }
 
 /**
- * Whether the task has reserved resources or host ports, which no other task on its node can use.
+ * Whether the task reserves resources or binds host ports, making them unavailable to other tasks
+ * on its node.
  */
 function holdsRoom({ Spec, EndpointSpec }: Task): boolean {
   return Spec.Resources?.Reservations !== undefined ||
@@ -330,8 +347,9 @@ function isPrepared(task: Task): boolean {
 }
 
 /**
- * Whether the old tasks can stop before the new one is prepared. They can if none of them is
- * running, or if one must leave its node and no node has room for the new task.
+ * Whether the old tasks may stop before the new task is prepared. This is allowed if no old task is
+ * running. It is also allowed if an old task must leave its node and no node has room for the new
+ * task.
  */
 function mayStopEarly({ stale, misplaced }: Stage, kept: Task): boolean {
   if (!stale.some(({ Status }) => Status.State === "running")) return true;

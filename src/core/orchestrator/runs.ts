@@ -3,7 +3,10 @@ import type { ScheduledRun, Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import type { Draft } from "./draft.ts";
 
-/** Number of skipped and missed runs that are kept for each started run. */
+/**
+ * Limits the entries for skipped or missed runs in a job's history. A history that keeps N started
+ * runs holds at most N times this many such entries.
+ */
 const REMARKS_PER_RUN = 2;
 
 /** The number of the job's current run. */
@@ -12,8 +15,8 @@ export function iterationOf({ JobStatus }: Pick<Service, "JobStatus">): number {
 }
 
 /**
- * The numbers of the open runs, whose tasks should be running. For a job without a schedule, this
- * is always the current run.
+ * Returns the numbers of the job's open runs. A run is open while its tasks should be running. For
+ * a job without a schedule, the result is always just the current run.
  */
 export function openIterations(service: Service): readonly number[] {
   if (!service.Schedule) return [iterationOf(service)];
@@ -23,8 +26,8 @@ export function openIterations(service: Service): readonly number[] {
 }
 
 /**
- * Records that no run started at a due time. Consecutive identical entries are merged into one with
- * a count.
+ * Adds an entry to `runs` for a scheduled run that was due but did not start. If the last entry has
+ * the same state and reason, increments that entry's count instead.
  */
 export function noted(
   runs: readonly ScheduledRun[],
@@ -43,7 +46,7 @@ export function noted(
   }];
 }
 
-/** Ends the open runs, because another run takes their place. */
+/** Marks all runs in progress as replaced. Used when a new run takes their place. */
 export function replaceOpenRuns(
   runs: readonly ScheduledRun[],
   now: string,
@@ -54,9 +57,9 @@ export function replaceOpenRuns(
 }
 
 /**
- * The runs to keep on record: all open runs, the `keep` most recently started runs, and the most
- * recent skipped or missed runs. A skipped or missed run is dropped if it is older than all of
- * those `keep` runs.
+ * Trims a job's run history. Keeps all runs in progress, the last `keep` runs that started, and the
+ * most recent entries for skipped or missed runs. Once more than `keep` runs have started, skipped
+ * or missed entries from before those last `keep` runs are dropped.
  */
 export function trimmedRuns(
   runs: readonly ScheduledRun[],

@@ -6,7 +6,9 @@ import type { Scaling, Target } from "../../model/scaling.ts";
 
 /** No scaling happens while usage is within this fraction of the target, as in Kubernetes. */
 const TOLERANCE = 0.1;
-/** The minimum interval between writes of `Scaling` that change only its reason. */
+/**
+ * Minimum interval between writes of a service's `Scaling` status when only `Reason` has changed.
+ */
 const REFRESH_MS = 60_000;
 
 /** One task's usage: CPU in units of 10⁻⁹ CPUs, memory in bytes, and requests per second. */
@@ -26,9 +28,9 @@ export interface Load {
   readonly problem?: string | undefined;
   /** Why the number of requests to the service is unknown; undefined if it is known. */
   readonly unrequested?: string | undefined;
-  /** The replica counts that earlier decisions asked for, oldest first. */
+  /** The replica counts that earlier scaling decisions found necessary, oldest first. */
   readonly wishes: readonly Wish[];
-  /** The most replicas that the nodes can run, up to the wanted number. */
+  /** Returns how many of the `wanted` replicas the nodes have room for. */
   readonly capacity: (wanted: number) => number;
 }
 
@@ -121,7 +123,8 @@ function wantedReplicas(
   { uses, unrequested }: Load,
   now: number,
 ): { replicas: number; why: string } {
-  // An unmeasured task counts as idle when scaling up, and as busy when scaling down.
+  // Tasks without a measurement count as idle when scaling up, and as running at the target load
+  // when scaling down.
   const unknown = Math.max(0, now - uses.length);
   const wishes = targets.map(({ resource, target, perTask }) => {
     const sum = uses.reduce((total, use) => total + use[FIELDS[resource]], 0);
@@ -139,7 +142,7 @@ function wantedReplicas(
     wish.replicas > most.replicas ? wish : most
   );
   if (unrequested === undefined) return { replicas, why };
-  // The number of requests is unknown, so keep all replicas.
+  // The service also scales on its request rate, which is unknown, so do not scale down.
   return { replicas: Math.max(now, replicas), why: `${why}; ${unrequested}` };
 }
 

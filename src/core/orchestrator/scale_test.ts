@@ -31,8 +31,8 @@ function service(Replicas: number, more: Partial<Service> = {}, labels = {}): Se
 }
 
 /**
- * Makes a scaling decision for tasks that use these fractions of a CPU. Returns the replica count,
- * state and reason.
+ * Makes a scaling decision. `shares` gives each task's CPU usage as a fraction of one CPU. Returns
+ * the replica count, the state and the reason.
  */
 function decide(of: Service, shares: readonly number[], load: Partial<Load> = {}, nowMs = NOW) {
   const uses = shares.map((share) => ({ cpus: share * 1e9, memory: 0, requests: 0 }));
@@ -53,7 +53,7 @@ Deno.test("more load gives more replicas at once, up to the limits", () => {
   const [at, state, why] = decide(service(10), Array(10).fill(1));
   assert.deepEqual([at, state], [10, "limited"]);
   assert.match(why ?? "", /needs 17 replicas, but at most 10 are set/);
-  // Two tasks are not measured yet and count as idle.
+  // Two of the four tasks have no measurements yet. When scaling up, such tasks count as idle.
   assert.deepEqual(decide(service(4), [0.9, 0.9]).slice(0, 2), [4, "steady"]);
 });
 
@@ -77,7 +77,7 @@ Deno.test("fewer replicas need a low load for the whole cool-down", () => {
     "scaled",
   ]);
   assert.deepEqual(decide(service(8), idle, { wishes: [at(3, 2), at(1, 8)] })[0], 8);
-  // Six tasks are not measured and count as busy.
+  // Six of the eight tasks have no measurements. When scaling down, such tasks count as busy.
   assert.equal(decide(service(8), [0.1, 0.1], { wishes: [at(3, 2)] })[0], 7);
 });
 

@@ -17,7 +17,10 @@ const MAX_MISSED = 1_000;
  * needs a moment to decide.
  */
 const PUNCTUAL_MS = 5_000;
-/** Maximum unfinished runs per job. The limit exists because runs are stored in the service. */
+/**
+ * Maximum number of unfinished runs per job. Runs are stored in the service object, which must not
+ * grow without bound.
+ */
 const MAX_OPEN = 50;
 
 /**
@@ -44,8 +47,8 @@ export function keepSchedule(draft: Draft): void {
 }
 
 /**
- * Removes a service's schedule status after the schedule was removed. A job keeps the record of its
- * runs: without that record, the job would look new and run at once.
+ * Clears the schedule status of a service that no longer has a schedule. For a job, the history of
+ * its runs is kept. Without that history, the job would look new and run at once.
  */
 function forget(draft: Draft): void {
   const { Schedule: status, ...rest } = draft.service;
@@ -76,13 +79,14 @@ function hasSwarmCronjob(view: View): boolean {
 }
 
 /**
- * The stored status, or a new one if the schedule is new. A new status counts due times from the
- * service's last change, so that no run is lost if the leader processes the service late.
+ * Returns the service's stored schedule status, or creates a status if the schedule is new. A new
+ * schedule takes effect from the service's last update rather than from now, so that no run is lost
+ * if the leader processes the service late.
  */
 function statusOf(draft: Draft, schedule: Schedule): ScheduleStatus {
   const { Schedule: stored, UpdatedAt, Spec } = draft.service;
-  // swarm-cronjob may have run the schedule since the service's last change, so for a schedule in
-  // swarm-cronjob labels, count due times from now.
+  // A schedule defined by swarm-cronjob labels takes effect from now instead. swarm-cronjob may
+  // already have started the runs that were due since the service's last update.
   const from = isCronjob(Spec) ? timeText(draft.nowMs) : UpdatedAt;
   const status = stored?.Rule === schedule.text
     ? stored
@@ -91,9 +95,9 @@ function statusOf(draft: Draft, schedule: Schedule): ScheduleStatus {
 }
 
 /**
- * Adds a job's current run to the record if the schedule did not start it, that is, if a user
- * started it or it predates the schedule. A job that was created with a schedule has no run before
- * its first due time.
+ * Adds a job's current run to `status.Runs` if the schedule did not start that run: either a user
+ * started it, or it began before the schedule was set. Nothing is added for a job that was created
+ * with a schedule and is still waiting for its first due time.
  */
 function withUnplannedRun(
   draft: Draft,
@@ -113,8 +117,9 @@ function withUnplannedRun(
 }
 
 /**
- * The latest due time after `afterMs` that is not in the future. Uses a binary search, because a
- * cluster that was down for a month may have missed one run per second.
+ * Returns the latest time after `afterMs`, up to now, at which a run was due. Uses a binary search
+ * because there can be millions of such times, for example if the schedule fires every second and
+ * the cluster was down for a month.
  */
 function latestDue({ rule }: Schedule, afterMs: number, nowMs: number): number | undefined {
   const isDue = (ms: number) => (rule.next(ms) ?? Infinity) <= nowMs;

@@ -12,8 +12,10 @@ import type { Slot } from "./slots.ts";
 
 /**
  * Starts a scheduled run of a service that is not a job. All of its tasks are replaced, as in a
- * forced update. The returned `index` is the new spec version. An existing `PreviousSpec` is kept:
- * the restart reuses the current spec, so that spec would be useless as a rollback target.
+ * forced update. The returned `index` is the new spec version.
+ *
+ * If the service already has a `PreviousSpec`, it is not overwritten with the current spec. The
+ * restart runs the current spec again, so rolling back to the current spec would change nothing.
  */
 export function restartedOnSchedule(
   service: Service,
@@ -43,8 +45,9 @@ export function restartedOnSchedule(
 }
 
 /**
- * Whether the current spec version comes from a scheduled restart that is still in progress. If
- * that restart fails, a rollback to another spec would not help.
+ * True if the current spec version was created by a scheduled restart that is still in progress. A
+ * failure of such a restart does not trigger a rollback, because switching to another spec would
+ * not help.
  */
 export function isScheduledRestart({ Schedule, SpecVersion }: Service): boolean {
   return Schedule?.Runs.some(({ State, Index }) =>
@@ -86,8 +89,9 @@ function openRestart({ Schedule, Spec }: Service): number | undefined {
 }
 
 /**
- * The slot's last task from before the scheduled restart in progress. The reaper keeps this task,
- * because the restart's result depends on it.
+ * If a scheduled restart is in progress, returns the last task that the slot had before the
+ * restart. The reaper must not delete this task, because the task's final state is needed to decide
+ * when the restart is complete.
  */
 export function lastBeforeRestart(service: Service, tasks: readonly Task[]): Task | undefined {
   const since = openRestart(service);
@@ -97,13 +101,16 @@ export function lastBeforeRestart(service: Service, tasks: readonly Task[]): Tas
 }
 
 /**
- * Whether this run had to stop running tasks, which shows that the service is long-running. Such a
- * run is complete as soon as its new tasks are running, because waiting for them to exit would
- * block all later runs. This only applies to the overlap policy "skip", which never interrupts
- * tasks that exit on their own: the run is skipped instead.
+ * True if the current scheduled run had to stop tasks that were still running, which shows that the
+ * service is long-running. Such a run is complete as soon as its new tasks are running. Waiting for
+ * them to exit would block all later runs.
  *
- * Always false for the restart condition "none": those tasks are expected to exit, so the run waits
- * for them. Only the first run after the service's creation can stop such a task.
+ * This inference only holds for the overlap policy "skip". That policy skips a run rather than
+ * interrupt tasks that will exit on their own.
+ *
+ * Always false for the restart condition "none", because such tasks are expected to exit and the
+ * run must wait for them. With that condition, only the first run after the service is created can
+ * stop a running task.
  */
 function hasStopped(service: Service, slots: readonly Slot[]): boolean {
   if (restartPolicyOf(service.Spec).Condition === "none") return false;

@@ -13,7 +13,10 @@ export interface Slot {
   readonly older?: readonly Task[];
 }
 
-/** All tasks that may still be on a node for this slot. */
+/**
+ * Returns all of the slot's tasks that may still be on a node, including tasks from a job's earlier
+ * iterations.
+ */
 export function occupantsOf({ tasks, older }: Omit<Slot, "key">): readonly Task[] {
   return older ? [...tasks, ...older] : tasks;
 }
@@ -79,7 +82,10 @@ export function isGone(node: Node | undefined): boolean {
   return !node || node.Status.State === "down";
 }
 
-/** Whether tasks on this node must move elsewhere, sooner or later. */
+/**
+ * True if the node is down, removed or set to `drain`, so that its tasks must eventually move to
+ * other nodes.
+ */
 export function isVacated(node: Node | undefined): boolean {
   return isGone(node) || node?.Spec.Availability === "drain";
 }

@@ -26,12 +26,16 @@ export interface SlotState {
   readonly key: string;
   /** All tasks of the slot in the store, newest first. */
   readonly tasks: readonly Task[];
-  /** Wanted tasks that have not ended, including those that this pass creates, newest first. */
+  /**
+   * The slot's tasks that have not ended and are not meant to stop, newest first. Includes tasks
+   * created in the current orchestration pass.
+   */
   readonly live: Task[];
   /**
-   * Why an empty slot gets no new task now. "for good": the restart policy allows no more tasks.
-   * "until restart": the last task failed before its `NotBefore` time, and its successor will not
-   * be created until then.
+   * The reason why an empty slot gets no new task now:
+   * - "for good": the restart policy allows no more tasks.
+   * - "until restart": the last task failed before its `NotBefore` time, and no successor is
+   *   created before that time.
    */
   readonly idle: "for good" | "until restart" | undefined;
 }
@@ -56,14 +60,14 @@ export function superviseSlot(
     /** Whether a successor stays on the task's node, as in global services. */
     readonly global: boolean;
     /**
-     * Whether a live task must leave its node at once; by default, when the node is down or
-     * removed.
+     * Returns true if a live task must leave its node at once. By default, this is the case when
+     * the node is down or has been removed.
      */
     readonly isLost?: (task: Task) => boolean;
   },
 ): SlotState {
-  // The draft has no room for more changes, so defer this slot to the next pass. Report the slot as
-  // occupied, so that nothing else is planned for it.
+  // This pass has reached its limit of changes, so defer the slot to the next pass. Report the slot
+  // as occupied, so that nothing else is planned for the slot in the meantime.
   if (draft.isFull) return { key: slot.key, tasks: slot.tasks, live: [], idle: "until restart" };
   const { view } = draft.situation;
   const isLost = options.isLost ??
@@ -82,7 +86,8 @@ export function superviseSlot(
   for (const task of over) draft.raise(task, "shutdown");
   const fields = last && live.length === 0 ? succession(draft, last) : undefined;
   if (last && fields) {
-    // Runs of a job can overlap, so the successor belongs to the same run as its predecessor.
+    // Several runs of a job can be active at once, so explicitly assign the successor to the run of
+    // the task that it replaces.
     const run = last.JobIteration ? { JobIteration: last.JobIteration } : {};
     live.push(createWaiting(draft, slot, placeOf(last, options.global), { ...fields, ...run }));
   }
@@ -147,9 +152,9 @@ export function createWaiting(
 }
 
 /**
- * Starts the slot's waiting task once its delay is over and the slot's old tasks have stopped or
- * missed their stop deadline. If the slot still has an active task, the rollout decides instead
- * when the waiting task starts.
+ * Starts the slot's waiting task once two conditions hold: its start time has come, and every old
+ * task of the slot has stopped or missed its stop deadline. Does nothing if the slot still has an
+ * active task; in that case, the rollout decides when the waiting task starts.
  */
 function letGo(draft: Draft, slot: Slot, live: Task[]): void {
   if (live.length === 0 || live.some((task) => task.DesiredState !== "ready")) return;
@@ -161,7 +166,8 @@ function letGo(draft: Draft, slot: Slot, live: Task[]): void {
 }
 
 /**
- * The deadline until which the slot's next task waits for stopping tasks; 0 if no task is stopping.
+ * Returns the latest stop deadline among the slot's stopping tasks, or 0 if no task is stopping.
+ * The slot's next task does not wait for them beyond this time.
  */
 function stoppedByMs(draft: Draft, slot: Slot): number {
   const stopping = occupantsOf(slot).map((task) => draft.current(task))

@@ -86,9 +86,11 @@ function monitorMs(config: Config): number {
 }
 
 /**
- * Reduces a slot to one task while the update is paused. Keeps the new task if it is running,
- * otherwise the old task if it is running. A slot can have two new tasks after a node was drained
- * and became active again; the extra task is shut down.
+ * Reduces a slot to one task while the update is paused. If the new task is running, shuts down the
+ * old task. If only the old task is running, shuts down the new task.
+ *
+ * A slot can have two new tasks if a node was drained and then became active again. The second new
+ * task is shut down.
  */
 function withdraw(draft: Draft, { stale, fresh, misplaced }: Stage): void {
   if (misplaced) return;
@@ -115,8 +117,8 @@ function failedTask(draft: Draft, stages: readonly Stage[], config: Config): Tas
 }
 
 /**
- * Whether a task failed before it started running, or less than `withinMs` afterwards. A successful
- * exit also counts as a failure if the restart condition is "any".
+ * True if the task failed before it reached the running state, or within `withinMs` of reaching it.
+ * A successful exit also counts as a failure if the restart condition is "any".
  */
 function isFailure(service: Service, task: Task, withinMs: number): boolean {
   const { State } = task.Status;
@@ -127,8 +129,9 @@ function isFailure(service: Service, task: Task, withinMs: number): boolean {
 }
 
 /**
- * Whether the task is the rollout's first attempt in its slot. The reaper keeps these tasks during
- * a rollout, because their failures count towards the update's failure limit.
+ * True if the task is the current rollout's first attempt to update its slot. The task reaper does
+ * not delete such tasks during the rollout, because their failures count towards the update's
+ * failure limit.
  */
 export function countsAsFailure(service: Service, task: Task): boolean {
   return isRollingOut(service) && task.Replaces !== undefined && !task.RestartCount &&
@@ -202,7 +205,10 @@ function maybeComplete(draft: Draft, stages: readonly Stage[], config: Config): 
   });
 }
 
-/** Stores the update status without `Order`, which only applies until the update pauses or ends. */
+/**
+ * Stores the update status and drops its `Order` field. That field overrides the spec's update
+ * order, but only until the update pauses or ends.
+ */
 function setStatus(draft: Draft, { Order: _, ...status }: UpdateStatus): void {
   draft.changeService({ ...draft.service, UpdateStatus: status });
 }

@@ -1,13 +1,15 @@
 /**
- * Token bucket of each source address: its initial credit, and the credit it regains per second.
+ * Each source address has a token bucket. The bucket starts with `CAPACITY` credits, and regains
+ * `REFILL_PER_SECOND` credits per second.
  */
 const CAPACITY = 3_200;
 const REFILL_PER_SECOND = 5;
 /** A successful join is cheap, because a whole rack behind one address may join at once. */
 const COST_ADMITTED = 1;
 /**
- * A refused attempt is expensive: a source can try 64 wrong tokens in a burst (64 is also its
- * connection limit), and then one every ten seconds.
+ * The credits charged for a refused join attempt. At this cost, a source address can try 64 wrong
+ * join tokens in a burst, and then one every ten seconds. The burst equals the number of
+ * connections that one source may open.
  */
 const COST_REFUSED = 50;
 /** The maximum number of tracked sources. A source with full credit need not be remembered. */
@@ -39,7 +41,10 @@ export class JoinAttempts {
     return this.#accounts.size;
   }
 
-  /** Charges an attempt. `address` has no port; `nowMs` is monotonic. */
+  /**
+   * Charges a join attempt to the source's credit, or refuses the attempt if the credit is too low.
+   * `address` must not include a port. `nowMs` is monotonic time.
+   */
   begin(address: string, nowMs: number): Verdict {
     const source = sourceOf(address);
     const account = this.#accounts.get(source) ?? { credit: CAPACITY, atMs: nowMs, warned: false };
@@ -59,7 +64,10 @@ export class JoinAttempts {
     return { allowed: true };
   }
 
-  /** Refunds an attempt that was admitted, or that failed for a reason on the cluster's side. */
+  /**
+   * Reduces the charge for an attempt to `COST_ADMITTED`. Call this if the node was admitted, or if
+   * the attempt failed through the cluster's own fault.
+   */
   excuse(address: string): void {
     const account = this.#accounts.get(sourceOf(address));
     if (account) account.credit += COST_REFUSED - COST_ADMITTED;

@@ -1,9 +1,12 @@
 import { FleetError } from "../../base/errors.ts";
 import { base36 } from "../../base/ids.ts";
 
-/** The length in base 36 of the SHA-256 digest of the root's PEM bytes. */
+/**
+ * The number of base-36 digits in a token's digest. The digest is the SHA-256 hash of the root
+ * certificate in PEM form.
+ */
 export const DIGEST_LENGTH = 50;
-/** The length in base 36 of 16 random bytes. */
+/** The number of base-36 digits in a token's secret, which consists of 16 random bytes. */
 export const SECRET_LENGTH = 25;
 const PREFIX = "SWMTKN";
 const VERSION = "1";

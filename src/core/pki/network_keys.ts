@@ -19,9 +19,9 @@ export interface KeySource {
 }
 
 /**
- * The keys of encrypted networks after one rotation: the oldest key is dropped, and a new one is
- * added. Nodes encrypt with the second newest key. It was distributed in the previous rotation, so
- * every node can already decrypt with it. The first rotation makes three keys.
+ * Rotates the keys of encrypted networks: drops the oldest key and adds a new key. Nodes encrypt
+ * with the second newest key, which every node can decrypt with because it was distributed in the
+ * previous rotation. The first rotation creates three keys.
  */
 export function rotateNetworkKeys(
   before: readonly StoredNetworkKey[],
@@ -36,8 +36,9 @@ export function rotateNetworkKeys(
 }
 
 /**
- * When the next rotation is due, in milliseconds since 1970. Keys dated far in the future are
- * replaced at once, because the leader that created them had a wrong clock.
+ * Returns the time at which the next rotation is due, in milliseconds since 1970. If the newest key
+ * is dated far in the future, the leader that created it had a wrong clock, and a rotation is due
+ * at once.
  */
 export function nextRotationMs(
   { NetworkKeys = [] }: Pick<Cluster, "NetworkKeys">,

@@ -7,9 +7,9 @@ export const CA_NAME = "swarm-ca";
 /** 90 days, as in Docker Swarm. */
 export const DEFAULT_VALIDITY_MS = 90 * 24 * 3_600_000;
 /**
- * The shortest validity that the CA issues. Renewal can start halfway through a certificate's
- * lifetime, which includes `BACKDATE_MS`, so a shorter certificate could be due for renewal
- * immediately.
+ * The shortest validity period that the CA grants. Renewal can start halfway through a
+ * certificate's lifetime, and that lifetime begins `BACKDATE_MS` before the certificate is issued.
+ * With a shorter validity, a new certificate could therefore be due for renewal immediately.
  */
 export const MIN_VALIDITY_MS = 3_600_000;
 /** Certificates are backdated by this much, to tolerate slow clocks (as in SwarmKit). */
@@ -24,8 +24,8 @@ const UNITS = { manager: "swarm-manager", worker: "swarm-worker" } as const;
 const ID = /^[0-9A-Za-z_-]{1,64}$/;
 
 /**
- * Everything in a node's certificate except the public key. Only the key comes from the node's
- * request.
+ * Everything in a node's certificate except the public key. The public key is the only part that is
+ * taken from the node's signing request.
  */
 export interface NodeCertificatePolicy extends NodeNames {
   readonly notBeforeMs: number;

@@ -10,7 +10,7 @@ const LAST_RETRY_MS = 3_600_000;
 const MAX_DOUBLINGS = 12;
 
 const DAY_MS = 24 * 3_600_000;
-/** If a renewal is overdue, a warning is issued at each of these numbers of days before expiry. */
+/** If a renewal is overdue, a warning is issued when the certificate has this many days left. */
 const WARNING_DAYS = [30, 7, 1] as const;
 
 /**
@@ -28,9 +28,10 @@ export interface Life {
 }
 
 /**
- * When to renew: at a random moment, so that the nodes of a cluster do not all renew at once.
+ * Picks the time at which to renew a certificate. The time is random, so that the nodes of a
+ * cluster do not all renew at once.
  * @param random a float in [0, 1)
- * @returns wall clock, milliseconds; may be in the past
+ * @returns wall-clock time in milliseconds; may be in the past
  */
 export function renewalTime({ notBeforeMs, notAfterMs }: Life, random: number): number {
   const share = EARLIEST_SHARE + random * (LATEST_SHARE - EARLIEST_SHARE);
@@ -49,17 +50,22 @@ export function daysLeft(notAfterMs: number, nowMs: number): number {
 }
 
 /**
- * The most recently crossed threshold in {@link WARNING_DAYS}, or undefined. The caller remembers
- * the result and warns whenever it changes.
+ * Returns the expiry warning that applies now: the smallest number of days in {@link WARNING_DAYS}
+ * that the certificate's remaining life has dropped to. The caller remembers the result and warns
+ * whenever it changes.
  *
- * There is no warning until the renewal window has passed, because until then nothing is wrong.
+ * Returns undefined if no threshold has been reached, or if the normal period for renewal has not
+ * ended yet, because until then nothing is wrong.
  */
 export function expiryWarning(life: Life, nowMs: number): number | undefined {
   if (nowMs <= renewalTime(life, 1)) return undefined;
   return WARNING_DAYS.findLast((days) => nowMs >= life.notAfterMs - days * DAY_MS);
 }
 
-/** A warning for the operator that the certificate was not renewed; undefined while none is due. */
+/**
+ * Returns a warning for the operator that the node's certificate was not renewed, or undefined if
+ * no warning is due yet.
+ */
 export function expirySentence(node: string, life: Life, nowMs: number): string | undefined {
   if (expiryWarning(life, nowMs) === undefined && nowMs < life.notAfterMs) return undefined;
   const days = Math.floor(Math.abs(life.notAfterMs - nowMs) / DAY_MS);

@@ -11,16 +11,18 @@ type CAConfig = NonNullable<ClusterSpec["CAConfig"]>;
 export type RootChange =
   | { readonly kind: "keep" }
   /**
-   * Keep the current root and cancel the rotation in progress. The spec may contain the root's key.
+   * Keep the current root, and cancel any rotation in progress. `keyPem` is the current root's
+   * private key, if the spec provides it.
    */
   | { readonly kind: "return"; readonly keyPem?: string }
   | { readonly kind: "generate" }
   | { readonly kind: "take"; readonly certPem: string; readonly keyPem?: string };
 
 /**
- * Determines which root CA change a spec requests. A higher ForceRotate requests a newly generated
- * root, and a SigningCACert requests that certificate as the root. Any other spec leaves the root
- * unchanged, because clients resend the whole spec to change unrelated settings.
+ * Determines which root CA change a spec requests. Setting `SigningCACert` requests that
+ * certificate as the root, and increasing `ForceRotate` requests a newly generated root. A spec
+ * that does neither leaves the root unchanged. This matters because clients resend the whole spec
+ * even when they only change an unrelated setting.
  * @throws FleetError invalid
  */
 export function askedRootChange(root: RootCA, config: CAConfig): RootChange {
@@ -52,8 +54,8 @@ export function askedRootChange(root: RootCA, config: CAConfig): RootChange {
 }
 
 /**
- * A new root with its cross-signed certificate. It is prepared before the transaction, because
- * cross-signing needs a call to an external CA.
+ * A new root with its cross-signed certificate. When an external CA does the cross-signing, these
+ * are prepared in advance, because a transaction cannot wait for a network call.
  */
 export interface PreparedRoot {
   readonly certPem: string;

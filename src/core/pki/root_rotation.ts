@@ -8,19 +8,20 @@ import { signingRoot } from "./roots.ts";
 
 /** Maximum number of nodes that renew their certificates at the same time, as in SwarmKit. */
 export const RENEWALS_AT_ONCE = 30;
-/**
- * The leader asks a node to renew again if it does not report its new certificate within this time.
- */
+/** How long a node has to report its new certificate before the leader asks it to renew again. */
 const REPORT_TIMEOUT_MS = 10_000;
 
 /** A node's progress in switching to a certificate from the target root CA. */
 export type NodeRootState =
   /**
-   * The node reports a certificate from the target root, and no other root has issued it a
-   * certificate since.
+   * The node reports that it holds a certificate from the target root CA, and the newest
+   * certificate issued to the node is also from that CA.
    */
   | "done"
-  /** The node was asked to renew, or has not reported its new certificate yet. */
+  /**
+   * The node has been asked to renew its certificate, or has been issued a new certificate and has
+   * not reported it yet.
+   */
   | "under-way"
   | "waiting"
   /** The node is not connected: it must come back or be removed. */
@@ -43,8 +44,9 @@ export function nodeRootState(node: Node, wanted: Issuer, nowMs: number): NodeRo
 }
 
 /**
- * Whether the node is down and would have to rejoin. Either it left, or it was one of the managers
- * dropped when the cluster was recovered from a single manager's data.
+ * True if the node is down and can only come back by joining the cluster again. This applies to a
+ * node that left. It also applies to the managers that were dropped when the cluster was recovered
+ * from a single manager's data.
  */
 function hasLeft({ HostnameReleased, MayReturn, Status }: Node): boolean {
   return HostnameReleased === true && !MayReturn && Status.State === "down";
@@ -122,7 +124,8 @@ function noted(cluster: Cluster, tools: RotationTools): Change {
  */
 function finished(cluster: Cluster, tools: RotationTools): Change {
   const { Rotation, CAKey: _oldKey, Issuer: _oldIssuer, ...rest } = cluster.RootCA;
-  // Issued tokens contain the old root's digest, so no node could join with them any more.
+  // Drop the issued join tokens. They contain the old root's digest, so no node could join with
+  // them any more.
   const { IssuedTokens: _tokens, ...others } = cluster;
   const { CACert, CAKey, Issuer } = Rotation!;
   const digest = tools.caDigest(CACert);

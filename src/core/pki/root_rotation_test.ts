@@ -161,7 +161,8 @@ Deno.test("after a cancelled rotation, nodes with a certificate of the new root 
   const { step, byId, cluster } = world(false, [
     node("n1", { told: B }),
     node("n2"),
-    // A node from a version that did not report certificates; its first session will do so.
+    // This node runs an older version that did not report its certificate. The node will report the
+    // certificate in its first session.
     { ...node("n3"), Description: {} },
   ]);
   step();
@@ -174,7 +175,8 @@ Deno.test("after a cancelled rotation, nodes with a certificate of the new root 
 });
 
 Deno.test("an outdated report does not count as the wanted certificate", () => {
-  // The node reports a certificate from B, but has since been issued one from A.
+  // The node reported a certificate from root B, but root A has since issued it a newer
+  // certificate.
   assert.equal(
     nodeRootState({ ...node("n1", { told: B }), CertificateIssuer: "a" }, B, NOW),
     "waiting",

@@ -39,8 +39,9 @@ export interface SigningRoot {
   /** Undefined when only an external CA has the key. */
   readonly keyPem: string | undefined;
   /**
-   * During a rotation: the new root, cross-signed by the old root. It is sent with every
-   * certificate, so that nodes that only trust the old root can verify the certificate.
+   * Set during a root rotation: the new root certificate, cross-signed by the old root. It is
+   * appended to every node certificate, so that peers that trust only the old root can verify the
+   * node certificate.
    */
   readonly chainPem: string | undefined;
   readonly issuer: Issuer | undefined;
@@ -64,8 +65,8 @@ export function trustBundle({ CACert, Rotation }: RootCA): string {
 }
 
 /**
- * The external CAs that sign for `rootPem`. An external CA configured without `CACert` signs for
- * the current root.
+ * Returns the external CAs that issue certificates under the root `rootPem`. An external CA that
+ * has no `CACert` configured is taken to belong to the current root, `inForcePem`.
  */
 export function externalCasFor<T extends { readonly CACert?: string }>(
   externals: readonly T[] | undefined,

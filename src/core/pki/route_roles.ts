@@ -2,8 +2,8 @@
 type Caller = "anonymous" | "worker" | "manager";
 
 /**
- * Includes peers without a certificate: they may fetch the root, join with a token, or prove that
- * they hold a node's key.
+ * All callers, including peers without a certificate. Such peers may fetch the root certificate,
+ * join with a token, or prove that they hold a node's key.
  */
 const ANYONE: readonly Caller[] = ["anonymous", "worker", "manager"];
 const NODES: readonly Caller[] = ["worker", "manager"];

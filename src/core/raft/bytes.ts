@@ -1,7 +1,7 @@
 import { AssertionError } from "../../base/assert.ts";
 import { FleetError } from "../../base/errors.ts";
 
-/** Largest integer in the codecs: JavaScript numbers are exact up to it. */
+/** The largest integer that can be encoded. JavaScript numbers are not exact above this value. */
 const MAX_VARINT = Number.MAX_SAFE_INTEGER;
 /**
  * ASCII strings up to this length, such as ids, are copied character by character: for short
@@ -30,7 +30,7 @@ export class ByteWriter {
     this.#buffer[this.#length++] = value;
   }
 
-  /** A whole number from 0 to 2^53 - 1, seven bits per byte, low bits first. */
+  /** Writes an integer from 0 to 2^53 - 1 as a varint: seven bits per byte, low bits first. */
   uint(value: number): void {
     if (!Number.isSafeInteger(value) || value < 0) throw new AssertionError(`uint of ${value}`);
     this.#reserve(8);
@@ -150,7 +150,7 @@ export class ByteReader {
     }
   }
 
-  /** A view into the buffer, not a copy. */
+  /** Reads a length-prefixed byte string. Returns a view into the buffer, not a copy. */
   bytes(): Uint8Array {
     const length = this.uint();
     const end = this.#offset + length;
@@ -161,8 +161,8 @@ export class ByteReader {
   }
 
   /**
-   * Reads the number of items that follow. Throws FleetError corrupt if that many items, each of at
-   * least `minBytes`, do not fit in the remaining bytes.
+   * Reads the item count of a list. `minBytes` is the smallest possible size of an item. Throws
+   * FleetError corrupt if the remaining bytes cannot hold that many items.
    */
   count(minBytes: number): number {
     const n = this.uint();

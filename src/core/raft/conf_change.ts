@@ -4,7 +4,7 @@ import type { ConfChange, ConfState, Entry, HardState, RaftId } from "./types.ts
 
 /** First byte of an encoded change. */
 const FORMAT = 1;
-/** The positions in this list are stored on disk: only append to it. */
+/** A change's type is stored on disk as its index in this list, so only append to the list. */
 const TYPES: readonly ConfChange["type"][] = [
   "add-learner",
   "promote",

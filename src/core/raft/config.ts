@@ -26,8 +26,8 @@ export interface RaftConfig {
   readonly electionTicks?: number;
   readonly heartbeatTicks?: number;
   /**
-   * The last index that the state machine already contains, usually the index of its snapshot.
-   * Default 0.
+   * The index of the last entry that the state machine has already applied, usually the index of
+   * its snapshot. Default 0.
    */
   readonly applied?: number;
   readonly maxMessageBytes?: number;
@@ -46,7 +46,10 @@ export interface RaftConfig {
    *   membership and is ignored.
    */
   readonly joinedIndex?: number;
-  /** The value of `RaftStatus.remembered` from an earlier run, if the owner saved it. */
+  /**
+   * The value of `RaftStatus.remembered` from before a restart, if the caller saved it. It lists
+   * the committed index that each other member is known to have persisted.
+   */
   readonly remembered?: readonly (readonly [id: RaftId, index: number])[];
   /** Tests replace these rules to prove that the simulator detects a broken rule. */
   readonly rules?: Rules;

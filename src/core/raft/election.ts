@@ -8,7 +8,7 @@ import type { RaftId } from "./types.ts";
  * (disruptive servers) and §3.10 (transfer). Both sources are cited in full in `rules.ts`.
  */
 
-/** Ticks between two vote requests to a voter that has not answered: a message may be lost. */
+/** Number of ticks after which an unanswered vote request is sent again, in case it was lost. */
 const RETRY_TICKS = 2;
 /**
  * After the connection to the leader has closed, voters campaign in turn, this many ticks apart.
@@ -27,9 +27,9 @@ export function maybeCampaign(s: RaftState, kind: "pre-vote" | "transfer"): void
 }
 
 /**
- * Only a voter may lead, and only once it knows the current membership. For example, a member that
- * joined again under its old id first replays old entries. These may name it as the only voter, so
- * that it would elect itself.
+ * True if this member may become leader: it must be a voter, and must know the current membership.
+ * The second condition matters when, for example, a member rejoins under its old id and replays old
+ * entries. Those entries may name it as the only voter, and it would then elect itself.
  */
 function mayLead(s: RaftState): boolean {
   return s.isVoter(s.id) && s.log.applied >= s.config.joinedIndex &&
@@ -120,9 +120,9 @@ export function tickElection(s: RaftState): void {
 }
 
 /**
- * Number of ticks until this member has something to do, capped at half an election timeout. The
- * owner may deliver these ticks in one batch. The cap ensures that, after a process pause, the
- * member reads its queued messages before it campaigns.
+ * Returns the number of ticks until this member has something to do, capped at half an election
+ * timeout. The caller may deliver that many ticks in one batch. The cap ensures that, after a
+ * process pause, the member reads its queued messages before it campaigns.
  */
 export function electionIdleTicks(s: RaftState): number {
   const ticks = Math.min(s.electionTimeout - s.electionElapsed, s.config.electionTicks >> 1);
@@ -170,7 +170,8 @@ function reply(s: RaftState, m: VoteRequest, granted: boolean): void {
     type: m.type === "vote" ? "vote-reply" : "pre-vote-reply",
     from: s.id,
     to: m.from,
-    // A granted pre-vote carries the term of the coming election, a refusal this member's term.
+    // A reply that grants a pre-vote carries the term of the coming election. A refusal carries
+    // this member's current term.
     term: granted ? m.term : s.term,
     reject: !granted,
     expect: s.expectOf(m.from),
@@ -188,9 +189,9 @@ export function refuseVote(s: RaftState, m: VoteRequest): void {
 }
 
 /**
- * Adopts the voter's commit index if this log has the same entry there, whatever the term of the
- * reply. Index and term identify an entry and all entries before it (§5.3), so both logs agree up
- * to that index.
+ * Adopts the commit index from a vote reply, if this member's log has the same entry at that index
+ * as the voter's log. The term of the reply itself does not matter. This is safe because two logs
+ * with the same term at an index also agree on all earlier entries (Raft paper, §5.3).
  */
 export function learnCommit(s: RaftState, m: VoteReply): void {
   if (s.role === "leader" || m.commitTerm === 0 || s.log.term(m.commit) !== m.commitTerm) return;

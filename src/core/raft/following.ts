@@ -19,8 +19,8 @@ export function acceptLeader(s: RaftState, m: Append | Heartbeat | InstallSnapsh
 export function handleAppend(s: RaftState, m: Append): void {
   const { log } = s;
   if (m.prevIndex < log.committed) {
-    // The append is late or repeated. Committed entries always equal the leader's, so acknowledge
-    // them all.
+    // This append is delayed or a duplicate. This log's committed entries always match the leader's
+    // log, so acknowledge everything up to the commit index.
     acknowledge(s, m, log.committed);
     return;
   }
@@ -94,8 +94,8 @@ function acknowledge(s: RaftState, m: Message, index: number): void {
 
 /**
  * Detects whether this member has lost entries that it once acknowledged. Messages from other
- * members carry a committed index that this member is known to have persisted. A log that ends
- * before that index has lost entries. Returns `true` when `m` must be ignored.
+ * members carry the index of a committed entry that this member is known to have persisted. If this
+ * member's log ends before that index, entries were lost. Returns `true` when `m` must be ignored.
  */
 export function checkRegression(s: RaftState, m: Message): boolean {
   if (!s.regressed) {

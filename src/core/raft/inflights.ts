@@ -1,6 +1,9 @@
 import { assert } from "../../base/assert.ts";
 
-/** The unacknowledged appends to one follower, oldest first: its flow control window. */
+/**
+ * A follower's flow control window: the append messages that were sent to the follower and are not
+ * yet acknowledged, oldest first.
+ */
 export class Inflights {
   readonly #maxMessages: number;
   readonly #maxBytes: number;

@@ -94,8 +94,9 @@ export class RaftLog {
   }
 
   /**
-   * Whether there is a membership change after `from`, up to and including `to`. `from` must be at
-   * least the commit index in the last Ready, because earlier changes may be forgotten.
+   * True if the log has a membership change at an index in the range (`from`, `to`]. `from` must be
+   * at least the commit index of the last `Ready`, because changes before that index may no longer
+   * be tracked.
    */
   hasConfIn(from: number, to: number): boolean {
     return to > from && this.#confIndexes.some((index) => index > from && index <= to);
@@ -152,8 +153,9 @@ export class RaftLog {
   }
 
   /**
-   * Entries `lo .. hi - 1`, cut to at most `maxBytes`, but with at least one entry unless the range
-   * is empty. Undefined when `lo` is compacted.
+   * Returns the entries from `lo` to `hi - 1`, up to a total size of `maxBytes`. The first entry is
+   * included even if it exceeds that size. Returns undefined if the entry at `lo` has been
+   * compacted.
    */
   slice(lo: number, hi: number, maxBytes: number): readonly Entry[] | undefined {
     if (lo < this.firstIndex()) return undefined;
@@ -175,9 +177,10 @@ export class RaftLog {
   }
 
   /**
-   * Finds the last index at which this log may match another log, given that the other log has
-   * `term` at `index`. The search goes backwards from `index`. Terms never decrease within a log,
-   * so entries with a higher term than `term` cannot match (end of §5.3).
+   * Finds the last index at which this log may match another member's log. `index` and `term`
+   * describe one entry of the other log, and the search goes backwards from that index. Terms never
+   * decrease within a log, so entries whose term is higher than `term` cannot match (end of §5.3 of
+   * the Raft paper).
    */
   findConflictByTerm(index: number, term: number): { index: number; term: number } {
     let at = Math.min(index, this.lastIndex());

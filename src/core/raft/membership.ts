@@ -29,9 +29,9 @@ function checkChange(s: RaftState, change: ConfChange): void {
     case "add-learner":
       if (member) throw new FleetError("conflict", `${id} is a member already`);
       return;
-    // Promotion requires that the learner has replicated the entry that added it
-    // (`progress.joined`). Until then, a member that rejoined under its old id refuses to vote (see
-    // `joinedIndex`).
+    // A learner can only be promoted after it has replicated the entry that added it
+    // (`progress.joined`). A member that rejoined under its old id refuses to vote until it has
+    // this entry (see `joinedIndex`).
     case "promote": {
       if (!member) throw new FleetError("invalid", `${id} is no member; add it as a learner first`);
       if (s.isVoter(id)) throw new FleetError("conflict", `${id} is a voter already`);

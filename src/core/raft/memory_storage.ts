@@ -60,7 +60,9 @@ export class MemoryStorage implements RaftLogStorage {
     this.#conf = conf;
   }
 
-  /** Appends entries. Stored entries from the first new index on are replaced. */
+  /**
+   * Appends entries. They replace any stored entries at or after the index of the first new entry.
+   */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -71,7 +73,10 @@ export class MemoryStorage implements RaftLogStorage {
     for (const entry of entries) this.#entries.push(entry);
   }
 
-  /** Replaces all entries, even those after the snapshot, with a snapshot from the leader. */
+  /**
+   * Installs a snapshot from the leader. Discards all stored entries, even those that come after
+   * the snapshot.
+   */
   applySnapshot(snapshot: Snapshot): void {
     this.#snapshot = snapshot;
     this.#conf = snapshot.meta.conf;

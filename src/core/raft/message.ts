@@ -33,10 +33,12 @@ export interface VoteReply extends Envelope {
   /** See {@link Heartbeat.expect}. */
   readonly expect: number;
   /**
-   * The sender's commit index and the term of the entry there. If the receiver's log has this
-   * entry, the receiver learns that it is committed. This prevents an election deadlock. Suppose
-   * that B is removed from the voters A and B, and A does not know yet that the removal is
-   * committed. A then still asks for B's vote, which B refuses because B's log is longer.
+   * The sender's commit index, and the term of the entry at that index. If the receiver's log has
+   * this entry, the receiver learns that the entry is committed.
+   *
+   * This prevents an election deadlock. Suppose that A and B are the voters, that B is removed, and
+   * that A does not know yet that the removal is committed. A then still asks for B's vote, which B
+   * refuses because B's log is longer.
    */
   readonly commit: number;
   readonly commitTerm: number;

@@ -42,8 +42,8 @@ export class RaftNode {
   #softState: SoftState;
   #regressedReported = false;
   /**
-   * Set between `ready()` and `advance()`: the term of the outstanding Ready, and its unapplied
-   * membership changes.
+   * The Ready that `ready()` has returned and `advance()` has not yet completed, if any. Holds the
+   * Ready's term and those of its membership changes that are not applied yet.
    */
   #outstanding: { readonly term: number; readonly conf: Entry[] } | undefined;
 
@@ -138,7 +138,8 @@ export class RaftNode {
       case "append":
       case "heartbeat":
       case "snapshot":
-        // Any reply will do: its term makes the old leader step down.
+        // The content of the reply does not matter. The sender is an outdated leader, and it steps
+        // down when it sees the higher term in the reply.
         s.send({
           type: "append-reply",
           from: s.id,
@@ -217,8 +218,10 @@ export class RaftNode {
   }
 
   /**
-   * @throws FleetError invalid | conflict | unavailable when this member is not the leader or is
-   * transferring leadership, another change is under way, or the learner has not caught up
+   * Appends a membership change to the leader's log.
+   * @throws FleetError invalid or conflict if the change does not fit the current membership;
+   * unavailable if this member is not the leader or is transferring leadership, if another change
+   * is under way, or if the learner to be promoted has not caught up
    */
   proposeConfChange(change: ConfChange): Proposal {
     this.#checkLeads();
@@ -400,7 +403,10 @@ export class RaftNode {
     this.#s.setTiming(heartbeatTicks, electionTicks);
   }
 
-  /** See {@link RaftStatus.remembered}. */
+  /**
+   * Returns the committed index that each other member is known to have persisted. See
+   * {@link RaftStatus.remembered}.
+   */
   remembered(): readonly (readonly [id: RaftId, index: number])[] {
     return [...this.#s.remembered].sort(([a], [b]) => a < b ? -1 : 1);
   }

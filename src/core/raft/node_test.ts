@@ -207,8 +207,9 @@ Deno.test("the last member learns from a removed member with a longer log that t
   cluster.pumpAll();
   for (const m of cluster.queue.splice(0)) cluster.deliver(m);
   cluster.pump("2");
-  // Both logs have the removal, but only member 1 knows that it is committed. The next entry does
-  // not reach member 2, so that the log of member 1 becomes longer.
+  // Both logs contain the entry that removes member 1, but only member 1 knows that it is
+  // committed. Append another entry that never reaches member 2, so that member 1 has the longer
+  // log.
   cluster.node("1").propose(bytes(1));
   cluster.drop = (m) => m.from === "1";
   cluster.settle();
@@ -250,7 +251,8 @@ Deno.test("a member restored from an old disk image detects that before it votes
   cluster.elect("1");
   for (let i = 0; i < 10; i++) cluster.propose("1", `e${i}`);
   cluster.tick(2);
-  // The leader is gone, but its heartbeats told member 2 which index member 3 had persisted.
+  // The leader goes down. Member 2 still knows from the leader's heartbeats how much of the log
+  // member 3 had persisted.
   cluster.member("1").down = true;
   cluster.member("3").forget(["1", "2", "3"]);
   cluster.tick(60);

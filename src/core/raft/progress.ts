@@ -23,14 +23,20 @@ export class Progress {
   pendingSnapshot = 0;
   /** Ticks since the leader began to send the snapshot. */
   snapshotTicks = 0;
-  /** In `probe`: an append was sent, so wait for its reply or for the next heartbeat reply. */
+  /**
+   * True if an append was sent in the `probe` state. The leader then sends no further append until
+   * it gets the reply to that append or to a heartbeat.
+   */
   probeSent = false;
   /**
    * Forces an append even without new entries. The reply reveals whether an earlier append was
    * lost.
    */
   forced = false;
-  /** The index of the entry that added the member, if this leader applied it; otherwise 0. */
+  /**
+   * The index of the log entry that added the member to the group. It is 0 unless this leader
+   * applied that entry.
+   */
   joined = 0;
   /** The highest commit index that the member has reported. */
   commit = 0;
@@ -39,9 +45,9 @@ export class Progress {
   /** Whether the leader has heard from the member since the last quorum check. */
   recentActive = false;
   /**
-   * Ticks since the member's last message, or since it was added. If the member did not answer the
-   * new leader's vote request, the value starts at a full election timeout, which marks the member
-   * as silent.
+   * Ticks since the member's last message, or since the member was added. If the member did not
+   * answer the new leader's vote request, the count starts at a full election timeout, so that the
+   * member is considered silent from the start.
    */
   silentTicks = 0;
   /** The last heartbeat round that the member answered. */
@@ -113,8 +119,9 @@ export class Progress {
   }
 
   /**
-   * Handles the refusal of the append whose `prevIndex` was `rejected`. `hint` is the last index
-   * where the logs can agree. Returns `false` when the refusal is outdated.
+   * Handles the member's rejection of an append. The parameter `rejected` is the `prevIndex` of
+   * that append, and `hint` is the last index at which the two logs can agree. Returns `false` if
+   * the rejection is outdated.
    */
   reject(rejected: number, hint: number): boolean {
     if (this.state === "replicate") {

@@ -17,8 +17,8 @@ interface ConfirmingRead extends PendingRead {
 }
 
 /**
- * The reads that a leader has not confirmed yet (dissertation §6.4), in order of arrival. One
- * heartbeat round confirms all reads that came before it.
+ * The reads that a leader has not confirmed yet (Raft dissertation, §6.4), in order of arrival. One
+ * heartbeat round confirms all reads that arrived before the round was sent.
  */
 export class ReadQueue {
   /**
@@ -55,7 +55,10 @@ export class ReadQueue {
     else this.#confirming.push({ ...read, index: commit, round: this.round + 1 });
   }
 
-  /** Call once the leader has committed in its term, so that the early reads can be confirmed. */
+  /**
+   * Call this once the leader has committed an entry in its current term. Reads that arrived before
+   * that commit can then be confirmed.
+   */
   releaseEarly(commit: number): void {
     if (this.#early.length === 0) return;
     for (const read of this.#early) {

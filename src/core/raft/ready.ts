@@ -15,9 +15,9 @@ export interface ReadState {
 }
 
 /**
- * This member's log is shorter than what the member once acknowledged: its disk was restored from
- * an old image, or reported a sync that did not happen. Once this is detected, the member no longer
- * votes, campaigns or acknowledges entries.
+ * Reports that this member's log is shorter than the log that it once acknowledged. Either its disk
+ * was restored from an old image, or the disk confirmed a sync that did not happen. Once this is
+ * detected, the member no longer votes, campaigns or acknowledges entries.
  */
 export interface Regression {
   /** The index of a committed entry that this member once reported as persisted. */
@@ -43,12 +43,12 @@ export interface Regression {
  * the disk is unknown.
  */
 export interface Ready {
-  /** Set only when it changed. */
+  /** Present only if the hard state has changed since the previous Ready. */
   readonly hardState?: HardState;
   /**
-   * Whether step 2 must be synced to disk. A new commit index alone needs no sync, unless it covers
-   * a membership change. If such a commit index were lost in a crash, this member could end up
-   * waiting for the vote of a removed member.
+   * Whether the writes in step 2 of {@link Ready} must be synced to disk. If only the commit index
+   * has changed, no sync is needed, unless the new index commits a membership change. If that index
+   * were lost in a crash, this member could end up waiting for the vote of a removed member.
    */
   readonly mustSync: boolean;
   readonly entries: readonly Entry[];
@@ -58,7 +58,7 @@ export interface Ready {
   readonly messagesEarly: readonly Message[];
   readonly messages: readonly Message[];
   readonly readStates: readonly ReadState[];
-  /** Set only when it changed. */
+  /** Present only if the soft state has changed since the previous Ready. */
   readonly softState?: SoftState;
   /**
    * Set once, in the first Ready after the member detected that it lost data. The node must be

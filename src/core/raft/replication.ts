@@ -19,8 +19,8 @@ const MAX_APPENDS_PER_FLUSH = 64;
  */
 const SNAPSHOT_PATIENCE = 60;
 /**
- * Heartbeats per election timeout while the cluster is idle. Losing two in a row does not trigger
- * an election.
+ * The number of heartbeats per election timeout while the cluster is idle. With this value, a
+ * follower can miss two heartbeats in a row without starting an election.
  */
 const QUIET_HEARTBEATS = 3;
 
@@ -152,9 +152,9 @@ function heartbeatPeriod(s: RaftState): number {
 }
 
 /**
- * Ticks until the next heartbeat. A quorum check that is due earlier waits until that heartbeat.
- * The check only matters when a member is silent, and then the leader uses the short heartbeat
- * interval, so the delay is small.
+ * Returns the number of ticks until the next heartbeat. If a quorum check is due before then, the
+ * check is delayed until the heartbeat. The check only matters when a member is silent. In that
+ * case the leader uses the short heartbeat interval, so the delay is small.
  */
 export function leaderIdleTicks(s: RaftState): number {
   return s.progress.size === 1 ? Infinity : heartbeatPeriod(s) - s.heartbeatElapsed;
@@ -189,7 +189,7 @@ export function tickLeader(s: RaftState): void {
   }
 }
 
-/** Whether a majority was heard from since the last call. */
+/** True if the leader has heard from a majority of voters since the last call. */
 function checkQuorum(s: RaftState): boolean {
   let active = 0;
   for (const progress of s.progress.values()) {
@@ -288,7 +288,10 @@ export function maybeCommit(s: RaftState): void {
   releaseReads(s);
 }
 
-/** If the transferee has the whole log, asks it to campaign at once. */
+/**
+ * During a leadership transfer, tells the intended leader to start an election at once, as soon as
+ * that member has the whole log.
+ */
 function maybeHandOver(s: RaftState, progress: Progress): void {
   if (s.transferee !== progress.id || progress.match !== s.log.lastIndex()) return;
   sendTimeoutNow(s, progress.id);
@@ -299,9 +302,10 @@ export function sendTimeoutNow(s: RaftState, to: RaftId): void {
 }
 
 /**
- * A removed leader steps down once a majority of the remaining voters know that its removal is
- * committed. If it stepped down earlier, they might wait for its vote for ever. Within that
- * majority, the voter with the longest log is asked to take over at once.
+ * Makes a leader that was removed from the group step down, once a majority of the remaining voters
+ * know that the removal is committed. If the leader stepped down earlier, the voters might wait for
+ * its vote for ever. Among the voters that know, the one with the longest log is asked to take over
+ * at once.
  */
 function maybeResign(s: RaftState): void {
   if (s.resigning === 0) return;

@@ -24,7 +24,8 @@ export interface Rules {
   /** A candidate's log must be at least as up to date as the voter's (§5.4.1). */
   logUpToDate(candidate: LogPosition, own: LogPosition): boolean;
   /**
-   * A follower accepts entries only if its log agrees with the leader's just before them (§5.3).
+   * A follower accepts new entries only if its log matches the leader's log at the preceding index
+   * (§5.3).
    */
   logMatches(ownTerm: number | undefined, prevTerm: number): boolean;
   /** Only entries of the leader's own term are committed by counting replicas (§5.4.2). */
@@ -34,7 +35,10 @@ export interface Rules {
    * read arrived (dissertation §6.4).
    */
   readConfirmed(acks: number, quorum: number): boolean;
-  /** One membership change at a time, and none before the leader has committed in its own term. */
+  /**
+   * Only one membership change may be in progress at a time. A leader may not start a change until
+   * it has committed an entry in its own term.
+   */
   mayChangeConf(pendingIndex: number, applied: number, committedInTerm: boolean): boolean;
 }
 

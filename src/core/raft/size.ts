@@ -8,8 +8,9 @@ export function entryBytes(entry: Entry): number {
 }
 
 /**
- * `list[from .. to)`, cut to at most `maxBytes`, but with at least one entry unless the range is
- * empty.
+ * Returns the entries from `list[from]` up to but excluding `list[to]`, stopping before their total
+ * size exceeds `maxBytes`. The first entry of the range is always included, even if it is too
+ * large.
  */
 export function limitSize(
   list: readonly Entry[],

@@ -41,8 +41,9 @@ export class RaftState {
   /** The votes in the current election, including this member's own; `true` if granted. */
   readonly votes = new Map<RaftId, boolean>();
   /**
-   * Followers and candidates: ticks since the leader's last message, this member's last vote or the
-   * start of the election. Leaders: ticks since the last quorum check or the start of a transfer.
+   * On a follower or candidate: the ticks since it last heard from the leader, cast a vote or
+   * started an election. On a leader: the ticks since it last checked its quorum or started a
+   * leadership transfer.
    */
   electionElapsed = 0;
   heartbeatElapsed = 0;
@@ -59,10 +60,14 @@ export class RaftState {
   pendingConfIndex = 0;
   uncommittedBytes = 0;
   /**
-   * While a removed leader has not stepped down yet: the index of its removal entry. Otherwise 0.
+   * If this member is a leader that was removed from the group but has not stepped down yet, the
+   * index of the log entry that removed it. Otherwise 0.
    */
   resigning = 0;
-  /** There may be appends to send. Checked once per Ready, so that proposals share messages. */
+  /**
+   * True if the leader may have append messages to send. The flag is checked once per `Ready`
+   * batch, so that several proposals can be sent in one message.
+   */
   flushNeeded = false;
   /** Whether all members were responsive and up to date when the last heartbeat was sent. */
   quiet = false;
@@ -140,7 +145,8 @@ export class RaftState {
 
   becomePreCandidate(): void {
     assert(this.role !== "leader", "a leader does not campaign");
-    // Term and vote stay the same, so a member that cannot win does not disturb the leader.
+    // A pre-candidate keeps its term and vote, so that a member that cannot win the election does
+    // not disturb the leader.
     this.votes.clear();
     this.electionElapsed = 0;
     this.#drawElectionTimeout();
@@ -167,8 +173,8 @@ export class RaftState {
       // A member that did not answer the vote request may be down, so it counts as silent.
       if (!answered.has(progress.id)) progress.silentTicks = this.config.electionTicks;
     }
-    // Entries of an earlier leader may include a membership change, so no other change may be
-    // proposed before they are applied.
+    // The log may contain a membership change from an earlier leader. Allow no new membership
+    // change until all existing entries are applied.
     this.pendingConfIndex = this.log.lastIndex();
     this.termStart = this.appendOwn("normal", new Uint8Array()).index;
   }
@@ -217,7 +223,10 @@ export class RaftState {
     this.remembered.set(id, index);
   }
 
-  /** The value of `expect` in messages to `id`. */
+  /**
+   * Returns the committed index that member `id` is known to have persisted, or 0 if none is known.
+   * Messages to that member carry this index in their `expect` field.
+   */
   expectOf(id: RaftId): number {
     return this.remembered.get(id) ?? 0;
   }

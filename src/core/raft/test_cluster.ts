@@ -13,7 +13,10 @@ import { RaftNode } from "./node.ts";
 import type { ReadState, Ready } from "./ready.ts";
 import type { ConfState, Entry, RaftId } from "./types.ts";
 
-/** A cluster that is still busy after this many rounds of pump and deliver is broken. */
+/**
+ * Limit for the rounds of handling Readys and delivering messages. A cluster that is still busy
+ * after this many rounds is considered broken.
+ */
 const MAX_ROUNDS = 10_000;
 
 /** One member with its disk and its state machine, which is the list of applied entries. */
@@ -71,8 +74,8 @@ class TestMember {
   }
 
   /**
-   * Resets the disk to the founding entries, as if restored from an old image. Without founders,
-   * the disk is empty.
+   * Resets the disk to the bootstrap entries for the initial members `founders`, as if it were
+   * restored from an old image. If `founders` is empty, the disk is left empty.
    */
   forget(founders: readonly RaftId[]): void {
     this.storage = new MemoryStorage();
@@ -108,7 +111,10 @@ export class TestCluster {
     for (const id of founders) this.add(id, founders);
   }
 
-  /** Starts a node. Without founders, its log is empty until a leader adds it to the group. */
+  /**
+   * Starts a node. If `founders` (the group's initial members) is empty, the node's log stays empty
+   * until a leader adds the node to the group.
+   */
   add(id: RaftId, founders: readonly RaftId[] = []): TestMember {
     const random = new SeededRandom(this.members.size + 1);
     const member = new TestMember({ id, random, ...this.#options }, founders);

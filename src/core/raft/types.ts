@@ -42,7 +42,8 @@ export interface SnapshotMeta {
 }
 
 /**
- * The state machine after the entry `meta.index`. The snapshot replaces all entries up to there.
+ * The state of the state machine after applying the entry at `meta.index`. The snapshot replaces
+ * all log entries up to and including that entry.
  */
 export interface Snapshot {
   readonly meta: SnapshotMeta;
@@ -78,8 +79,9 @@ export interface RaftLogStorage {
   /** The term of the entry at `index`; undefined outside `firstIndex() - 1 .. lastIndex()`. */
   term(index: number): number | undefined;
   /**
-   * Entries `lo` to `hi - 1`, cut to at most `maxBytes` but with at least one entry. `lo` and `hi`
-   * must be within `firstIndex() .. lastIndex() + 1`.
+   * Returns the entries `lo` to `hi - 1`. The list is shortened to fit in `maxBytes`, but the first
+   * entry is returned even if it is larger. `lo` and `hi` must be within
+   * `firstIndex() .. lastIndex() + 1`.
    */
   entries(lo: number, hi: number, maxBytes: number): readonly Entry[];
   /** The newest snapshot; undefined when none is available right now (the core asks again). */

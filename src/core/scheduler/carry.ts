@@ -4,7 +4,7 @@ import { filtersFor } from "./filters.ts";
 import { isBooked, NodeInfo } from "./node_info.ts";
 
 export interface Room {
-  /** Number of further tasks that the nodes can take, at most `wanted`. */
+  /** How many more tasks the nodes can take, capped at the `wanted` argument of {@link roomFor}. */
   readonly more: number;
   /** Total CPU capacity, in nano-CPUs, of the nodes eligible for the task, including full nodes. */
   readonly nanoCpus: number;

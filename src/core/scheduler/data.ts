@@ -69,9 +69,9 @@ function waitsForMove(view: View, { ID, Move, Job }: Volume): string {
 }
 
 /**
- * Whether another replica of the service is on the node. When a service starts using an existing
- * volume, only one replica adopts the data. The scheduler does not steer the other replicas to that
- * node.
+ * True if another replica of the task's service is on the node. When a service starts using an
+ * existing volume, only one replica adopts the data. Once that replica is on the volume's node, the
+ * scheduler places the other replicas without regard to the volume.
  */
 function hasSibling(
   view: View,
@@ -87,9 +87,9 @@ function hasSibling(
 }
 
 /**
- * Finds a task of another service that uses the same new volume, and returns the task's node.
- * Placing both tasks there lets services that are deployed together share the volume's data from
- * the start.
+ * If a task of another service uses the same new volume as `task`, returns the node of that other
+ * task. Placing `task` on the same node lets services that are deployed together share the volume's
+ * data from the start.
  */
 function sharedHome(view: View, task: Task, placed: readonly Placed[]): Home | undefined {
   const names = localVolumes(task).filter((name) => !view.get("volume", name));

@@ -39,15 +39,16 @@ function hasNoReplicas({ Spec }: Service): boolean {
 function hasRun(view: View, service: Service): boolean {
   for (const { Status, RunningAt } of view.tasksOfService(service.ID)) {
     if (["running", "complete", "failed"].includes(Status.State)) return true;
-    // A task that was replaced before it started is also in state `shutdown`, so check `RunningAt`.
+    // The state `shutdown` does not prove that the task ran: a task that was replaced before it
+    // started has this state too. So also check `RunningAt`.
     if (Status.State === "shutdown" && RunningAt !== undefined) return true;
   }
   return false;
 }
 
 /**
- * Whether the service is unchanged since it last ran. If so, new tasks are only restarts or moves,
- * and must not wait for a dependency that is running again or has failed.
+ * True if the service is unchanged since it last ran. Its new tasks are then only restarts or
+ * moves. They must start without waiting, even if a dependency is being rerun or has failed.
  */
 function hasRunAsIs(view: View, service: Service): boolean {
   const versionOf = (task: Task) => task.SpecVersion?.Index ?? 0;
@@ -88,9 +89,9 @@ function isCurrent(service: Service, task: Task): boolean {
 }
 
 /**
- * Whether a task has the service's current spec. After a setup service is updated, only tasks with
- * its new spec can satisfy its dependents. Always true for jobs, where `isCurrent` compares the job
- * iteration instead.
+ * True if the task has the service's current spec. This matters when other services wait for this
+ * service to complete: after an update, tasks that completed with the old spec no longer count.
+ * Always true for jobs, because `isCurrent` already excludes the tasks of earlier runs.
  */
 function hasSpecOf({ Spec }: Service, task: Task): boolean {
   if (isJobMode(modeOf(Spec))) return true;

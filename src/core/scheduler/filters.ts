@@ -13,24 +13,30 @@ import type { NodeInfo } from "./node_info.ts";
 
 /** Decides whether a node can take a task, and explains a refusal. */
 export interface Filter {
-  /** Whether placing more tasks can change the answer. */
+  /** True if the result of `passes` for a node can change as more tasks are placed. */
   readonly dynamic: boolean;
   passes(info: NodeInfo): boolean;
   /** Only called when {@link passes} returned false. */
   refusal(info: NodeInfo): Refusal;
 }
 
-/** Why a node cannot take a task. Refusals with equal `what` are reported together. */
+/**
+ * The reason why a node cannot take a task. Refusals with the same value in the field `what` are
+ * reported together.
+ */
 export interface Refusal {
   readonly what: string;
-  /** If the node has too little of a resource: the amount that is free. */
+  /** Set if the node has too little of a resource. The value is the amount that is still free. */
   readonly free?: number;
   /**
-   * Docker's wording of this refusal, if `say` words it differently. Users' scripts search the
-   * message for Docker's wording.
+   * Docker's wording of this refusal. Set only if the message from `say` is worded differently.
+   * Docker's wording is added to the message, because users' scripts search for it.
    */
   readonly kind?: string;
-  /** The message for `count` refusing nodes. `free` is the largest free amount among them. */
+  /**
+   * Returns the message for this refusal. `count` is the number of nodes that were refused for this
+   * reason, and `free` is the largest amount of the resource that is free on any of them.
+   */
   say(count: number, free: number): string;
 }
 
@@ -187,8 +193,8 @@ function constraintFilter(constraint: Constraint): Filter {
 }
 
 /**
- * Refuses nodes that lack a path for a bind mount. Managers only learn this when a task fails there
- * for lack of the path. They then avoid the node for a while.
+ * Refuses nodes that lack the source path of a bind mount. Managers only learn that a node lacks
+ * the path when a task fails on that node for this reason. They then avoid the node for a while.
  */
 function pathFilter(path: string, nowMs: number): Filter {
   return {
@@ -202,8 +208,8 @@ function pathFilter(path: string, nowMs: number): Filter {
 }
 
 /**
- * Refuses nodes that report a problem with overlay networking. Only applies to tasks with IP
- * addresses allocated by the managers, which happens only on overlay networks.
+ * Refuses nodes that report a problem with overlay networking. This filter only applies to tasks on
+ * overlay networks. Such tasks are recognised by having IP addresses that the managers allocated.
  */
 const overlay: Filter = {
   dynamic: false,
@@ -293,9 +299,9 @@ function platformName({ Description }: Node): string {
 }
 
 /**
- * Lets two services swap host ports without a deadlock. The returned function tells whether the
- * given task may take the host ports of task `other`. It may if `other` belongs to another service
- * and is waiting for a replacement that fits on no node.
+ * Lets two services swap host ports without a deadlock. Returns a function that tells whether the
+ * task being scheduled may take the host ports of the task `other`. This is allowed if `other`
+ * belongs to a different service, and the replacement for `other` currently fits on no node.
  */
 function swapsWith(
   view: View,

@@ -29,7 +29,10 @@ export class PlacementGroup {
   readonly #first: Task;
   readonly #nowMs: number;
   #tree: SpreadTree | undefined;
-  /** Nodes that pass all static filters, by id; they may be full at the moment. */
+  /**
+   * The nodes that pass all static filters, by id. These filters ignore a node's current load, so a
+   * candidate may have no room at the moment.
+   */
   readonly #candidates = new Map<string, Candidate>();
   /** Cached reason why no node fits, for tasks without a predecessor. Cleared on each placement. */
   #reason: string | undefined;
@@ -66,7 +69,8 @@ export class PlacementGroup {
     const chosen = only === undefined
       ? this.#preferred(task.PreferredNodeID) ?? this.#best(tree, banned)
       : this.#preferred(only);
-    // At this point the predecessor is discounted, so the task can claim its named resources.
+    // The task being replaced is still subtracted from its node's load here, so the new task can
+    // claim the old task's named resources.
     const generic = chosen?.info.claim(task) ?? [];
     if (old && beside) this.#discount(tree, beside, task, old, 1);
     if (!chosen) {
@@ -127,7 +131,10 @@ export class PlacementGroup {
     return room;
   }
 
-  /** The task that `task` replaces, if the replaced task still counts as load of a node. */
+  /**
+   * Returns the old task that `task` replaces, but only if the old task still counts towards its
+   * node's load.
+   */
   #predecessor(task: Task): Task | undefined {
     const old = task.Replaces === undefined ? undefined : this.#view.get("task", task.Replaces);
     return old?.NodeID !== undefined && this.#byId.get(old.NodeID)?.has(old.ID) ? old : undefined;
@@ -143,7 +150,10 @@ export class PlacementGroup {
     return candidate && candidate.position >= 0 ? candidate : undefined;
   }
 
-  /** The best node other than `banned`, which the task must leave. */
+  /**
+   * Returns the best node for a task. `banned` is the id of a node that the task must leave, and
+   * that node is never returned.
+   */
   #best(tree: SpreadTree, banned: string | undefined): Candidate | undefined {
     const left = banned === undefined ? undefined : this.#candidates.get(banned);
     if (!left || left.position < 0) return tree.best();
@@ -167,7 +177,7 @@ export class PlacementGroup {
     return explain(refusals);
   }
 
-  /** Why one node cannot take the task. */
+  /** Returns a message that explains why node `nodeId` cannot take the task. */
   #explainOne(task: Task, nodeId: string): string {
     const info = this.#byId.get(nodeId);
     const old = this.#predecessor(task);
@@ -189,9 +199,10 @@ export class PlacementGroup {
 const LEAVING: Refusal = { what: "leaving", say: () => "1 node is the one that the task leaves" };
 
 /**
- * Removes a predecessor from the node's load (-1), or adds it again (1). While a successor is
- * placed, its predecessor does not count for the spread. If the successor only starts after the
- * predecessor has stopped, it may also use the predecessor's resources and ports.
+ * Subtracts task `old` from the node's load (`sign` is -1), or adds it back (`sign` is 1). While
+ * the scheduler places `task`, which replaces `old`, it ignores `old` when it spreads tasks over
+ * the nodes. If `task` starts only after `old` has stopped, `task` may also use the resources and
+ * ports that `old` holds.
  */
 function discount(info: NodeInfo, task: Task, old: Task, sign: 1 | -1): void {
   info.countWanted(old, sign);

@@ -4,9 +4,12 @@ import type { NodeInfo } from "./node_info.ts";
 /** A node as a candidate for the tasks of one service. */
 export interface Candidate {
   readonly info: NodeInfo;
-  /** The node's rank when sorted by id. This last tie-breaker makes placement deterministic. */
+  /**
+   * The node's position when all nodes are sorted by id. It is the final tie-breaker, which makes
+   * placement deterministic.
+   */
   readonly order: number;
-  /** Recent failures of the service's spec version on this node. */
+  /** Number of recent task failures on this node, for this version of the service's spec. */
   readonly failures: number;
   /** The number of this service's tasks on the node, and the number of all tasks on the node. */
   ofService: number;
@@ -16,8 +19,12 @@ export interface Candidate {
 }
 
 /**
- * Whether `a` is the better node, by SwarmKit's criteria. In order of priority: the service does
- * not fail often there, fewer tasks of the service, fewer tasks in total, fewer recent failures.
+ * True if `a` is a better node than `b`, by SwarmKit's criteria. In order of priority:
+ * 1. If the service has failed at least {@link MANY_FAILURES} times on either node, the node with
+ *    fewer failures wins.
+ * 2. The node with fewer tasks of the service wins.
+ * 3. The node with fewer tasks in total wins.
+ * 4. The node with fewer recent failures wins.
  */
 export function isBetter(a: Candidate, b: Candidate): boolean {
   const penaltyA = a.failures >= MANY_FAILURES ? a.failures : 0;

@@ -20,17 +20,19 @@ const MAX_FAILURES_KEPT = 4 * MANY_FAILURES;
  */
 const MAX_MISSING = 256;
 /**
- * Expired failures are pruned once a node has failure records for more service versions than this.
+ * When a node has recorded failures for more than this many service versions, its expired failures
+ * are pruned.
  */
 const MAX_FAILING_SERVICES = 64;
 
 /**
- * A node and the tasks on it. A task counts for the spread while it is supposed to run. Its
- * reservations and host ports stay in use until it has stopped.
+ * A node and the tasks on it. When the scheduler spreads tasks across nodes, it counts only the
+ * tasks that are supposed to run. A task's reservations and host ports, however, stay in use until
+ * the task has actually stopped.
  */
 export class NodeInfo {
   node: Node;
-  /** The tasks that count as load of the node, as they were when they were last booked. */
+  /** The tasks that count as load on this node, each in the version last passed to `book`. */
   readonly #tasks = new Map<string, Task>();
   /** The number of tasks that are supposed to run here. */
   active = 0;
@@ -38,14 +40,18 @@ export class NodeInfo {
   #nanoCpus = 0;
   #memory = 0;
   readonly #hostPorts = new Map<string, number>();
-  /** Generic resources in use: amounts by kind, and names by `kind=name`. */
+  /**
+   * Generic resources in use. Discrete resources are counted under the key `kind`, and named
+   * resources under the key `kind=name`.
+   */
   readonly #generic = new Map<string, number>();
   /** Times of failures by service and spec version, oldest first. */
   readonly #failures = new Map<string, number[]>();
 
   /**
-   * Maps the host paths and image variants that this node lacks to an expiry time in milliseconds.
-   * The key `image NAME` means that the image has no variant for this node's platform.
+   * The host paths and image variants that this node lacks. Each value is the time, in
+   * milliseconds, at which the entry expires. A key is either a host path or `image NAME`, which
+   * means that the image has no variant for this node's platform.
    */
   readonly #missing = new Map<string, number>();
 
@@ -74,13 +80,14 @@ export class NodeInfo {
   }
 
   /**
-   * Whether a task uses the host port and will keep it. `leaves` tells which tasks will release it.
+   * True if a task on this node uses the host port and will keep using it. The callback `leaves`
+   * returns true for tasks that are about to release the port.
    */
   usesHostPort(port: string, leaves: (task: Task) => boolean = () => false): boolean {
     if (!this.#hostPorts.has(port)) return false;
     const holding = [...this.#tasks.values()].filter((task) => hostPortsOf(task).includes(port));
-    // `#hostPorts` also counts tasks that the current pass has placed but not booked. Such tasks
-    // will not release the port.
+    // `#hostPorts` also counts tasks that the current scheduling pass has placed on this node, but
+    // that are not in `#tasks` yet. Such tasks will not release the port.
     return holding.length < this.#hostPorts.get(port)! || !holding.every(leaves);
   }
 
@@ -98,13 +105,16 @@ export class NodeInfo {
     this.count(task, -1);
   }
 
-  /** Adds (1) or removes (-1) a task's load without booking it. */
+  /** Adds (1) or removes (-1) a task's load, without changing the list of tasks in `#tasks`. */
   count(task: Task, sign: 1 | -1): void {
     this.countWanted(task, sign);
     this.countHeld(task, sign);
   }
 
-  /** Adds or removes the part of a task's load that counts for the spread. */
+  /**
+   * Updates the task counts that the scheduler uses to spread tasks across nodes. `sign` is 1 to
+   * add the task and -1 to remove it.
+   */
   countWanted(task: Task, sign: 1 | -1): void {
     if (compareStates(task.DesiredState, "complete") > 0) return;
     this.active += sign;
@@ -156,8 +166,8 @@ export class NodeInfo {
   }
 
   /**
-   * The generic resources that a task would get here: named resources while the node has free ones,
-   * and an anonymous count for the rest.
+   * Returns the generic resources that the task would get on this node. Free named resources are
+   * handed out first. Any remaining demand is met with discrete resources, which are only a count.
    */
   claim(task: Task): GenericResource[] {
     return (task.Spec.Resources?.Reservations?.GenericResources ?? NONE).flatMap(
@@ -255,7 +265,10 @@ function missingPaths(task: Task): string[] {
   return bindSources(task).filter((source) => source === path || templateMatches(source, path));
 }
 
-/** The key of the task's image in `#missing`, if the node found no variant for its platform. */
+/**
+ * If the task failed because its image has no variant for the node's platform, returns the key that
+ * records this in `#missing`. Otherwise returns an empty list.
+ */
 function missingVariants(task: Task): string[] {
   const image = task.Spec.ContainerSpec?.Image;
   return image !== undefined && (task.Status.Err ?? "").includes(NO_VARIANT)

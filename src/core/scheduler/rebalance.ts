@@ -50,9 +50,11 @@ export function planRebalance(view: View, scope: RebalanceScope): Move[] {
   for (const service of services) {
     if (scope.serviceId !== undefined && service.ID !== scope.serviceId) continue;
     if (modeOf(service.Spec) !== "replicated" || isBusy(view, service, scope.nowMs)) continue;
-    // The service's update failed. A moved task would restart with the new, failing spec.
+    // Skip a service whose update has failed. A moved task would restart with the new, failing
+    // spec.
     if (isPaused(service)) continue;
-    // Tasks of this service must run only once, so they cannot start again on another node.
+    // Skip a service whose restart condition is `none`. Its tasks must run only once, and a move
+    // would start them again on another node.
     if (restartPolicyOf(service.Spec).Condition === "none") continue;
     for (;;) {
       const move = moves.length < MAX_MOVES
@@ -66,8 +68,8 @@ export function planRebalance(view: View, scope: RebalanceScope): Move[] {
 }
 
 /**
- * Whether a service's tasks are being moved or updated. A plan made now would count both old and
- * new tasks.
+ * Whether a service's tasks are being moved or updated. Such a service is not rebalanced, because
+ * the plan would count both the old tasks and their replacements.
  */
 export function isBusy(view: View, service: Service, nowMs: number): boolean {
   if (isRollingOut(service)) return true;
@@ -87,7 +89,9 @@ function nodesOf(view: View): NodeInfo[] {
   return infos;
 }
 
-/** Finds the next move and books it in `infos`. */
+/**
+ * Finds the service's next move. Updates `infos` so that the task counts towards its target node.
+ */
 function bestMove(
   view: View,
   infos: readonly NodeInfo[],
@@ -112,7 +116,8 @@ function bestMove(
     const [here, there] = [from.countOf(service.ID), to.countOf(service.ID)];
     if (here - there < MIN_DIFFERENCE) continue;
     from.unbook(task.ID);
-    // The task keeps its old `NodeID`. That is how `movable` sees that its move is already planned.
+    // The task is booked on the target node but keeps its old `NodeID`. This mismatch tells
+    // `movable` that a move is already planned for the task.
     to.book(task);
     return {
       taskId: task.ID,
@@ -127,8 +132,8 @@ function bestMove(
 }
 
 /**
- * The service's most recently created task on this node that is running and may be moved. The
- * newest task has the least to lose.
+ * Picks the service's task to move off this node: the newest of the tasks that are running and may
+ * be moved. The newest task has the least to lose from a restart.
  */
 function movable(info: NodeInfo, serviceId: string): Task | undefined {
   let found: Task | undefined;
@@ -147,7 +152,7 @@ function movable(info: NodeInfo, serviceId: string): Task | undefined {
   return found;
 }
 
-/** Whether the task has data on its node that a replacement on another node would not have. */
+/** Whether the task keeps data on its node, which would be left behind if the task moved. */
 function hasLocalData(task: Task): boolean {
   return (task.Spec.ContainerSpec?.Mounts ?? []).some(({ Type, VolumeOptions }) => {
     if (Type === "tmpfs" || Type === "image") return false;

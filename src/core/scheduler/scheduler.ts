@@ -13,7 +13,7 @@ import { isBooked, isNodeFailure, NodeInfo, versionKey } from "./node_info.ts";
 /** The result of one scheduling pass. */
 export interface Schedule {
   readonly changes: readonly Change[];
-  /** When the next pass is due even if nothing changes, in milliseconds since 1970. */
+  /** The time at which to run the next pass even if nothing changes, in milliseconds since 1970. */
   readonly wakeAtMs?: number;
 }
 
@@ -24,15 +24,15 @@ export interface Schedule {
 const REASON_REFRESH_MS = 10_000;
 
 /**
- * After this many changes, a pass places no more tasks. The next pass follows at once; in between,
- * the leader can send its heartbeats.
+ * A scheduling pass stops placing tasks once it has produced this many store changes. The next pass
+ * follows at once, but the break lets the leader send its heartbeats.
  */
 const MAX_CHANGES = 5_000;
 
 /**
- * Assigns pending tasks to nodes, and gives a reason for each task that fits nowhere. Between
- * passes it keeps the load of the nodes, updated from the store's changes. The same inputs give the
- * same decisions.
+ * Assigns pending tasks to nodes. If a task fits on no node, the scheduler records the reason. The
+ * scheduler keeps each node's load in memory between passes, and updates the load from the store's
+ * changes. The same inputs always produce the same assignments.
  */
 export class Scheduler {
   readonly #nodes = new Map<string, NodeInfo>();
@@ -43,7 +43,7 @@ export class Scheduler {
    */
   #dependent = false;
 
-  /** Rebuilds the load of the nodes and the pending tasks from a view. */
+  /** Rebuilds the set of pending tasks and each node's load from `view`. */
   resync(view: View): void {
     this.#nodes.clear();
     this.#pending.clear();
@@ -158,7 +158,8 @@ export class Scheduler {
         }
       }
     }
-    // Remove this pass's placements from the load again: they are booked once the store has them.
+    // Subtract the tasks placed in this pass from the nodes' load. `apply` adds them back once
+    // their assignments are in the store.
     for (const { info, task } of placed) info.count(task, -1);
     return wakeAtMs === Infinity ? { changes } : { changes, wakeAtMs };
   }
@@ -180,7 +181,10 @@ function oldest(tasks: readonly Task[]): string {
   return tasks.reduce((min, { CreatedAt }) => CreatedAt < min ? CreatedAt : min, "9");
 }
 
-/** The earliest time at which the message that says why the task is pending may be updated. */
+/**
+ * Returns the earliest time at which a pending task's `Status.Err` may be updated. That field tells
+ * users why the task is still pending.
+ */
 function refreshAtMs(task: Task): number {
   if (task.Status.Err === undefined) return 0;
   return Date.parse(task.Status.Timestamp ?? "") + REASON_REFRESH_MS;

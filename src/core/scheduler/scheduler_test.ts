@@ -49,7 +49,10 @@ function storeOf(...changes: Change[]): MemoryStore {
   return store;
 }
 
-/** Each change as `task>node`, `task: reason` or `task: state`. */
+/**
+ * Formats each change as `task>node` for an assigned task, and otherwise as `task: reason` or
+ * `task: state`.
+ */
 function decisions(changes: readonly Change[]): string[] {
   return changes.map((change) => {
     const { ID, NodeID, Status } = (change as { object: Task }).object;
@@ -402,8 +405,8 @@ Deno.test("a service that has run before restarts without its dependencies", () 
     Status: { State: "failed" },
     DesiredState: "shutdown",
   });
-  // Both jobs completed before the first start. Since then, `job` was removed and `setup` was
-  // scaled to 0.
+  // `web` depends on `job` and `setup`, which both completed before `web` first started. Since
+  // then, `job` was removed and `setup` was scaled to 0.
   const done = "service_completed_successfully";
   const web = service("s", "web", {}, `db=service_started,job=${done},setup=${done}`);
   const setup = service("u", "setup", {

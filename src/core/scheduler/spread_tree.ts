@@ -20,9 +20,10 @@ interface Branch {
 }
 
 /**
- * The nodes, grouped by the placement preferences. At each level, a task goes to the branch with
- * the fewest tasks of its service, among the branches with a node that can take the task. Nodes
- * without the label form a branch, too. Without preferences there is a single heap.
+ * A tree of nodes, with one level for each placement preference. At each level, a new task goes to
+ * the branch that has the fewest tasks of the same service. Branches in which no node can take the
+ * task are skipped. Nodes that lack the preference's label form a branch of their own. Without
+ * preferences, all nodes are in a single heap.
  */
 export class SpreadTree {
   readonly #descriptors: readonly string[];

@@ -62,8 +62,8 @@ export function checkReferences(file: StackFile, fail: Fail, note: Note): void {
 }
 
 /**
- * Warns about services with `restart: no`. As with Docker's client, they get the cluster's default
- * restart policy, so their containers do restart after exiting.
+ * Warns that `restart: no` has no effect. As with Docker's client, a service with that setting gets
+ * the cluster's default restart policy, so its containers do restart after exiting.
  */
 export function noteRestarts(file: StackFile, note: Note): void {
   for (const [service, { restart, deploy }] of Object.entries(file.services)) {

@@ -5,10 +5,10 @@ import type { Deploy, EnvFile, Healthcheck, ServiceEntry, StackFile } from "./st
 import { scalarValue } from "./yaml_scalar.ts";
 
 /**
- * Serializes the merged files as one compose file, which Docker's client can read, too. Declared
- * objects and the keys of services are sorted by name. Dollar signs are doubled, so that they are
- * not read as variables. With `interpolated: false`, `file` still has its variables, and dollar
- * signs stay as they are.
+ * Serializes the merged files as one compose file that Docker's client can also read. Declared
+ * objects are sorted by name, and so are the keys within each service. Dollar signs are doubled, so
+ * that they are not read as variables. Pass `interpolated: false` if the variables in `file` have
+ * not been substituted; dollar signs then stay as they are.
  */
 export function configText(
   file: StackFile,

@@ -20,7 +20,8 @@ export function convertFiles(
   }));
   const credentials = entry.credential_spec?.config;
   if (credentials !== undefined) {
-    // This config is for the engine, not for the program, so it needs no file in the container.
+    // The credential spec is read by the engine, not by the container's program, so this config is
+    // not mounted as a file.
     configs.push({
       Runtime: {},
       ConfigName: nameOf(stack, credentials, file.configs[credentials]),

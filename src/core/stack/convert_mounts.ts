@@ -5,8 +5,8 @@ import { nameOf, STACK_LABEL } from "./naming.ts";
 import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
 
 /**
- * The mounts of a service: its volumes, then the entries of its `tmpfs` key. @throws FleetError
- * invalid
+ * Returns the mounts of a service: its volumes, followed by the entries of its `tmpfs` key.
+ * @throws FleetError invalid
  */
 export function convertMounts(stack: string, entry: ServiceEntry, file: StackFile): Mount[] {
   return [

@@ -52,7 +52,8 @@ export function convertService(
 }
 
 /**
- * The label that lists the service's dependencies. Services that are not in the file are left out.
+ * Builds the label that lists the service's dependencies. Dependencies that the compose file does
+ * not define as services are left out.
  */
 function dependencyLabel(
   stack: string,
@@ -177,8 +178,8 @@ function convertHealthcheck({ healthcheck: check }: ServiceEntry): ContainerSpec
 const ON_FAILURE = "on-failure";
 
 /**
- * Converts `deploy.restart_policy`, falling back to `restart`. If neither is set, or with
- * `restart: no`, the cluster's default applies.
+ * Converts `deploy.restart_policy`, falling back to `restart`. The cluster's default policy applies
+ * if neither key is set, or if the fallback is `restart: no`.
  */
 function convertRestart({ deploy, restart }: ServiceEntry): TaskSpec["RestartPolicy"] {
   const policy = deploy?.restart_policy;

@@ -33,7 +33,8 @@ export function specDifferences(before: ServiceSpec, after: ServiceSpec): FieldC
   if (endpointText(now.EndpointSpec) !== endpointText(next.EndpointSpec)) {
     compare("EndpointSpec", trimmed(now.EndpointSpec), trimmed(next.EndpointSpec), true, out);
   }
-  // New constraints replace only tasks whose node does not meet them, so `replaces` is false.
+  // A change of constraints replaces only the tasks on nodes that fail the new constraints. It is
+  // therefore not reported as a change that replaces tasks.
   compare("Placement.Constraints", list(a), list(b), false, out);
   compare("RestartPolicy", trimmed(a.RestartPolicy), trimmed(b.RestartPolicy), false, out);
   compare("Labels", now.Labels ?? {}, next.Labels ?? {}, false, out);
@@ -107,8 +108,8 @@ function entries(
 }
 
 /**
- * The entries of `list` that `other` lacks, as texts. Each duplicate needs its own match in
- * `other`.
+ * Returns the entries of `list` that are missing from `other`, formatted as strings. Duplicates
+ * count: an entry that occurs twice in `list` and once in `other` is returned once.
  */
 function without(list: readonly unknown[], other: readonly unknown[]): string[] {
   const left = other.map(full);
@@ -153,7 +154,10 @@ function full(value: unknown): string {
   return typeof value === "string" ? value : JSON.stringify(sorted(value));
 }
 
-/** At most MAX_TEXT characters of `text`, including the character at index `needed`. */
+/**
+ * Shortens `text` to at most `MAX_TEXT` characters. The part that is kept includes the character at
+ * the index `needed`.
+ */
 function cut(text: string, needed: number): string {
   if (text.length <= MAX_TEXT) return text;
   const start = needed < MAX_TEXT - 1 ? 0 : needed - MAX_TEXT / 2;

@@ -27,13 +27,13 @@ export function parseEnvFile(
 }
 
 /**
- * These patterns match values that Docker Compose would read differently: quoted values, values
- * followed by a comment, and values with leading or trailing spaces.
+ * These patterns match values that Docker Compose would read differently than fleet does: quoted
+ * values, values followed by a comment, and values with leading or trailing spaces.
  */
 const QUOTED = /^\s*(["']).*\1\s*(#.*)?$/;
 const COMMENTED = /\s#/;
 const SPACED = /^\s|\s$/;
-/** A variable, or a doubled dollar sign. */
+/** Matches the start of a variable reference (`$NAME` or `${NAME}`), or `$$`. */
 const VARIABLE = /\$[$_{a-zA-Z]/;
 
 /**
@@ -121,13 +121,13 @@ export function parseDotEnv(
   return out;
 }
 
-/** What may follow a quoted value on its line. */
+/** Matches the rest of a line after a quoted value: optional spaces and an optional comment. */
 const LINE_END = /\s*?(#.*)?(\n|$)/y;
 
 /**
- * The position of the quote that ends a value, or -1. A backslash escapes a quote. The exception is
- * a single quote followed only by a comment or the end of the line: it always closes the value, as
- * in `'C:\'`.
+ * Returns the position of the quote that closes a value, or -1 if there is no such quote. A quote
+ * after a backslash is normally escaped and does not close the value. However, a single quote
+ * always closes the value if only a comment or the end of the line follows, as in `'C:\'`.
  */
 function closingQuote(text: string, from: number, quote: string): number {
   const endsLine = (at: number) => {

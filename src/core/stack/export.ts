@@ -17,12 +17,12 @@ import type {
   VolumeUse,
 } from "./stack_file.ts";
 
-/** The objects of a running stack; networks are given by name. */
+/** The objects of a running stack. Networks are referred to by name, not by id. */
 export interface RunningStack {
   readonly services: readonly ServiceSpec[];
   /**
-   * Networks by name, including all that the services use. Networks that do not belong to the stack
-   * are `external`.
+   * Networks by name, including every network that the services use. Networks that do not belong to
+   * the stack are marked `external`.
    */
   readonly networks: Readonly<Record<string, NetworkEntry>>;
   /**
@@ -33,9 +33,9 @@ export interface RunningStack {
 }
 
 /**
- * The compose file of a running stack. Deploying the file changes nothing, except for settings that
- * a compose file cannot express. Secrets are external, because their data cannot be read; objects
- * that do not belong to the stack are external as well.
+ * Builds a compose file that describes a running stack. Deploying this file leaves the stack
+ * unchanged, apart from settings that a compose file cannot express. Secrets are marked `external`,
+ * because their data cannot be read. Objects that do not belong to the stack are also `external`.
  */
 export function exportStack(stack: string, running: RunningStack): StackFile {
   const services: Record<string, ServiceEntry> = {};

@@ -19,9 +19,8 @@ export interface Include {
   readonly paths: readonly string[];
   readonly folder: string;
   /**
-   * Absolute paths of env files, which supply the variables that the including project does not
-   * set. If none are given, the `.env` file of the included project's folder is used, if there is
-   * one.
+   * Absolute paths of env files. These files supply any variables that the including project leaves
+   * unset. The default is the `.env` file in the included project's folder, if that file exists.
    */
   readonly envFiles: readonly string[] | undefined;
 }
@@ -66,8 +65,8 @@ export function localPath(at: Cursor, places: Places): string {
 const SECTIONS = ["services", "networks", "volumes", "secrets", "configs"] as const;
 
 /**
- * Combines the declarations of two files. An object that both files declare must be the same in
- * both.
+ * Combines the declarations of two files. If both files declare the same object, the two
+ * declarations must be equal.
  * @throws FleetError invalid
  */
 export function withIncluded(own: StackFile, included: StackFile, at: Cursor): StackFile {

@@ -56,7 +56,8 @@ export interface LoadedStack {
   readonly file: StackFile;
   readonly remarks: Remarks;
   /**
-   * Variables from the env files of included projects that supply the data of secrets and configs.
+   * Values of the variables that hold the data of secrets and configs. Contains only variables that
+   * are defined in the env files of included projects.
    */
   readonly variables: ReadonlyMap<string, string>;
 }
@@ -93,7 +94,7 @@ async function loadWith(
   const unset = [...loader.unset].sort().join(", ");
   if (options.interpolate !== false) {
     checkSpecs(options.stack ?? file.name, file, (path, message) =>
-      // Unset variables may be the cause, so the message names them.
+      // An unset variable may have caused the error, so list the unset variables in the message.
       loader.fail(path, unset === "" ? message : `${message} (not set: ${unset})`));
   }
   if (unset !== "") loader.remarks.notes.push(`not set, so an empty text stands for: ${unset}`);
@@ -135,15 +136,16 @@ class Loader {
   }
 
   /**
-   * Reads the files and merges each over the one before. The result may itself be overridden by
-   * later files; `cleared` lists the paths that those files reset.
+   * Reads the compose files and merges them in order, so that later files override earlier ones.
+   * The result may in turn be overridden by files outside `texts`. `cleared` lists the key paths
+   * that those other files reset.
    */
   async readAll(texts: readonly ComposeText[], cleared: readonly Path[] = []): Promise<StackFile> {
     const sources = texts.map(({ name, text }) => this.#source(name, text));
     let merged: StackFile | undefined;
     for (const [i, source] of sources.entries()) {
-      // If a later file resets a key, drop the key before reading this file. Files that only this
-      // key refers to are then never opened.
+      // If a later compose file resets a key, drop that key from this compose file before reading
+      // it. This avoids opening a file, such as an env file, that only the dropped key refers to.
       const later = [...sources.slice(i + 1).flatMap((one) => one.cleared), ...cleared];
       const file = await this.#read({ ...source, root: withoutPaths(source.root, later) }, later);
       merged = merged ? mergeFiles([withoutPaths(merged, source.cleared), file]) : file;
@@ -243,8 +245,9 @@ class Loader {
   }
 
   /**
-   * Saves the value of a variable that holds a secret or config. The data is read later, when the
-   * included project's variables are no longer in scope.
+   * Saves the value of an included project's variable that holds the data of a secret or config.
+   * The value must be saved now because the data is needed later, when the included project's
+   * variables are no longer in scope.
    */
   #keepVariable(at: Cursor, name: string, included: Lookup): void {
     const value = included(name);
@@ -277,8 +280,9 @@ class Loader {
   };
 
   /**
-   * Prefixes the message with the source location of `path`, or of its nearest ancestor that
-   * appears in a file. If several files contain it, the last file wins.
+   * Prefixes the message with the source location of the key at `path`. If no compose file has that
+   * key, uses the nearest parent key that a file has. If several files have the key, uses the
+   * location in the last file.
    */
   #placed(path: readonly string[], message: string): string {
     for (let length = path.length; length > 0; length--) {

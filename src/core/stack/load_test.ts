@@ -387,8 +387,8 @@ Deno.test("an included project's variables come from its .env, or from the files
     "1.2-h",
     ["Variables from /work/db/.env: OTHER, TAG"],
   ]);
-  // Files named by `env_file` replace the project's `.env`. With `project_directory`, the `.env`
-  // file in that folder is used.
+  // If an `include` entry has `env_file`, those files are read instead of the included project's
+  // `.env`. If the entry has `project_directory`, the `.env` file in that folder is read.
   deepStrictEqual(await db("{path: db/compose.yml, env_file: vars.env}"), ["d:3", "", []]);
   deepStrictEqual(
     (await db("{path: plain/compose.yml, project_directory: db}")).slice(0, 2),
@@ -564,7 +564,8 @@ Deno.test("privileged and devices become the labels that request them", async ()
     ],
   );
   deepStrictEqual((await load(configText(file))).file.services, file.services);
-  // With `privileged: false` and without devices, the service gets no labels for them.
+  // A service with `privileged: false` and no devices gets neither of the container labels that
+  // store these two settings.
   const { file: none } = await load([
     first,
     "services: {web: {privileged: false, devices: !reset []}}",

@@ -81,8 +81,8 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
 };
 
 /**
- * Merges a service from two files. If the first file has mounts, all mounts are sorted by target,
- * as Docker's client does.
+ * Merges the definitions of one service from two files. If the `base` definition has mounts, the
+ * merged mounts are sorted by target, as Docker's client does.
  */
 function mergeAcrossFiles(base: ServiceEntry, over: ServiceEntry): ServiceEntry {
   const merged = mergeServices(base, over);

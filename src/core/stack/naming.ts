@@ -53,8 +53,9 @@ export function networkName(stack: string, key: string, file: StackFile): string
 }
 
 /**
- * The name of an object in the cluster: its `name` in the file, if there is one. Otherwise it is
- * the key, with the stack's name in front unless the object is external.
+ * Returns the name that an object from the compose file has in the cluster. An explicit `name` in
+ * the file takes precedence. Otherwise the name is the object's key in the file, prefixed with the
+ * stack's name unless the object is external.
  */
 export function nameOf(
   stack: string,

@@ -20,8 +20,8 @@ export function withOddSpace(error: unknown, texts: ReadonlyMap<string, string>)
       const column = line.search(ODD_SPACE);
       if (column < 0) continue;
       const place = `${name}:${i + 1}:`;
-      // Non-breaking spaces are legal in values and comments: report them there only if they are on
-      // the same line as the error.
+      // A non-breaking space is legal in a value or a comment. In those positions, report it only
+      // if the error refers to the same line.
       if (!BEFORE_VALUE.test(line.slice(0, column)) && !error.message.startsWith(place)) continue;
       const hint = `${place}${column + 1} has a non-breaking space: replace it with a plain one`;
       return new FleetError("invalid", `${error.message}; ${hint}`, { cause: error });

@@ -15,9 +15,9 @@ const NOWHERE = "/the-folder-of-the-file";
 /** Maximum number of `..` segments that a relative path can have and still be recognised. */
 const MAX_UP = 32;
 /**
- * Placeholder folder, nested `MAX_UP` times to form the pretend location of a pasted file. Each
- * `..` removes one level, so the remaining levels show how many `..` the user wrote. The name must
- * not be a prefix of a real folder's name.
+ * Name of a placeholder folder. A pasted file is treated as if it were `MAX_UP` such folders deep.
+ * Each `..` in a relative path removes one level, so the resolved path shows how many `..` segments
+ * the user wrote. This name must not be a prefix of a real folder's name.
  */
 const ABOVE = "/the-folder-above";
 const FOLDER = `${NOWHERE}${ABOVE.repeat(MAX_UP)}`;
@@ -40,7 +40,8 @@ export interface PastedStack {
 }
 
 /**
- * Reads a pasted compose file, which has no access to other files or environment variables.
+ * Parses a compose file that was submitted as text. Such a file cannot refer to other files or read
+ * environment variables.
  * @throws FleetError invalid, with line and column
  */
 export async function readPasted(stack: string, text: string): Promise<PastedStack> {
@@ -94,8 +95,9 @@ async function load(
  * @throws FleetError invalid
  */
 export async function withoutSecretValues(stack: string, text: string): Promise<string> {
-  // Load all profiles, so that their services are kept. If that fails, load without profiles:
-  // services that have a profile are not deployed, so their errors don't matter.
+  // Enable all profiles, so that the returned text keeps every service. If loading then fails, load
+  // again without profiles. Services that have a profile are not deployed, so errors in those
+  // services don't matter.
   const { file } = await load(stack, text, ["*"]).catch(() => load(stack, text));
   const entries = Object.entries(file.secrets);
   if (!entries.some(([, { content }]) => content !== undefined)) return text;
@@ -108,9 +110,9 @@ export async function withoutSecretValues(stack: string, text: string): Promise<
 }
 
 /**
- * The compose text to store for a stack deployed from `texts`. It must be deployable again without
- * the original folder and variables. Returns the user's own text if that is self-contained, and the
- * merged file otherwise.
+ * Returns the compose text to store for a stack that was deployed from `texts`. The stored text
+ * must be deployable without the original folder and variables. If the user's own text is
+ * self-contained, it is returned unchanged. Otherwise the merged file is returned.
  */
 export async function keptText(
   stack: string,
@@ -133,8 +135,9 @@ export async function keptText(
 }
 
 /**
- * A canonical string for comparing stacks. File contents and secret values are left out, because
- * the cluster stores them.
+ * Returns a canonical string for comparing stacks. Secret values and the contents of referenced
+ * files are left out, because the cluster stores them. The inline `content` of a config is
+ * included.
  */
 function meaning({ files, ...rest }: DesiredStack): string {
   const counted = files.map((

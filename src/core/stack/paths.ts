@@ -23,7 +23,8 @@ export function folderOf(path: string): string {
 export const DRIVE = /^[a-zA-Z]:\//;
 
 /**
- * Treats backslashes as separators if the path has no slash, or begins with a drive, a dot or `~`.
+ * Converts backslashes to slashes if the path looks like a Windows path: either it contains no
+ * forward slash, or it begins with a drive letter, `.`, `..` or `~` followed by a backslash.
  */
 function withSlashes(path: string): string {
   const windows = !path.includes("/") || /^([a-zA-Z]:|\.{1,2}|~)\\/.test(path);

@@ -22,13 +22,13 @@ export interface ObservedStack {
   readonly services: readonly ObservedService[];
   /** Names of all cluster networks. */
   readonly networks: ReadonlySet<string>;
-  /** Names of all networks by id, because specs in the cluster refer to ids. */
+  /** Maps each network's id to its name. Needed because stored specs refer to networks by id. */
   readonly networkNames: ReadonlyMap<string, string>;
   /** The planned action for each secret and config, keyed by `secret NAME` or `config NAME`. */
   readonly files: ReadonlyMap<string, FileStep>;
   /**
-   * Ids of the current secrets and configs, by `secret NAME` or `config NAME`. After a rollback, a
-   * service may still use an older version.
+   * The id of the current version of each secret and config, keyed by `secret NAME` or
+   * `config NAME`. After a rollback, a service may still use an older version.
    */
   readonly fileIds: ReadonlyMap<string, string>;
 }
@@ -62,8 +62,9 @@ export interface StackPlan {
 }
 
 /**
- * Compares a stack's files with the cluster. The labels in `mark` are added to every service. An
- * existing service is only listed in `gone` if it already has these labels.
+ * Compares a stack's files with the cluster. The labels in `mark` are added to every service. A
+ * service that is no longer in the files is listed in the plan's `gone` field only if it already
+ * has these labels.
  */
 export function planStack(
   desired: DesiredStack,
@@ -93,8 +94,9 @@ export function planStack(
 }
 
 /**
- * Why --prune must not remove the services in `gone`; undefined if pruning is allowed. A file
- * without services is more likely a mistake than a request to remove the whole stack.
+ * Returns an error message if --prune must be refused, and undefined otherwise. Pruning is refused
+ * if it would remove the whole stack, because a file without services is more likely a mistake than
+ * a request to remove everything.
  */
 export function pruneProblem(stack: string, { services, gone }: StackPlan): string | undefined {
   if (services.length > 0 || gone.length === 0) return undefined;
@@ -118,7 +120,8 @@ function planService(
       resolveImage: resolveImage !== "never",
     };
   }
-  // The label alone is not enough: after a manual image change, it still names the file's image.
+  // Comparing the image labels is not enough. If a user has changed the service's image by hand,
+  // the label still names the image from the compose file.
   const sameImage = current.Spec.Labels?.[IMAGE_LABEL] === wanted.Labels?.[IMAGE_LABEL] &&
     runsLabelledImage(current.Spec);
   const keepImage = sameImage && resolveImage !== "always";
@@ -135,9 +138,10 @@ function planService(
 }
 
 /**
- * Completes the plan after the registry lookup. If the lookup succeeded, `spec` contains the
- * image's digest. Otherwise, the running image is kept unless the file changed it, so that a
- * registry outage does not replace any tasks.
+ * Completes the plan after the image's digest has been looked up in the registry. If the lookup
+ * succeeded, `spec` contains the digest. If it failed, the service keeps its running image, so that
+ * a registry outage does not replace any tasks. The exception is when the compose file names a
+ * different image.
  */
 export function withResolvedImage(
   plan: ServicePlan,
@@ -165,9 +169,9 @@ function compared(plan: ServicePlan, observed: ObservedStack): ServicePlan {
 }
 
 /**
- * The running spec, adjusted for comparison with `next`. For a service scheduled by swarm-cronjob
- * labels, the replica count is taken from `next`, so that it is not reported as a change: the
- * current count was set by the last run, not by a user.
+ * Returns the running spec, adjusted for comparison with `next`. If the service is scheduled by
+ * swarm-cronjob labels, its current replica count was set by the last run, not by a user. The count
+ * is then taken from `next`, so that the plan does not report it as a change.
  */
 const betweenRuns = (current: ServiceSpec, next: ServiceSpec): ServiceSpec =>
   isCronjob(current) && isCronjob(next) && current.Mode?.Replicated && next.Mode?.Replicated
@@ -175,8 +179,9 @@ const betweenRuns = (current: ServiceSpec, next: ServiceSpec): ServiceSpec =>
     : current;
 
 /**
- * Carries over values from the running service that are not in the file: the counter of forced
- * updates, the autoscaled number of replicas and, with `keepImage`, the running image.
+ * Copies values that the compose file does not specify from the running service into the new spec:
+ * the counter of forced updates, the autoscaled number of replicas and, if `keepImage` is true, the
+ * running image.
  */
 function continued(file: ServiceSpec, current: ServiceSpec, keepImage: boolean): ServiceSpec {
   const wanted = keepScaled(file, current);
@@ -198,8 +203,8 @@ function continued(file: ServiceSpec, current: ServiceSpec, keepImage: boolean):
 }
 
 /**
- * Returns the spec with ids replaced: networks are identified by name, and secrets and configs by
- * name and version.
+ * Returns the spec with ids replaced by names. The name of a secret or config gets the suffix "(old
+ * version)" if the spec does not refer to the current version.
  */
 function byName(spec: ServiceSpec, { networkNames, fileIds }: ObservedStack): ServiceSpec {
   const versioned = (kind: string, name = "", id = "") => {

@@ -15,7 +15,10 @@ async function desired(text: string) {
   return desiredStack("shop", file);
 }
 
-/** The stack in the cluster after its services were created, with three tasks each. */
+/**
+ * Returns the stack as the cluster would report it after creating `services`, with three tasks for
+ * each service.
+ */
 function deployed(
   services: readonly ServiceSpec[],
   files: Readonly<Record<string, FileStep>> = {},
@@ -263,7 +266,8 @@ Deno.test("the replicas of a run by swarm-cronjob's labels do not count as a cha
   const Mode = { Replicated: { Replicas: 1 } };
   const ran = deployed(services.map((spec) => ({ ...spec, Mode })));
   strictEqual(isEmptyPlan(planStack(await desired(text("x:1")), ran, "never"), true), true);
-  // Deploying a scheduled service does not start a run, so the service gets the file's 0 replicas.
+  // Deploying a scheduled service does not start a run. An update therefore sets the replicas to 0,
+  // as the compose file says.
   const [next] = planStack(await desired(text("x:2")), ran, "never").services;
   deepStrictEqual([next!.step, next!.spec.Mode], ["update", { Replicated: { Replicas: 0 } }]);
   const other = planStack(await desired(text("x:1", "other")), ran, "never");

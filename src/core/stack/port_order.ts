@@ -10,8 +10,9 @@ interface Planned {
 
 /**
  * Orders services so that a published port or a domain can move between them: the service that
- * releases it comes before the service that claims it. All other services keep their order,
- * including services that swap ports with each other.
+ * releases the port or domain comes before the service that claims it. Otherwise the order is
+ * preserved. If services swap ports with each other, no order can satisfy this rule, but each
+ * service is still returned exactly once.
  */
 export function inPortOrder<T extends Planned>(services: readonly T[]): T[] {
   const gives = new Map(services.map((service) => {
@@ -24,7 +25,8 @@ export function inPortOrder<T extends Planned>(services: readonly T[]): T[] {
     if (seen.has(service)) return;
     seen.add(service);
     const wanted = claimsOf(service.spec);
-    // The cluster's first domain starts the proxy, which needs the HTTP and HTTPS ports.
+    // Deploying the cluster's first domain starts the proxy, so a service with domains also needs
+    // the HTTP and HTTPS ports to be free.
     if (domainsOf(service.spec).length > 0) wanted.push(...WEB_PORTS.map((port) => `${port}/tcp`));
     for (const other of services) {
       if (other !== service && gives.get(other)!.some((claim) => wanted.includes(claim))) {

@@ -161,7 +161,9 @@ function readEnvFiles(at: Cursor, places: Places): EnvFile[] {
   });
 }
 
-/** Reads a device as in `docker run --device`, or as a mapping. */
+/**
+ * Reads a device, given either as a string in the syntax of `docker run --device` or as a mapping.
+ */
 function readDevice(at: Cursor): string {
   let text = "";
   if (at.isMap) {

@@ -1,7 +1,7 @@
 import type { ConfigReference } from "../../model/container_spec.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 
-/** Ids by name, from the cluster. */
+/** Maps the names of objects in the cluster to their ids. */
 export type Ids = Readonly<Record<string, string>>;
 
 /** Names that must be resolved to ids in the cluster to complete a spec. */
@@ -26,8 +26,9 @@ export function referencesOf({ TaskTemplate: task = {} }: ServiceSpec): Referenc
 }
 
 /**
- * Adds the ids of secrets and configs to a spec, and replaces the names of networks by ids.
- * `holdsCredentials` finds the config with the service's credentials, if there is one.
+ * Adds the ids of secrets and configs to a spec, and replaces network names with ids. The predicate
+ * `holdsCredentials` identifies the config that holds the service's credential spec, if the service
+ * has such a config.
  */
 export function withIds(
   spec: ServiceSpec,

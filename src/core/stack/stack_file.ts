@@ -94,7 +94,10 @@ export interface ServiceEntry {
 export interface EnvFile {
   path: string;
   required: boolean;
-  /** Set by `format: raw`: quotes and other special characters in the values are intentional. */
+  /**
+   * Set by `format: raw`. Suppresses the note that Docker Compose would treat quotes and other
+   * special characters in the file's values differently.
+   */
   raw?: true;
 }
 

@@ -9,7 +9,9 @@ const BASES: readonly [RegExp, number][] = [
   [/^0o?([0-7]+)$/, 8],
 ];
 const FLOAT = /^[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?$/;
-/** Digits of the largest unsigned 64-bit number; longer numbers are floats. */
+/**
+ * The number of digits in the largest unsigned 64-bit integer. Longer numbers are parsed as floats.
+ */
 const MAX_DIGITS = 20;
 
 /**

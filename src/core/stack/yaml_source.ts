@@ -16,8 +16,8 @@ export interface Source {
   readonly name: string;
   readonly root: Values;
   /**
-   * Paths with `!reset` or `!override`. Their values from earlier files and from extended services
-   * are discarded.
+   * The paths that are tagged `!reset` or `!override`. Any values that these paths inherit from
+   * earlier files or through `extends` are discarded.
    */
   readonly cleared: readonly Path[];
   /**

@@ -3,13 +3,14 @@ import { canonicalObject, TABLES } from "../../model/objects.ts";
 import type { Objects, TableName } from "../../model/objects.ts";
 import type { Change } from "../../model/view.ts";
 
-/** Version of the encoding of log entries and snapshots; the first byte of both. */
+/** Version of the encoding. It is the first byte of every log entry and every snapshot. */
 const FORMAT = 1;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 /**
- * Largest encoded transaction, as in SwarmKit; a larger one would hold up the log for every client.
+ * Maximum size of an encoded transaction, the same as in SwarmKit. A larger transaction would hold
+ * up the log for every client.
  */
 const MAX_ENTRY_BYTES = 1.5 * 1024 * 1024;
 
@@ -77,8 +78,8 @@ export function decodeSnapshot(
     [T in TableName]: Objects[T][];
   };
   let head: { index: number } | undefined;
-  // Decode line by line to save memory: the whole text and its split lines would be two more copies
-  // of the data.
+  // Decode line by line to save memory. Decoding everything into one string and then splitting it
+  // into lines would make two more copies of the data.
   for (const line of linesOf(checkedBody(bytes, "snapshot"))) {
     if (!head) {
       head = JSON.parse(line) as { index: number };

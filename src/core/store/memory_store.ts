@@ -42,8 +42,8 @@ export function namesOfNode({ Spec, Description }: Node): string[] {
 
 /**
  * The replicated tables in memory. Objects are never changed in place, so readers may keep them.
- * Only {@link apply} and {@link restore} write objects. `apply` runs in log order with the same
- * bytes on every replica.
+ * Only {@link apply} and {@link restore} write objects. Every replica calls `apply` with identical
+ * entries, in log order.
  */
 export class MemoryStore implements View {
   #index = 0;

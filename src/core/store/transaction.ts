@@ -180,7 +180,7 @@ export class Transaction implements View {
     this.#touchedIn(table).set(id, undefined);
   }
 
-  /** Applies one change returned by a decision function (see {@link View}). */
+  /** Applies a `Change` by calling `create`, `update` or `remove`. */
   perform(change: Change): void {
     if (change.op === "remove") this.remove(change.table, change.id);
     else if (change.op === "create") this.create(change.table, change.object as Objects["task"]);
@@ -204,7 +204,8 @@ export class Transaction implements View {
 
   #record(change: Change): void {
     const id = change.op === "remove" ? change.id : change.object.ID;
-    // If this transaction removed the object earlier, the store still has it: record an update.
+    // If the object being created already exists in the base view, this transaction must have
+    // removed it earlier. Record the removal and creation together as an update.
     const isUpdate = change.op === "create" && this.#base.get(change.table, id) !== undefined;
     const recorded = isUpdate ? { ...change, op: "update" } as Change : change;
     this.#changes.set(`${change.table}/${id}`, recorded);

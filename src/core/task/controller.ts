@@ -41,12 +41,12 @@ export interface Controller {
   prepare(signal: AbortSignal, report?: (sentence: string) => void): Promise<void>;
   /**
    * Starts the program and, if it has a health check, waits until it is healthy. That wait can take
-   * minutes, so `runs` is called with the container's details before the wait begins.
+   * minutes, so the container's details are passed to the `runs` callback before the wait begins.
    */
   start(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void>;
   /**
-   * Resolves when the program has ended, for any reason. `runs` is called with the container's
-   * details when the wait begins, and again when `docker restart` changes them.
+   * Resolves when the program has ended, for any reason. The `runs` callback receives the
+   * container's details when the wait begins, and again when `docker restart` changes them.
    */
   wait(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<Exit>;
   /**

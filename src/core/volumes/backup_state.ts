@@ -47,8 +47,9 @@ export function isStopped(volume: Volume, task: Task): boolean {
 }
 
 /**
- * The slots that will use the data restored on this node: slots whose latest use of the volume was
- * on this node, and slots of single-replica services. Other replicas keep their own data.
+ * Returns the slots that will use the data restored on the node `nodeId`. A slot is included if it
+ * last used the volume on that node, or if its service has a single replica. Other replicas keep
+ * their own data.
  */
 export function restoredSlots({ Places }: Pick<Volume, "Places">, nodeId: string): string[] {
   const uses = Places.flatMap(({ NodeID, Users = [] }) =>
@@ -66,9 +67,9 @@ export function restoredSlots({ Places }: Pick<Volume, "Places">, nodeId: string
 }
 
 /**
- * Given one task's volumes, finds a volume that is still being restored while the restore of
- * another volume has already finished. The task must wait for both restores: running with only part
- * of its data restored could damage the rest.
+ * Looks among one task's volumes for a partly finished restore: one volume has been restored, and
+ * another is still being restored. Returns the unfinished volume. The task must wait for that
+ * volume too, because running with only part of its data restored could damage the rest.
  */
 export function restoredNext(volumes: readonly Volume[]): Volume | undefined {
   return volumes.find(({ ID, Job }) =>

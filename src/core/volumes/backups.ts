@@ -36,9 +36,9 @@ export const hasOwnHistories = (view: View, volume: Volume): boolean =>
   nodesInUse(view, volume).length > 1;
 
 /**
- * Whether retention rules apply to each node's snapshots separately. They do when nodes hold
- * different data for the volume. Nodes that are down count too, because their snapshots matter
- * most.
+ * True if retention rules apply to each node's snapshots separately, which is the case when nodes
+ * hold different data for the volume. The check includes nodes that are down, because their
+ * snapshots are the most important to keep.
  */
 export function isCountedApart(view: View, { ID: name, Places }: Volume): boolean {
   const known = Places.filter(({ NodeID }) => view.get("node", NodeID) !== undefined);
@@ -108,8 +108,9 @@ export function backupNode(view: View, volume: Volume, nodeId?: string): string 
 }
 
 /**
- * The node to restore to. In order of preference: the node on which tasks use the volume, the node
- * whose data was used last, or the only node that is able to restore.
+ * Chooses the node on which to restore a volume. The first choice is the node on which tasks use
+ * the volume. The second is the node whose copy of the volume was used most recently. Failing that,
+ * any node with access to the backup repository is a candidate.
  * @throws FleetError invalid if there are several candidates or none
  */
 export function restoreNode(view: View, name: string): string {
@@ -128,7 +129,7 @@ export function restoreNode(view: View, name: string): string {
   throw new FleetError("invalid", `name the node that volume ${name} goes to, with --node`);
 }
 
-/** Nodes that can read and write the repository. */
+/** Returns the ready nodes that can read and write the backup repository. */
 export function nodesForBackups(view: View): Node[] {
   return [...view.all("node")].filter(({ Status, Description }) =>
     Status.State === "ready" && Description?.Volumes !== undefined &&
@@ -156,8 +157,8 @@ export function serviceLabels(
 }
 
 /**
- * Whether a backup of the volume has to stop tasks on the node. Tasks without a service are never
- * stopped, only frozen.
+ * True if a backup of the volume must stop tasks on the node, because a service's labels ask for
+ * that. A task that belongs to no service is never stopped; its container is only paused.
  */
 export const hasToStop = (view: View, name: string, nodeId: string): boolean =>
   Object.values(serviceLabels(view, name, nodeId)).some(stopsForBackup);

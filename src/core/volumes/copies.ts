@@ -13,16 +13,20 @@ export interface DueCopy {
 }
 
 /**
- * The source for copies: the most recently used place. A place is the volume's data on one node.
+ * Returns the source from which the volume is copied. A volume can have data on several nodes, with
+ * one entry in `Places` for each node. The source is the most recently used entry.
  */
 function mainPlace(volume: Volume) {
   return volume.Places.toSorted((a, b) => (a.UsedAt ?? "") > (b.UsedAt ?? "") ? -1 : 1)[0];
 }
 
 /**
- * The copies that are due. Target nodes are ranked by these criteria, in order: the node can run
- * the volume's tasks, has copies of those tasks' other volumes, already has a copy of this volume,
- * and holds the fewest copies overall.
+ * Returns the volume copies that must be made now. To choose the target of a copy, prefers these
+ * nodes, most important first:
+ * 1. nodes that can run the volume's tasks
+ * 2. nodes that have copies of the other volumes that those tasks use
+ * 3. nodes that already have a copy of this volume
+ * 4. nodes that hold the fewest copies overall
  */
 export function dueCopies(view: View, nowMs: number): DueCopy[] {
   const load = new Map<string, number>();
@@ -67,8 +71,8 @@ const hasCopy = (copies: readonly VolumeCopy[], id: string) =>
   copies.some(({ NodeID }) => NodeID === id);
 
 /**
- * Surplus copies, which can be deleted. A volume has no surplus copies while any node with its data
- * is not ready, because a copy may then be all that is left of the data.
+ * Returns the surplus copies, which can be deleted. Skips a volume if a node that holds its
+ * original data is not ready, because the copies may then be all that is left of the data.
  */
 export function unwantedCopies(view: View): { volume: string; nodeId: string }[] {
   return [...view.all("volume")].flatMap(({ ID: volume, CopyPlan, Copies = [], Places }) => {
@@ -141,15 +145,15 @@ export function usableCopy(view: View, volume: Volume): VolumeCopy | undefined {
 }
 
 /**
- * Whether failing over to this copy is useful: at least one of the volume's tasks may run on the
- * copy's node, or no task uses the volume. Otherwise the copy would replace the lost data on a node
- * where no task can use it.
+ * True if at least one of the volume's tasks may run on the copy's node, or if no task uses the
+ * volume. In any other case a failover to this copy is useless, because it would put the data on a
+ * node where no task can use it.
  */
 function mayUse(view: View, { ID }: Volume, { NodeID, From }: VolumeCopy): boolean {
   return usersOn(view, ID, From).length === 0 || usersFor(view, ID, From, NodeID) > 0;
 }
 
-/** The number of tasks on the node `from` that use the volume and may run on the node `to`. */
+/** Counts the tasks on node `from` that use the volume and are also allowed to run on node `to`. */
 function usersFor(view: View, name: string, from: string, to: string): number {
   const node = view.get("node", to);
   if (!node) return 0;
@@ -157,7 +161,11 @@ function usersFor(view: View, name: string, from: string, to: string): number {
     .length;
 }
 
-/** The other volumes used by any slot that has used `main`, this volume's most recent data. */
+/**
+ * Returns the other volumes that must be on the same node as `volume`. Two volumes belong together
+ * if the same task slot has used both. For `volume`, only the slots that used `main` count; `main`
+ * is the volume's most recently used data.
+ */
 function boundWith(view: View, volume: Volume, main: VolumePlace): Volume[] {
   const slots = new Set((main.Users ?? []).map(({ Slot }) => Slot));
   return [...view.all("volume")].filter((other) =>

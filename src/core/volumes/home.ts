@@ -33,9 +33,10 @@ export function staysWithData(view: View, task: Task): boolean {
 }
 
 /**
- * The nodes that hold data of a task's volumes, most recently used first. If the task's slot has
- * used some of that data before, only that data is returned. Empty if there is no data, and for
- * global services, which have separate data on each node.
+ * Returns the nodes that hold data for a task's volumes, with the most recently used data first. If
+ * the task's slot has used some of this data before, only the nodes with the slot's data are
+ * returned. The list is empty if there is no data. It is also empty for global services, which have
+ * separate data on each node.
  */
 export function homesOf(view: View, task: Task): Home[] {
   if (task.Slot === undefined) return [];
@@ -48,8 +49,8 @@ export function homesOf(view: View, task: Task): Home[] {
 }
 
 /**
- * Locates the data that the slot used last. If there is none, falls back to the most recently used
- * data that no other slot of the same service has used.
+ * Finds the node with the volume data that the slot used last. If the slot has no such data, picks
+ * the most recently used data, skipping any that another slot of the same service has used.
  */
 export function homeIn(view: View, volume: Volume, slot: string): Home | undefined {
   const lastUse = ({ Users = [] }: VolumePlace) =>
@@ -74,23 +75,27 @@ export function homeIn(view: View, volume: Volume, slot: string): Home | undefin
 }
 
 /**
- * Whether a copy of the node's data exists. If so, the cluster keeps its record of that data even
- * after the node is removed.
+ * True if there is a copy of the volume's data from the given node. If so, the cluster keeps its
+ * record of the node's data even after the node is removed.
  */
 export const hasCopyOf = ({ Copies = [] }: Volume, nodeId: string): boolean =>
   Copies.some(({ From }) => From === nodeId);
 
 /**
- * Whether the original data is lost and only copies remain, in which case the volume fails over to
- * a copy at once. Copies of lost data have an empty `From`. If a user discarded the data with a
- * reset instead, the copies keep their `From` and there is no failover.
+ * True if the volume's original data is lost and only copies remain. The volume then fails over to
+ * a copy at once. A copy's `From` field names its source node, and is empty once the source's data
+ * is lost. If a user discarded the data with a reset instead, the copies keep their `From` and
+ * there is no failover.
  */
 export const isOnlyCopied = (volume: Volume | undefined): boolean =>
   volume?.CopyPlan !== undefined && volume.Places.length === 0 && hasCopyOf(volume, "");
 
 const serviceOf = (slot: string) => slot.slice(0, slot.lastIndexOf("."));
 
-/** A volume that the task must not use now, because of a move, a backup or a restore. */
+/**
+ * Returns one of the task's volumes that is off limits for now because of a move, a backup or a
+ * restore. Returns undefined if there is no such volume.
+ */
 export function switching(view: View, task: Task): Volume | undefined {
   for (const name of localVolumes(task)) {
     const volume = view.get("volume", name);
@@ -110,8 +115,8 @@ function isMoving(view: View, volume: Volume, task: Task): boolean {
 }
 
 /**
- * Names of this volume and of the other volumes on the node that the same tasks use. They must be
- * moved and copied together.
+ * Returns the names of the volumes on a node that must be moved and copied together: the given
+ * volume, and all volumes that share a task with it, directly or indirectly.
  */
 export function companions(view: View, name: string, nodeId: string): string[] {
   const isThere = (volume: string) =>
@@ -129,8 +134,8 @@ export function companions(view: View, name: string, nodeId: string): string[] {
 }
 
 /**
- * Why one of the tasks that use the volume on node `from` cannot run on node `to`; undefined if
- * they all can.
+ * Checks whether all tasks that use the volume on node `from` could run on node `to`. Returns the
+ * reason if a task could not, and undefined otherwise.
  */
 export function forbiddenOn(
   view: View,
@@ -149,9 +154,10 @@ export function usersOn(view: View, name: string, nodeId: string): Task[] {
 }
 
 /**
- * A message naming the placement constraint that keeps a task off a node, if any. Uses the
- * service's current constraints, since those in the task's spec may be stale: a constraint change
- * does not always replace the task, and tasks on a lost node keep their old spec.
+ * If a placement constraint keeps the task off the node `to`, returns a message naming the
+ * constraint. Uses the service's current constraints, because those in the task's spec may be
+ * stale: a constraint change does not always replace the task, and tasks on a lost node keep their
+ * old spec.
  */
 export function obstacle(view: View, task: Task, to: Node): string | undefined {
   const service = view.get("service", task.ServiceID ?? "");

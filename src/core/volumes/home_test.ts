@@ -324,7 +324,8 @@ Deno.test("a copy does not take over on a node where the volume's tasks may not 
   assert.deepEqual(dueTakeOvers(world.store, world.nowMs + 60_000), []);
   limitTo(due!.to);
   assert.equal(dueTakeOvers(world.store, world.nowMs + 60_000)[0]?.nodeId, due!.to);
-  // The service's current constraints apply, not the stale ones of its task on the lost node.
+  // The failover follows the service's current constraints. It ignores the outdated constraints of
+  // the service's task on the lost node.
   limitTo(home);
   const Spec = { Name: "db", TaskTemplate: {} };
   const object = { ...META, ID: user.ServiceID!, Spec };

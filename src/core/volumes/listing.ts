@@ -7,7 +7,7 @@ import type { ListedVolume } from "../../model/volume_list.ts";
 import { backupTrouble, goodBackup } from "./backup_state.ts";
 import { dataNote, nameOfNode } from "./reasons.ts";
 
-/** Lists the volumes, with one row for each node that has data of the volume. */
+/** Lists the volumes. A volume has one row for each node that holds data for it. */
 export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
   const rows: ListedVolume[] = [];
   for (const volume of [...view.all("volume")].sort((a, b) => a.ID < b.ID ? -1 : 1)) {
@@ -63,8 +63,8 @@ export function servicesWith(view: View, name: string): string[] {
     const sources = [Spec, PreviousSpec]
       .flatMap((spec) => spec?.TaskTemplate?.ContainerSpec?.Mounts ?? [])
       .flatMap(({ Type, Source = "" }) => Type === "volume" ? [Source] : []);
-    // A template such as `data-{{.Task.Slot}}` does not show the volume's name, so check whether
-    // the service's tasks have used the volume.
+    // A mount source can be a template, such as `data-{{.Task.Slot}}`, which cannot be compared
+    // with the volume's name. In that case, check whether the service's tasks have used the volume.
     const isUser = users.includes(Spec.Name ?? ID);
     return sources.includes(name) || (isUser && sources.some((source) => source.includes("{{")));
   }).map(({ Spec, ID }) => Spec.Name ?? ID).sort();

@@ -22,8 +22,8 @@ export function nameOfNode(view: View, id: string): string {
 }
 
 /**
- * Why a task waits for its data, and what a user can do about it. `refusal` says why the node with
- * the data cannot take the task now.
+ * Returns a message that explains why a task is waiting for its volume, and what the user can do.
+ * `refusal` is the reason why the node that holds the volume cannot take the task now.
  */
 export function waitsForData(
   view: View,
@@ -73,8 +73,8 @@ function takeOver(view: View, name: string, nowMs: number): string {
 }
 
 /**
- * A warning if a running task started without the newest data of a volume, or with a copy of lost
- * data; otherwise undefined.
+ * Returns a warning if a running task started without a volume's newest data, or started from a
+ * copy because the original data was lost. Otherwise returns undefined.
  */
 export function dataNote(view: View, task: Task): string | undefined {
   if (task.NodeID === undefined || task.Status.State !== "running") return undefined;

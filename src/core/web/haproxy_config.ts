@@ -46,8 +46,8 @@ export interface BackendServer extends WebServer {
 }
 
 /**
- * Placeholder for the hash of {@link ProxyFiles.structure}. The running proxy reports the hash,
- * which shows whether a reload is needed.
+ * Placeholder for the hash of {@link ProxyFiles.structure}. The running proxy reports the hash of
+ * the configuration that it has loaded. If that differs from the new hash, the proxy must reload.
  */
 export const STRUCTURE = "@STRUCTURE@";
 
@@ -104,7 +104,8 @@ function globals(folder: string): string[] {
     // After a reload, the old process may serve its open connections for this long.
     "  hard-stop-after 1h",
     "  mworker-max-reloads 100",
-    // Only the master process keeps running as root. 99 is the user id in HAProxy's official image.
+    // Drop privileges, so that only the master process keeps running as root. 99 is the id of the
+    // unprivileged user in HAProxy's official image.
     "  uid 99",
     "  gid 99",
     "  ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets",
@@ -163,8 +164,9 @@ function frontends(
 }
 
 /**
- * The condition under which the proxy answers an ACME challenge. If all domains of a host use plain
- * HTTP, challenges are forwarded to the service, which may be ordering its own certificates.
+ * Builds the HAProxy condition under which the proxy answers an ACME challenge itself. If all
+ * domains with a given host name use plain HTTP, challenges for that host are forwarded to the
+ * service instead, because the service may be ordering its own certificates.
  */
 function answeredChallenges(
   sites: readonly WebSite[],
@@ -278,8 +280,9 @@ function serversOf(site: WebSite, { servers }: ProxyState): BackendServer[] {
 }
 
 /**
- * The comment that marks the place of a backend's servers. It contains their port and scheme, so a
- * new port or scheme changes {@link ProxyFiles.structure} and causes a reload.
+ * Returns the marker comment after which a backend's `server` lines are inserted. The marker
+ * includes the servers' port and scheme, so that a change to either also changes
+ * {@link ProxyFiles.structure} and causes a reload.
  */
 const serversMark = (name: string, { Port, Scheme = "http" }: WebSite): string =>
   `  # servers of ${name} at ${Scheme} ${Port}`;

@@ -16,9 +16,10 @@ interface Running {
 }
 
 /**
- * The commands that make a running proxy use exactly the tasks in `backends`. `shown` is the output
- * of `show servers state`. HAProxy refuses to delete a server that still has connections. Such a
- * server stays in maintenance mode, and the next call returns its `del server` command again.
+ * Returns the commands that make a running HAProxy use exactly the tasks in `backends`. `shown` is
+ * the output of `show servers state`. HAProxy refuses to delete a server that still has
+ * connections. Such a server stays in maintenance mode, and the next call to this function returns
+ * the `del server` command again.
  */
 export function serverCommands(backends: readonly Backend[], shown: string): string[] {
   const running = new Map(
@@ -31,8 +32,8 @@ export function serverCommands(backends: readonly Backend[], shown: string): str
       const now = running.get(key);
       running.delete(key);
       if (now) {
-        // In maintenance, a server finishes its requests, and its idle connections are closed at
-        // once.
+        // A draining server is put into HAProxy's maintenance mode. The server then finishes its
+        // current requests, and its idle connections are closed at once.
         if (now.isReady === drains) {
           commands.push(`set server ${key} state ${drains ? "maint" : "ready"}`);
         }

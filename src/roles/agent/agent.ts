@@ -26,7 +26,7 @@ export interface OpenSession {
   /** The iteration finishes or throws when the session ends. */
   readonly messages: AsyncIterable<FromDispatcher>;
   /**
-   * Opens the stream that the leader asked for in the `question` with this id.
+   * Opens a stream for answering the leader's `question` message that has this request id.
    * @throws FleetError when the leader cannot be reached
    */
   openExchange(requestId: string): Promise<BulkStream>;
@@ -53,8 +53,8 @@ export interface AgentExecutor extends Executor {
 /** The node's overlay networks; `network_sync.ts` implements it. */
 export interface AgentNetworks {
   /**
-   * Calls `done` once the assignments are applied in the kernel. If newer assignments arrive first,
-   * only the newer call's `done` is called.
+   * Calls `done` once the assignments are applied in the kernel. If `apply` is called again before
+   * then, only the `done` callback of the later call runs.
    */
   apply(assignments: Assignments, done: () => void): void;
   run(signal: AbortSignal): Promise<void>;
@@ -90,7 +90,10 @@ export interface AgentOptions {
    * node answers no such requests.
    */
   readonly dialEngine?: DialEngine;
-  /** Counts tasks' connections; without it tasks are stopped without draining. */
+  /**
+   * Counts the open connections of tasks. If absent, tasks are stopped without waiting for their
+   * connections to close.
+   */
   readonly connections?: ConnectionCounter;
   /** Answers managers' requests about this node itself. */
   readonly answers?: OwnAnswers;
@@ -105,8 +108,8 @@ export interface AgentOptions {
 
 /**
  * Exponential backoff for reconnects: the maximum delay starts at `FIRST_BACKOFF_MS` and doubles
- * with each failure, up to `LAST_BACKOFF_MS`. The actual delay is random up to that maximum, so
- * that agents do not all reconnect at once.
+ * with each failure, up to `LAST_BACKOFF_MS`. The actual delay is a random value between 50% and
+ * 100% of the maximum, so that agents do not all reconnect at once.
  */
 const FIRST_BACKOFF_MS = 100;
 const LAST_BACKOFF_MS = 8_000;
@@ -184,7 +187,7 @@ export class Agent {
     await this.#session?.send({ type: "restarting" }).catch(() => {});
   }
 
-  /** Tells the managers, if possible, that nothing runs here until the next session. */
+  /** Tells the managers, if possible, that this node runs no tasks until it opens a new session. */
   async announceAbsence(): Promise<void> {
     await this.#session?.send({ type: "away" }).catch(() => {});
   }
@@ -236,11 +239,13 @@ export class Agent {
 
   async #oneSession(signal: AbortSignal, onOpen: () => void): Promise<void> {
     const { transport, executor, clock } = this.#options;
-    // Without an engine no task can run here: fail now, before the managers see a session.
+    // Query the engine before opening the session. If the engine is down, no task can run here, so
+    // the attempt must fail before the managers see this node connect.
     const description = this.#withTls(await executor.describe(signal));
     const session = await transport.open(signal);
     const group = new Group(signal);
-    // Any failure closes the session, because otherwise its reader would wait for ever.
+    // Close the session when any loop in the group fails. Otherwise the loop that reads the
+    // session's messages would wait for ever.
     if (group.signal.aborted) session.close();
     group.signal.addEventListener("abort", () => session.close(), { once: true });
     this.#session = session;
@@ -374,8 +379,9 @@ export class Agent {
   }
 
   /**
-   * Sends the description again when it changes, for example with new labels, plug-ins or another
-   * engine version; a new certificate is reported at once.
+   * Sends the node's description to the leader again whenever it changes, for example when the
+   * engine's labels, plug-ins or version change. These changes are found by polling, but a new
+   * certificate is reported at once.
    */
   async #redescribe(
     session: OpenSession,

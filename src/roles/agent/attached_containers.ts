@@ -4,7 +4,10 @@ import type { Logger } from "../../base/log.ts";
 import { withoutLength } from "../../model/network.ts";
 import type { Task } from "../../model/task.ts";
 
-/** A container of this machine. Each of its attachments to a network of the cluster is a task. */
+/**
+ * A container on this machine. The cluster represents each attachment of the container to a cluster
+ * network as a task.
+ */
 export interface SeenContainer {
   readonly id: string;
   /** The engine's state: created, running, paused, restarting, removing, exited, dead. */
@@ -51,7 +54,10 @@ export interface AttachedContainersOptions {
   readonly logger: Logger;
 }
 
-/** Time between two checks while the node has attachments; events cause earlier checks. */
+/**
+ * Interval between checks of the containers while the node has network attachments. A container
+ * event can trigger a check sooner.
+ */
 const LOOK_EVERY_MS = 1_000;
 /**
  * Time between two checks while the node has no attachments. In this state, the start or end of any
@@ -75,14 +81,15 @@ const SETTLE_MS = 2_000;
 
 /**
  * Tells the managers when standalone containers stop or start, whatever the cause. A stopped
- * container loses its name, and usually its address. If the engine starts a container whose address
- * has been reassigned, the container gets another address.
+ * container loses its DNS name on the cluster network, and usually its IP address. If that address
+ * has been reassigned by the time the engine restarts the container, the container gets a new
+ * address.
  */
 export class AttachedContainers {
   readonly #options: AttachedContainersOptions;
   /**
-   * Attachments whose address in the engine differs from the managers', with the time when the
-   * difference was first seen.
+   * Attachments whose address in the engine differs from the address that the managers assigned.
+   * Maps each attachment id to the time when the mismatch was first seen.
    */
   #differs = new Map<string, number>();
   /**
@@ -107,8 +114,9 @@ export class AttachedContainers {
       soon = LOOKS_PER_EVENT;
       this.#wake();
     };
-    // If the node has attachments, each check lists all containers, which is slow. So ignore the
-    // frequent events from containers of services.
+    // While the node has attachments, each check lists all containers, which is slow. In that
+    // state, ignore events from containers without a known attachment, such as the frequent events
+    // from service containers.
     const unwatch = look.onChange((id) => {
       if (id === undefined || this.#isIdle || this.#known.has(id)) ring();
     });

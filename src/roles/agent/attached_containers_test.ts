@@ -192,8 +192,8 @@ Deno.test("attached containers: one that lost its network in a failed move gets 
     refuse(undefined);
     await clock.advance(3_000);
     deepStrictEqual(said.slice(1), ["move c1 on back to 10.0.0.9"]);
-    // After the successful move, a missing network means that the user has disconnected the
-    // container, so fleet does not connect it again.
+    // The container's address has now been changed successfully. If the container still lacks the
+    // network, fleet assumes that the user disconnected it, and does not reconnect it.
     await clock.advance(10_000);
     deepStrictEqual(said.length, 2);
   });

@@ -34,8 +34,8 @@ export interface DirectPathsOptions {
  */
 const REST_MS = 1_000;
 /**
- * Maximum size of the set of containers that have lost a veth pair. When the set is full, the next
- * update checks all containers instead.
+ * Maximum number of containers that are queued for removal from the shortcut after losing a veth
+ * pair. When the queue is full, a full update that checks every container is scheduled instead.
  */
 const MAX_UNPLUGGED = 1_000;
 
@@ -77,7 +77,10 @@ export class DirectPaths {
     }, signal);
   }
 
-  /** Applies the networks in the background if they have changed or if `look` is true. */
+  /**
+   * Updates the shortcut for these networks in the background. Does nothing if the networks are the
+   * same as in the last call, unless `look` is true.
+   */
   update(networks: readonly DesiredNetwork[], look: boolean, signal: AbortSignal): void {
     const asked = keyOf(networks);
     this.#last = networks;
@@ -110,7 +113,8 @@ export class DirectPaths {
         await this.#step(signal);
       } catch (error) {
         if (signal.aborted) return;
-        // Forget the failed networks, so that the next `update` tries them again.
+        // Forget which networks were requested, so that the next `update` applies them again even
+        // if they have not changed.
         this.#asked = undefined;
         const reason = messageOf(error);
         if (reason === this.#said) continue;
@@ -133,7 +137,8 @@ export class DirectPaths {
     }
     const networks = this.#wanted ?? [];
     const restMs = this.#nextLook - clock.monotonic();
-    // A node without networks, for example one that is leaving the cluster, skips the pause.
+    // Wait out the minimum interval between updates. Skip the wait if the node has no networks, for
+    // example because it is leaving the cluster.
     if (restMs > 0 && networks.length > 0) return await this.#rest(restMs, signal);
     this.#wanted = undefined;
     try {

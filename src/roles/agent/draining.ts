@@ -27,8 +27,8 @@ export interface DrainingOptions {
 }
 
 /**
- * Service label: how long tasks may take to finish their connections, as a duration; `0s` turns
- * draining off.
+ * The service label that limits how long a stopping task may take to finish its connections. Its
+ * value is a duration; `0s` turns draining off.
  */
 export const DRAIN_LABEL = "fleet.drain";
 const DEFAULT_DRAIN_MS = 10_000;
@@ -41,16 +41,17 @@ const MAX_DRAIN_MS = 10 * 60_000;
 const OUT_TIMEOUT_MS = 20_000;
 const LOOK_EVERY_MS = 100;
 /**
- * How long to wait until conntrack has dropped the entries of closed connections, which normally
- * takes about a second (`nftables/memory.ts`). If the container is removed earlier, the engine may
- * break other connections of the same clients.
+ * How long to wait for conntrack to drop the entries of a task's closed connections. That normally
+ * takes about a second. If the container is removed while the entries exist, the engine's cleanup
+ * may break the same clients' connections to other tasks (see `nftables/memory.ts`).
  */
 const FORGOTTEN_TIMEOUT_MS = 2_000;
 const FORGOTTEN_LOOK_EVERY_MS = 300;
 /**
- * Maximum number of stored confirmations that a task is drained; at the limit, all are dropped. A
- * confirmation is stored because it may arrive before the order to stop its task, and because it is
- * needed again when a failed stop is retried.
+ * The managers confirm when no node sends new connections to a task any more. The agent stores up
+ * to this many confirmations, and drops them all when it reaches the limit. They are stored because
+ * a confirmation may arrive before the order to stop the task, and is needed again if a failed stop
+ * is retried.
  */
 const MAX_KEPT = 1_000;
 
@@ -102,8 +103,8 @@ export class Draining {
   }
 
   /**
-   * Waits until the task's connections are finished. Returns false if they cannot be counted or
-   * take too long.
+   * Waits until the task has no open connections. Returns false if the connections cannot be
+   * counted, or if some are still open after `limitMs`.
    */
   async #untilDone(
     task: Task,

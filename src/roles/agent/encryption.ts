@@ -6,7 +6,7 @@ import type { NetworkHost } from "./network_host.ts";
 
 /** Encrypts the traffic between nodes on encrypted networks. */
 export class Encryption {
-  /** How often a change that another program made to the settings had to be undone. */
+  /** Counts the repairs of encryption settings that another program had changed. */
   drift = 0;
   /** The last applied settings as JSON; `unknown` after the agent's start and after a failure. */
   #asked = "unknown";

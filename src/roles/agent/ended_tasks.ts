@@ -5,14 +5,17 @@ import type { Logger } from "../../base/log.ts";
 import type { Executor } from "../../core/task/controller.ts";
 import type { Worker } from "./worker.ts";
 
-/** Delay between a container's start and the check, so that one check covers a burst of starts. */
+/**
+ * Delay between a container's start and the check for restarted containers of ended tasks. The
+ * delay lets one check cover a burst of starts.
+ */
 const GATHER_MS = 250;
 /** Pause after a failed check. */
 const RETRY_MS = 5_000;
 
 /**
- * If someone restarts the container of a task that has ended, stops the container again, because a
- * replacement task may already be running. Runs until the signal aborts.
+ * Watches for containers of ended tasks that someone has restarted, and stops them again. They must
+ * stay stopped, because a replacement task may already be running. Runs until the signal aborts.
  */
 export async function keepEnded(
   { worker, executor, clock, logger }: {

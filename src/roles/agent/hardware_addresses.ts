@@ -25,13 +25,16 @@ export interface HardwareAddressesOptions {
   readonly logger: Logger;
 }
 
-/** Pause between two checks. Events come in bursts, and one check handles a whole burst. */
+/**
+ * Pause between two MAC address checks. Change events come in bursts, and the pause lets a single
+ * check handle a whole burst.
+ */
 const REST_MS = 100;
 
 /**
  * Gives containers the MAC addresses that other nodes expect. Other nodes derive a container's MAC
- * address from its IP address, and cannot reach a container for which the engine chose a different
- * one.
+ * address from its IP address, so they cannot reach the container if the engine has assigned it a
+ * different MAC address.
  */
 export class HardwareAddresses {
   readonly #options: HardwareAddressesOptions;
@@ -45,12 +48,15 @@ export class HardwareAddresses {
     this.#options = options;
   }
 
-  /** Unsolved problems by network name. */
+  /** The problems that the last MAC address check could not fix, keyed by network name. */
   get problems(): ReadonlyMap<string, string> {
     return this.#problems;
   }
 
-  /** Sets the networks to check. Starts a check if they have changed or if `look` is true. */
+  /**
+   * Sets the networks whose containers are checked. Starts a check if the networks have changed, or
+   * if the caller forces a check by setting `look`.
+   */
   update(networks: readonly DesiredNetwork[], look: boolean): void {
     const isSame = networks.length === this.#networks.length &&
       networks.every(({ name }, i) => this.#networks[i]?.name === name);

@@ -38,14 +38,15 @@ export interface RulesHost {
 }
 
 /**
- * Stands in for the ruleset listing when the rules were not listed. Listing is slow if there are
- * many rules.
+ * A placeholder for the ruleset listing, used after the rules were patched without being listed
+ * again. The listing is skipped because it is slow when there are many rules.
  */
 export const NOT_LISTED = "not listed";
 
 /**
- * Number of audits (periodic checks of the kernel's state) that repeat the deletion of a removed
- * address's conntrack entries. After that many, clients have given up or found another task.
+ * After a task's address is removed, its conntrack entries are deleted again at this many audits
+ * (periodic checks of the kernel's state). By the last of these audits, clients have given up or
+ * found another task.
  */
 const LOOKS_AFTER = 12;
 
@@ -66,7 +67,10 @@ export class MeshRules {
    * Addresses of tasks that get traffic or are draining; undefined right after the agent's start.
    */
   #balanced: ReadonlySet<string> | undefined;
-  /** For each removed address, how many more audits will delete its conntrack entries. */
+  /**
+   * Maps the address of each removed task to the number of remaining audits (periodic checks of the
+   * kernel's state) that will delete the address's conntrack entries again.
+   */
   readonly #out = new Map<string, number>();
 
   constructor({ host, logger }: { readonly host: RulesHost; readonly logger: Logger }) {
@@ -74,7 +78,7 @@ export class MeshRules {
     this.#logger = logger;
   }
 
-  /** The load balancer in use; undefined before the first check. */
+  /** The load balancer in use. Undefined until `observe` has been called. */
   get kind(): MeshKind | undefined {
     return this.#kind;
   }
@@ -95,7 +99,8 @@ export class MeshRules {
     signal: AbortSignal,
   ): Promise<Pick<ObservedState, "ruleset" | "ipvs">> {
     this.observe(observed);
-    // Configure IPVS before the rules, because packets that the rules mark need their IPVS service.
+    // Configure IPVS before applying the nftables rules. The rules mark packets for an IPVS
+    // service, so that service must already exist.
     const ipvs = observed.ipvs && ipvsServices(desired);
     if (ipvs && planIpvs(ipvs, observed.ipvs ?? []).length > 0) {
       await this.#host.applyIpvs(ipvs, signal);
@@ -129,8 +134,10 @@ export class MeshRules {
   }
 
   /**
-   * Shortens conntrack time-outs for finished connections to tasks, so that the engine's removal of
-   * a container does not break other connections; see `nftables/memory.ts`.
+   * Shortens the conntrack timeout for finished connections to tasks. When the engine removes a
+   * container, it deletes the container's conntrack entries. If a client has meanwhile reused the
+   * port of a finished connection, the engine would delete the new connection's entry and break
+   * that connection. See `nftables/memory.ts`.
    */
   async #shortenMemory(script: string, again: boolean, signal: AbortSignal): Promise<void> {
     if (!this.#canShorten || (script === this.#memoryScript && !again)) return;
@@ -207,7 +214,8 @@ export class MeshRules {
   }
 
   /**
-   * Repeats the cleanup at audits, because packets in flight may have created the entries again.
+   * Deletes the conntrack entries of recently removed tasks again, because packets in flight may
+   * have recreated the entries. Runs at each audit (a periodic check of the kernel's state).
    */
   async #letGoAgain(now: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     for (const [address, left] of this.#out) {

@@ -21,12 +21,12 @@ export interface NetworkHost extends RulesHost {
   portUsers(
     ports: readonly { readonly protocol: "tcp" | "udp" | "sctp"; readonly port: number }[],
   ): Promise<ReadonlyMap<string, string>>;
-  /** Ports that tasks on this machine publish in host mode, by `protocol/port`. */
+  /** Returns the ports that this machine's tasks publish in host mode, as `protocol/port`. */
   taskPorts?(signal: AbortSignal): Promise<ReadonlySet<string>>;
   dataPathMtu(address: string, signal: AbortSignal): Promise<number>;
   /**
-   * Allows connections from outside to reach `bridge`, the bridge of the ingress network. Fleet's
-   * other bridges stay closed to them.
+   * Allows connections from outside to reach `bridge`, the bridge of the ingress network. Outside
+   * connections to fleet's other bridges stay blocked.
    */
   openMesh(bridge: string | undefined, signal: AbortSignal): Promise<void>;
 }

@@ -45,7 +45,10 @@ export interface NetworkSyncOptions {
   readonly direct?: Pick<DirectPaths, "run" | "update" | "settled">;
   /** Gives containers the MAC addresses that other nodes expect. */
   readonly hardware?: Pick<HardwareAddresses, "run" | "update" | "problems">;
-  /** Returns this node's other problems, keyed by what each problem concerns. */
+  /**
+   * Returns problems from other parts of the agent, such as the web proxy, to report along with the
+   * network problems. Each key names the thing that has the problem.
+   */
   readonly others?: (() => ReadonlyMap<string, string> | undefined) | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -58,7 +61,7 @@ export interface NetworkState {
   readonly networks: number;
   /** Subnets by network name. */
   readonly subnets: Readonly<Record<string, string>>;
-  /** How many changes made by other programs this agent has undone since it started. */
+  /** The number of repairs since the agent started. A repair undoes another program's change. */
   readonly drift: number;
   readonly audits: number;
   /** Problems on this node, keyed by what they concern, such as a network name or a port. */
@@ -93,11 +96,14 @@ export class NetworkSync {
    * they are.
    */
   #told = false;
-  /** The node's state as of the last check, including all changes made since. */
+  /**
+   * The node's network state as last read from the kernel and the engine, plus the changes that
+   * this agent has made since.
+   */
   #observed: ObservedState | undefined;
   #ready = new Map<string, { readonly gateway: string }>();
   #problems = new Map<string, string>();
-  /** Networks with a problem that needs an administrator; other problems may be transient. */
+  /** Networks whose problem will last until an administrator solves it. */
   #lasting: ReadonlySet<string> = new Set();
   /** Networks deferred to a later pass, because each pass creates only a few networks. */
   #queued: ReadonlySet<string> = new Set();
@@ -141,16 +147,16 @@ export class NetworkSync {
   }
 
   /**
-   * Stores new assignments for the next pass to apply. `done` is called when the kernel is set up
-   * for them, unless newer assignments have arrived.
+   * Stores new assignments for the next pass to apply. Calls `done` once they are in effect in the
+   * kernel. If newer assignments arrive before then, `done` is never called.
    */
   apply(assignments: Assignments, done: () => void = () => {}): void {
     this.#done = done;
     this.#passingLooks = 0;
     const before = this.#picture;
     this.#picture = applyToPicture(before, assignments);
-    // Networks that are no longer wanted are about to be removed. A task that needs such a network
-    // again must wait for the next pass.
+    // Networks that are no longer wanted are about to be removed, so stop treating them as ready.
+    // If a task needs such a network again, the task must wait for the next pass.
     for (const id of this.#ready.keys()) if (!this.#isWanted(id)) this.#ready.delete(id);
     this.#tellNames();
     if (assignments.kind === "complete") this.#told = true;
@@ -158,7 +164,10 @@ export class NetworkSync {
     this.#wake();
   }
 
-  /** Updates the name server at once; the kernel's update may have to wait for the engine. */
+  /**
+   * Updates the name server's table right away. The kernel is updated later, in a pass that may
+   * have to wait for the engine.
+   */
   #tellNames(): void {
     const picture = this.#picture;
     this.#options.names.setTable(() => nameTable(picture));
@@ -190,14 +199,18 @@ export class NetworkSync {
   }
 
   /**
-   * Waits until a network is ready here; returns its gateway, where the name server answers.
-   * @throws Error that says why the network cannot be used, or that it took too long
+   * Waits until a network is ready on this node. Returns the network's gateway address, on which
+   * the name server listens.
+   * @throws Error if the network cannot be used (the message says why) or the wait times out
    */
   ready(networkId: string, name: string, signal: AbortSignal, serviceId = ""): Promise<string> {
     return this.#waiters.ready({ networkId, name, serviceId }, signal);
   }
 
-  /** Whether a network that is ready here is still wanted, with the same address for this node. */
+  /**
+   * True if the network is set up on this node, the managers still want it here, and this node's
+   * address on it has not changed.
+   */
   #isWanted(networkId: string): boolean {
     const made = this.#ready.get(networkId);
     return made !== undefined && made.gateway === this.#picture.networks.get(networkId)?.gateway;
@@ -210,7 +223,10 @@ export class NetworkSync {
     await this.#options.direct?.settled();
   }
 
-  /** Removes all overlay networks when the node leaves the cluster; call it after {@link run}. */
+  /**
+   * Removes all overlay networks when the node leaves the cluster. Call this after {@link run} has
+   * ended.
+   */
   async removeAll(signal: AbortSignal): Promise<void> {
     this.#picture = EMPTY_PICTURE;
     this.#leaving = true;
@@ -334,8 +350,8 @@ export class NetworkSync {
     const plan = planOperations(desired, observed);
     const rulesetLost = audit && known !== undefined && known.ruleset !== NOT_LISTED &&
       observed.ruleset !== known.ruleset;
-    // After a partial update of the rules, there is no listing to compare the kernel's rules with,
-    // so the next audit rewrites all rules.
+    // A partial update of the nftables rules does not record a listing of the result. The next
+    // audit then has nothing to compare the kernel's rules with, so it rewrites all rules.
     const renew = rulesetLost || (audit && known?.ruleset === NOT_LISTED);
     if (audit && known !== undefined) {
       this.#countDrift(repairsOf(plan, rulesetLost, desired, known, observed));
@@ -374,7 +390,8 @@ export class NetworkSync {
     this.#lasting = new Set(plan.problems.keys());
     const failed = this.#failed;
     const waiting = later.flatMap(subjectsOf);
-    // Start the next pass at once if untried work remains. Retries wait for the usual backoff.
+    // If this pass deferred work that has not been tried yet, start the next pass at once. Work
+    // that has failed before waits for the usual backoff.
     if (waiting.some((subject) => !failed.has(subject))) this.#changed = true;
     const unremoved = new Set(
       failures.flatMap(({ operation }) =>
@@ -429,11 +446,14 @@ export class NetworkSync {
     async () =>
       await this.#options.host.taskPorts?.(AbortSignal.timeout(TASK_PORTS_TIMEOUT_MS)) ?? new Set(),
   );
-  /** Ports that are still in use by tasks which are being replaced. */
+  /**
+   * Published ports that the routing mesh cannot use yet, because a task on this node still holds
+   * them in host mode. Such a task is being replaced, so its ports should be free soon.
+   */
   #passingPorts: ReadonlySet<string> = new Set();
   /**
-   * Counts the passes that found {@link #passingPorts} non-empty. Reset by each message from the
-   * managers.
+   * The number of passes that found {@link #passingPorts} non-empty. It sets the backoff for
+   * rechecking those ports, and is reset whenever the managers send new assignments.
    */
   #passingLooks = 0;
   /** Messages about published ports that are in use already, by `protocol/port`. */

@@ -38,8 +38,9 @@ const ASSIGNED: Assignments = {
 };
 
 /**
- * Sets up a fake host that executes operations instantly, but fails the first `failures` times.
- * With `foreign`, its engine has a local network with the same name as the cluster's network.
+ * Sets up a fake host that executes operations instantly. `failures` is the number of initial
+ * attempts that fail. If `foreign` is set, the host's engine has a local network with the same name
+ * as the cluster's network.
  */
 function setUp(options: { failures?: number; foreign?: boolean } = {}) {
   const clock = new ManualClock();
@@ -323,8 +324,8 @@ Deno.test("network sync: while containers of many removed networks still stop, t
   sync.apply({ ...ASSIGNED, update: [] });
   await clock.advance(20_000);
   strictEqual(calls <= 8, true, `${calls} calls while nothing is wanted`);
-  // The new networks have the subnets of the old ones, so each pass tries to remove the old ones
-  // first.
+  // The new networks reuse the subnets of the old networks, so each sync pass first tries to remove
+  // the old networks.
   sync.apply(wanted);
   await clock.advance(20_000);
   strictEqual(calls <= 20, true, `${calls} calls with new networks`);
@@ -418,7 +419,8 @@ Deno.test("network sync: clients of tasks that were removed while no agent ran a
   const { sync, clock, forgotten, end } = setUp();
   sync.apply(ASSIGNED);
   await clock.settle();
-  // The second unanswered address does not belong to fleet.
+  // The fake host reports unanswered connections to 10.0.0.7 and 172.17.0.2. The second address is
+  // not on a fleet network, so its conntrack entries are kept.
   deepStrictEqual(forgotten, ["10.0.0.7"]);
   await clock.advance(60_000);
   deepStrictEqual(forgotten, Array(7).fill("10.0.0.7"));
@@ -427,7 +429,10 @@ Deno.test("network sync: clients of tasks that were removed while no agent ran a
   await end();
 });
 
-/** The ingress network, and services that publish these ports, each with one task. */
+/**
+ * Builds assignments that contain the ingress network and the given services. Each service
+ * publishes one port and has one task.
+ */
 function publishing(...services: { name: string; published: number; since: string }[]) {
   const [item] = ASSIGNED.update;
   if (item?.kind !== "network") throw new Error("the assignment is a network");

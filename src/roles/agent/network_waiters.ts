@@ -10,7 +10,8 @@ import type { PublishedPort } from "../../model/session.ts";
 const READY_TIMEOUT_MS = 30_000;
 
 /**
- * The results of the node's last pass (`network_sync.ts`), which show whether a network is ready.
+ * The results of the last sync pass, which show whether a network is ready. A sync pass is one run
+ * of the loop in `network_sync.ts` that brings this node's networks up to date.
  */
 export interface PassState {
   readonly picture: Picture;
@@ -19,13 +20,13 @@ export interface PassState {
   readonly problems: ReadonlyMap<string, string>;
   /** Networks with a problem that needs an administrator; other problems may be transient. */
   readonly lasting: ReadonlySet<string>;
-  /** Networks deferred to a later pass, because each pass creates only a few networks. */
+  /** Networks that wait for a later sync pass, because each pass creates only a few networks. */
   readonly queued: ReadonlySet<string>;
-  /** When a pass last completed, in monotonic milliseconds. */
+  /** The time at which the last network sync pass completed, in monotonic milliseconds. */
   readonly movedMs: number;
-  /** Why the last pass failed. */
+  /** The error message of the last network sync pass; undefined if that pass succeeded. */
   readonly trouble: string | undefined;
-  /** Whether the last pass has checked if another program uses this port. */
+  /** True if the last network sync pass checked this port for a conflict with another program. */
   readonly hasLooked: (port: PublishedPort) => boolean;
   /** Messages about published ports that are in use already, by `protocol/port`. */
   readonly takenPorts: ReadonlyMap<string, string>;
@@ -50,14 +51,15 @@ export class NetworkWaiters {
     this.#state = state;
   }
 
-  /** Wakes all waiting tasks so that they recheck the state; called after each pass. */
+  /** Wakes all waiting tasks so that they recheck their networks. Called after each sync pass. */
   look(): void {
     for (const waiter of [...this.#waiters]) waiter();
   }
 
   /**
-   * Waits until a network is ready here; returns its gateway, where the name server answers.
-   * @throws Error that says why the network cannot be used, or that it took too long
+   * Waits until a network is ready on this node. Returns the network's gateway address, which is
+   * also the address of the name server.
+   * @throws Error that explains why the network cannot be used, or says that the wait timed out
    */
   async ready({ networkId, name, serviceId }: Wanted, signal: AbortSignal): Promise<string> {
     const clock = this.#clock;
@@ -67,7 +69,8 @@ export class NetworkWaiters {
     let cancel = () => {};
     const expectBy = (timeMs: number) =>
       cancel = clock.after(timeMs - clock.monotonic(), () => {
-        // While the network is queued behind other networks, each pass restarts the timeout.
+        // While the network is queued behind other networks, the timeout restarts each time a sync
+        // pass completes.
         const { queued, movedMs } = this.#state();
         const dueMs = queued.has(networkId) ? movedMs + READY_TIMEOUT_MS : timeMs;
         if (dueMs > clock.monotonic()) return expectBy(dueMs);
@@ -85,7 +88,8 @@ export class NetworkWaiters {
         const told = picture.networks.get(networkId);
         if (found && told) {
           const ports = told.ingress ? picture.services.get(serviceId)?.ports ?? [] : [];
-          // Wait for the next pass if it has yet to check that a new service's ports are free.
+          // A new service's ports may not have been checked for conflicts yet. In that case, keep
+          // waiting for the next sync pass, unless the timeout has expired.
           if (late || ports.every(hasLooked)) {
             this.#refuseTakenPorts(ports);
             return found.gateway;

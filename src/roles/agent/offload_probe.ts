@@ -25,7 +25,7 @@ export interface OffloadProbeOptions {
 
 /** Shortest time between two checks. */
 const LOOK_EVERY_MS = 5_000;
-/** After this many unanswered checks, the probe logs the peer and stops checking it. */
+/** After a peer has left this many checks unanswered, the probe warns and stops checking it. */
 const MAX_LOOKS = 8;
 /**
  * How many checks a peer may leave unanswered before checksum offloading is suspected. The first
@@ -78,7 +78,7 @@ export class OffloadProbe {
 
   async #look(networks: readonly ProbedNetwork[], signal: AbortSignal): Promise<void> {
     if (!this.#known) await this.#recall(networks, signal);
-    // Apply the setting to new devices, too.
+    // If offloading is off, also turn it off on any devices created since the last check.
     if (this.#mode !== "hardware") await this.#leave(networks, false, signal);
     const present = new Set(networks.flatMap(({ peers }) => peers.map(({ nodeId }) => nodeId)));
     for (const id of [...this.#proven]) if (!present.has(id)) this.#proven.delete(id);

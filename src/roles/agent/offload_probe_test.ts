@@ -5,8 +5,9 @@ import { OffloadProbe } from "./offload_probe.ts";
 import type { ProbedNetwork } from "./offload_probe.ts";
 
 /**
- * Two nodes with a network between them. `damaging` says which nodes have a faulty network card,
- * which loses every packet whose checksum is offloaded to it.
+ * Sets up two nodes with a network between them. The parameter `damaging` selects the nodes that
+ * have a faulty network card. Such a card loses every packet for which it must compute the checksum
+ * (checksum offload).
  */
 function setUp(damaging: { a?: boolean; b?: boolean }, up: { b?: boolean } = { b: true }) {
   const clock = new ManualClock();

@@ -18,8 +18,9 @@ export interface PortRelay {
 export type PortRelays = Readonly<Record<RelayedPort["protocol"], PortRelay>>;
 
 /**
- * Serves the ports that the agent itself relays. Returns the problems by `protocol/port`. These
- * problems are no reason to refuse tasks, because other nodes would have them, too.
+ * Serves the published ports that the agent relays in userspace. Returns an error message for each
+ * port that cannot be served, keyed by `protocol/port`. The node should still accept tasks despite
+ * these errors, because other nodes would run into the same errors.
  */
 export function relayAll(
   relays: PortRelays,

@@ -13,9 +13,9 @@ const GATHER_MS = 50;
 const RETRY_MS = 5_000;
 
 /**
- * Writes the statuses of tasks to the disk, in the background. The managers may get a status before
- * it is on the disk. This is safe: after a crash the state is read from the container again, and
- * managers ignore a state that is earlier than the one they have recorded.
+ * Writes task statuses to disk in the background, so the managers may receive a status before it is
+ * on disk. This is safe for two reasons. After a crash, the agent reads the task's state from the
+ * container again. And managers ignore a report that would move a task back to an earlier state.
  */
 export class StatusJournal {
   readonly #store: TaskStore;

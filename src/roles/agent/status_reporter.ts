@@ -74,8 +74,9 @@ export class StatusReporter {
   }
 
   /**
-   * Requeues the unacknowledged statuses of an earlier session, except for tasks that already have
-   * a status in the queue. Messages are processed newest first, so each task's newest status wins.
+   * Requeues the unacknowledged statuses of an earlier session. If a task already has a queued
+   * status, that status is replaced only by one with a later task state. Messages are processed
+   * newest first, so the newest status wins among those with the same state.
    */
   #takeBack(): void {
     for (const { updates } of this.#inFlight.splice(0).reverse()) {

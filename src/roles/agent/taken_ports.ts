@@ -9,8 +9,8 @@ export interface TakenLook {
   /** Messages about the ports on which another program listens, by `protocol/port`. */
   readonly problems: ReadonlyMap<string, string>;
   /**
-   * The ports in {@link problems} that a task on this node publishes in host mode. They become free
-   * soon, because this task is being replaced.
+   * The subset of {@link problems} where the listener is a task on this node that publishes the
+   * port in host mode. Such a task is being replaced, so its port will be free soon.
    */
   readonly passing: ReadonlySet<string>;
 }

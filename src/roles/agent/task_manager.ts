@@ -21,7 +21,7 @@ export interface TaskManagerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly onStatus: (status: TaskStatus) => void;
-  /** Waits until a running task may be stopped; `draining.ts` implements it. */
+  /** Resolves once it is safe to stop a running task. Implemented in `draining.ts`. */
   readonly drain?: (task: Task, status: TaskStatus, signal: AbortSignal) => Promise<void>;
 }
 

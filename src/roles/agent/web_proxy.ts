@@ -29,8 +29,8 @@ export interface WebProxyOptions {
 /** How often the proxy's state is compared with the desired one. */
 const AUDIT_EVERY_MS = 5_000;
 /**
- * How long this node waits for its proxy before it reports a change as applied. Other nodes wait
- * for this report before they stop a task.
+ * The longest time that this node waits for its proxy to apply a change. After that, the node
+ * reports the change as applied anyway. Other nodes wait for this report before they stop a task.
  */
 const SETTLE_MS = 5_000;
 const APPLY_TIMEOUT_MS = 60_000;
@@ -59,7 +59,10 @@ export class WebProxy {
     this.#options = options;
   }
 
-  /** Why the proxy does not have the desired state; empty on a node without a proxy. */
+  /**
+   * The reason why the proxy is not in its desired state, under the key "proxy". Empty if there is
+   * no problem, or if this node has no proxy.
+   */
   get problems(): ReadonlyMap<string, string> {
     const problem = this.#web && this.#problem;
     return new Map(problem === undefined ? [] : [["proxy", problem]]);
@@ -110,8 +113,8 @@ export class WebProxy {
 
   /**
    * Writes the files that a proxy task needs at startup.
-   * @throws TemporaryError before the managers have sent the domains, FleetError forbidden for a
-   * task of another service
+   * @throws TemporaryError if the managers have not sent the domains yet
+   * @throws FleetError forbidden if the task does not belong to the cluster's proxy service
    */
   async prepare({ ID: taskId, ServiceID }: Task, signal: AbortSignal): Promise<void> {
     const state = this.#state();
@@ -202,7 +205,7 @@ export class WebProxy {
 
   #rest(): Promise<void> {
     return new Promise((resolve) => {
-      // Without a proxy on this node there is nothing to check, so no timer wakes the process.
+      // A node without a proxy has nothing to audit, so set no timer and avoid waking the process.
       const cancel = this.#web ? this.#options.clock.after(AUDIT_EVERY_MS, () => done()) : () => {};
       const done = () => {
         cancel();

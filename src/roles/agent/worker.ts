@@ -43,7 +43,7 @@ export class Worker {
   readonly #removals = new Map<string, Promise<void>>();
   /**
    * Tasks that were unassigned from this node and then assigned to it again, for example after a
-   * change of leader. They start once their removal is complete.
+   * change of leader. Each task starts again once the removal of its old container is complete.
    */
   readonly #returning = new Map<string, Task>();
   /** Tasks that were removed while the disk was full; the next write deletes their rows. */
@@ -57,12 +57,12 @@ export class Worker {
     this.#journal = new StatusJournal(options);
   }
 
-  /** @throws TemporaryError before the managers have sent anything */
+  /** @throws TemporaryError if no assignments have arrived from the managers yet */
   secret(id: string): FileObject | undefined {
     return this.#fileObjects.get("secret", id);
   }
 
-  /** @throws TemporaryError before the managers have sent anything */
+  /** @throws TemporaryError if no assignments have arrived from the managers yet */
   config(id: string): FileObject | undefined {
     return this.#fileObjects.get("config", id);
   }
@@ -120,7 +120,8 @@ export class Worker {
       refusal = messageOf(error);
       logger.log("error", "new tasks are refused: they cannot be stored", { error: refusal });
     }
-    // Known tasks are updated and removed even with a full disk, because that needs no write.
+    // Update and remove known tasks even if the write above failed, for example on a full disk.
+    // Only new tasks depend on that write.
     for (const id of removed) this.#remove(id);
     for (const task of tasks) {
       const manager = this.#managers.get(task.ID);
@@ -156,7 +157,9 @@ export class Worker {
     );
   }
 
-  /** Rejects a task that this node cannot store, so that it is tried elsewhere. */
+  /**
+   * Rejects a task that this node cannot save to disk, so that the task is tried on another node.
+   */
   #reject(task: Task, sentence: string): void {
     this.#options.onStatus(task.ID, {
       State: "rejected",
@@ -200,7 +203,8 @@ export class Worker {
     const known = (id: string) => this.#managers.has(id) || this.#removals.has(id);
     const failures: unknown[] = [];
     for (const id of await executor.taskIds(signal)) {
-      // Checked for each container, because new tasks may arrive in the meantime.
+      // Look up the task just before each removal, because new tasks may be assigned while this
+      // loop runs.
       if (known(id)) continue;
       logger.log("info", "removing a container whose task is gone", { task: id });
       try {

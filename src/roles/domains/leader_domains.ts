@@ -11,14 +11,15 @@ import type { LeaderDomainsOptions } from "./tools.ts";
 /** Interval between checks of a host name that is waiting for its certificate. */
 const LOOK_EVERY_MS = 60_000;
 /**
- * How long to wait for the proxies to become reachable at a new host name before ordering its
- * certificate anyway. The proxies of a new cluster need time to start.
+ * Before ordering the certificate for a new host name, the leader waits for the proxies to become
+ * reachable at that name, because the proxies of a new cluster need time to start. After this long,
+ * it orders the certificate anyway.
  */
 const START_MS = 2 * 60_000;
 const START_LOOK_MS = 3_000;
 /**
- * Minimum time between the last recorded attempt and an early retry. An order is retried ahead of
- * schedule when the proxies become reachable at its host name.
+ * A failed certificate order is retried ahead of schedule when the proxies become reachable at its
+ * host name. At least this much time must have passed since the last recorded attempt.
  */
 const EARLY_MS = 12 * 60_000;
 /** How often certificate authorities are asked whether a certificate has to be renewed early. */
@@ -59,7 +60,7 @@ export function startDomains(group: Group, options: LeaderDomainsOptions): void 
 class LeaderDomains {
   readonly #options: LeaderDomainsOptions;
   readonly #known = new Map<string, Known>();
-  /** When the authority was last asked about each certificate. */
+  /** When the certificate authority was last asked for each certificate's renewal time, by id. */
   readonly #planned = new Map<string, number>();
   #unsent: UnsentEmail | undefined;
   #wake: () => void = () => {};
@@ -105,12 +106,12 @@ class LeaderDomains {
       const nowMs = clock.now();
       const known = this.#known.get(host) ?? { sinceMs: nowMs, nextMs: 0 };
       this.#known.set(host, known);
-      // A missing `Problem` can mean that a user has asked for a retry, which clears the field. So
-      // check such a host now instead of at its scheduled time.
+      // When a user asks for a retry, the certificate's `Problem` is cleared. So if `Problem` is
+      // missing, check the host now instead of at its scheduled time.
       const isAsked = store.byName("certificate", host)?.Problem === undefined;
       if (known.nextMs > nowMs && !(isAsked && known.nextMs > nowMs + START_LOOK_MS)) continue;
-      // Check the plan again: an earlier order may have taken minutes, or obtained a wildcard
-      // certificate that covers this host.
+      // Check that the host still needs a certificate. An earlier order in this loop may have taken
+      // minutes, or may have obtained a wildcard certificate that covers this host.
       if (!planCertificates(store, nowMs).order.includes(host)) continue;
       const order = this.#tryOrder(host, known, signal);
       known.nextMs = nowMs + await this.#signDuring(order, host);
@@ -265,8 +266,8 @@ class LeaderDomains {
   }
 
   /**
-   * Sends a changed e-mail address to the authority. Returns when to retry if this fails, and
-   * infinity otherwise.
+   * If the configured e-mail address has changed, sends it to the certificate authority. After a
+   * failure, returns the time of the next attempt. Otherwise returns `Infinity`.
    */
   async #sendEmail(signal: AbortSignal): Promise<number> {
     const { store, clock, tools, perform, logger } = this.#options;
@@ -317,8 +318,8 @@ class LeaderDomains {
   ): Promise<number> {
     const { store, clock, perform, logger } = this.#options;
     if (reasonOf(error) === "accountDoesNotExist") {
-      // A private authority may have lost its accounts. Remove the account, so that the next
-      // attempt creates a new one.
+      // The certificate authority no longer knows our account, which can happen with a private
+      // authority. Forget the stored account, so that the next attempt registers a new account.
       await perform("web.keep", { lost: authorityOf(clusterOf(store)?.Web ?? {}) });
     }
     const delayMs = Math.max(retryDelayMs(record ?? {}), retryMsOf(error));
@@ -350,8 +351,8 @@ class LeaderDomains {
   }
 
   /**
-   * Asks authorities whether certificates must be renewed early, for example after an authority's
-   * mistake.
+   * Asks the certificate authority whether any certificate must be renewed early, for example
+   * because the authority made a mistake when issuing it.
    */
   async #replan(signal: AbortSignal): Promise<void> {
     const { store, clock, tools, perform } = this.#options;
@@ -392,7 +393,10 @@ class LeaderDomains {
 /** The last segment of the ACME error type, such as `accountDoesNotExist`. */
 const reasonOf = (error: unknown): unknown => (error as { readonly reason?: unknown }).reason;
 
-/** The pause that an authority demands before the next request. */
+/**
+ * Returns the delay in milliseconds that the certificate authority demands before the next request,
+ * or 0 if the error specifies no delay.
+ */
 function retryMsOf(error: unknown): number {
   const { retryMs } = error as { readonly retryMs?: number };
   return error instanceof FleetError && typeof retryMs === "number" ? retryMs : 0;

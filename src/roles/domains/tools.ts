@@ -22,8 +22,9 @@ export interface DomainTools {
     signal: AbortSignal,
   ): Promise<void>;
   /**
-   * @throws FleetError; its `retryMs` is the pause that the authority demands before the next
-   * request
+   * Orders a certificate.
+   * @throws FleetError, whose `retryMs` says how long the certificate authority requires us to wait
+   * before the next request
    */
   order(order: Order, signal: AbortSignal): Promise<Ordered>;
   renewalTime(

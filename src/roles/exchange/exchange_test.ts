@@ -10,7 +10,10 @@ import { WINDOW_BYTES } from "./resumable_duplex.ts";
 import { openThroughLeader } from "./routes.ts";
 
 const MIB = 1024 * 1024;
-/** Far more than the flow-control windows need, because the runtime is slow to free memory. */
+/**
+ * How much the process's memory may grow during a transfer. The limit is far above the size of the
+ * flow-control windows, because the runtime is slow to free memory.
+ */
 const MAX_MEMORY_BYTES = 192 * MIB;
 const never = () => new AbortController().signal;
 const encode = (text: string) => new TextEncoder().encode(text);

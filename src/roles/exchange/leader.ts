@@ -7,7 +7,10 @@ import type { View } from "../../model/view.ts";
 import type { ExchangeMessage } from "../../model/exchange.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 
-/** How long a node has to open its stream, including the time to open a session. */
+/**
+ * How long the leader waits for a node to open the stream for an exchange. This includes the time
+ * that a disconnected node needs to open a session first.
+ */
 const OPEN_TIMEOUT_MS = 5_000;
 /** Maximum number of exchanges that can be waiting for a node to open its stream. */
 const MAX_WAITING = 4_096;
@@ -24,10 +27,12 @@ interface Waiting {
 }
 
 /**
- * The leader's side of exchanges, which are requests from managers to nodes. The leader sends a
- * request over the node's session, and the node opens a stream for the exchange. A node without a
- * session has {@link OPEN_TIMEOUT_MS} to open one, because nodes reconnect after a change of leader
- * or a restart of their agent. If such a node is known to be down, the request fails at once.
+ * The leader's side of exchanges. An exchange is a request from a manager to a node: the leader
+ * sends the request over the node's session, and the node opens a stream for the exchange.
+ *
+ * If the node has no session, the leader waits up to {@link OPEN_TIMEOUT_MS} for it to connect,
+ * because the node may be reconnecting after a change of leader or a restart of its agent. If the
+ * node has no session and is known to be down, the request fails at once.
  */
 export class LeaderExchanges {
   readonly #waiting = new Map<string, Waiting>();

@@ -14,9 +14,15 @@ import { answerOldManager } from "./old_peers.ts";
 import { ResumableDuplex, WINDOW_BYTES } from "./resumable_duplex.ts";
 import { StreamDuplex } from "./stream_duplex.ts";
 
-/** Answers requests about the node itself; `src/wiring` provides it. */
+/**
+ * Answers requests that are about the node itself rather than a container. The implementation is in
+ * `src/wiring`.
+ */
 export interface OwnAnswers {
-  /** @throws FleetError forbidden when nodes do not answer requests for this path */
+  /**
+   * Answers a request about this node.
+   * @throws FleetError forbidden if `path` is not among the paths that nodes serve
+   */
   answer(path: string, signal: AbortSignal): Promise<HttpAnswer>;
 }
 
@@ -51,7 +57,11 @@ interface Open {
   cancelHold: () => void;
 }
 
-/** The node's side of exchanges: validates requests from managers and passes them to the engine. */
+/**
+ * Handles exchanges on a node. An exchange is a manager's request about one of the node's
+ * containers, or about the node itself. Requests are validated, and container requests are passed
+ * to the engine.
+ */
 export class NodeExchanges {
   readonly #options: NodeExchangesOptions;
   readonly #count = { exchanges: 0, followed: 0 };
@@ -136,7 +146,7 @@ export class NodeExchanges {
 
   async #continue(open: Open, stream: RpcStream, received: number): Promise<void> {
     open.cancelHold();
-    // Sending only fails if the stream is broken, which `attach` notices, too.
+    // Ignore a send error. It means that the stream is broken, and `attach` below detects that too.
     stream.send({ started: true, received: open.link.received }).catch(() => {});
     await open.link.attach(stream, received);
   }

@@ -1,7 +1,7 @@
 /**
- * The protocol of fleet 0.1, which sends some answers as JSON: a message with the head, then
- * messages with the body in base64. During an upgrade, nodes and managers of neighbouring versions
- * work together. Remove this file after 0.2.
+ * Supports the protocol of fleet 0.1, because nodes and managers of neighbouring versions must work
+ * together during an upgrade. Version 0.1 sends some responses as JSON messages: first the status
+ * and content type, then the body in base64 pieces. Remove this file after 0.2.
  */
 import type { Duplex } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
@@ -27,7 +27,8 @@ export function forOldNodes(request: ExchangeRequest): Pick<ExchangeMessage, "ex
 }
 
 /**
- * Wraps a 0.1 node's response as a connection, if the message `first` is in the 0.1 format.
+ * Wraps the response of a fleet 0.1 node as a connection. `first` is the response's first message.
+ * Returns undefined if that message is not in the 0.1 format.
  * @param onClose called when the connection is closed
  */
 export function oldAnswer(
@@ -56,8 +57,8 @@ async function* pieces(messages: AsyncIterator<unknown>): AsyncGenerator<Uint8Ar
 }
 
 /**
- * Handles a request from a 0.1 manager, which has no method or headers. The request is either a
- * GET, or `exec?command=sh` to open a terminal.
+ * Handles a request from a fleet 0.1 manager. Such a request carries no method or headers. The path
+ * `exec?command=sh` opens a terminal, and any other path is treated as a GET.
  */
 export async function answerOldManager(
   stream: RpcStream,

@@ -89,7 +89,10 @@ Deno.test("managers of 0.1 work with this version's nodes and leader", async () 
   assert(world.requests.includes(`POST /containers/${CONTAINER}/attach`));
 });
 
-/** Skips the first message, then collects the text of the messages until it ends in "typed". */
+/**
+ * Skips the first message, then joins the text of the following messages until the joined text ends
+ * in "typed".
+ */
 async function shown(stream: RpcStream, textOfPiece: (piece: unknown) => string): Promise<string> {
   const messages = stream[Symbol.asyncIterator]();
   await messages.next();

@@ -30,9 +30,10 @@ interface Started extends BulkStream {
 }
 
 /**
- * Starts an exchange and returns its connection. The node sends the request line and headers to its
- * engine. The caller writes the request body to the connection, and then reads the full HTTP
- * response from it. Aborting the signal closes the connection.
+ * Starts an exchange, which is an HTTP request relayed to a node, and returns its connection. The
+ * node sends the request line and headers to its engine. The caller writes the request body to the
+ * connection, and then reads the full HTTP response from it. Aborting the signal closes the
+ * connection.
  * @throws FleetError from the leader or the node
  */
 export async function openExchange(
@@ -59,7 +60,8 @@ async function start(
   message: ExchangeMessage,
   signal: AbortSignal,
 ): Promise<Started> {
-  // The signal must not cancel a stream that has started: its last messages would be lost.
+  // Forward the abort only while the stream is being opened. Cancelling the stream after it has
+  // started would lose its last messages.
   const opening = new AbortController();
   const onAbort = () => opening.abort(signal.reason);
   signal.throwIfAborted();

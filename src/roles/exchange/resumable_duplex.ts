@@ -10,13 +10,13 @@ export const WINDOW_BYTES = 512 * 1024;
 /** Size limit of one message; longer data is split. */
 const PIECE_BYTES = 32 * 1024;
 /**
- * Maximum number of messages that the other side has not read yet. The byte limit alone is not
- * enough, because every message has a memory overhead.
+ * Maximum number of messages that are sent but not yet read by the other side. A limit on bytes
+ * alone is not enough, because every message has a memory overhead.
  */
 const MAX_PIECES = 512;
 /**
- * Number of bytes that this side reads before it acknowledges them. When it has read everything
- * that has arrived, it acknowledges at once.
+ * This side sends an acknowledgement after reading this many bytes, or sooner if it has read
+ * everything that has arrived.
  */
 const ACKNOWLEDGE_BYTES = WINDOW_BYTES / 4;
 
@@ -57,7 +57,7 @@ export class ResumableDuplex implements Duplex {
   #unread: Uint8Array[] = [];
   #received = 0;
   #read = 0;
-  /** Position that this side has acknowledged on the current stream. */
+  /** The read position that this side last acknowledged to the other side on the current stream. */
   #told = 0;
   #otherEnded = false;
 
@@ -83,7 +83,10 @@ export class ResumableDuplex implements Duplex {
     return this.#over;
   }
 
-  /** Resolves when no other stream is needed: both sides have finished, or one has given up. */
+  /**
+   * Resolves when the connection is over and will not need to be resumed on a new stream. That is
+   * the case once both sides have finished, or either side has given up.
+   */
   get over(): Promise<void> {
     return this.#finished.promise;
   }
@@ -173,8 +176,8 @@ export class ResumableDuplex implements Duplex {
   }
 
   /**
-   * If `closeWrite` was called first, the connection stays open until the other side has read
-   * everything.
+   * Closes this side of the connection. If `closeWrite` was called first, the connection stays open
+   * until the other side has read everything that was written.
    */
   close(): void {
     if (this.#closed) return;
@@ -226,7 +229,7 @@ export class ResumableDuplex implements Duplex {
         } else await this.#change.promise;
       }
     } catch {
-      // `#receive` reads the same stream and gets the error, too.
+      // Ignore the error here: `#receive` reads from the same stream, so it gets the error too.
     }
   }
 

@@ -8,8 +8,9 @@ import type { Manager } from "../manager/manager.ts";
 import { assertManager } from "../node/admission.ts";
 
 /**
- * Opens the stream of an exchange: a manager's request to a node, about a container or the node
- * itself. The stream goes through the leader, because only the leader has sessions with the nodes.
+ * Opens the stream for an exchange. An exchange is a manager's request to a node, about a container
+ * or the node itself. The stream goes through the leader, because only the leader has sessions with
+ * the nodes.
  * @throws FleetError not-found, unavailable, timeout, unauthorized
  */
 export async function openThroughLeader(
@@ -58,8 +59,8 @@ async function relay(asker: RpcStream, { stream, release }: BulkStream): Promise
   } finally {
     stream.cancel("the exchange is over");
     release();
-    // Also wait for the manager to end its side of the stream, which it does after it has read the
-    // node's last message.
+    // Also wait for the calling manager to end its side of the stream. That manager does so after
+    // reading the node's last message.
     await onward;
   }
 }

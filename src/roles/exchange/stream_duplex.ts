@@ -2,7 +2,10 @@ import type { Duplex } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { RpcStream } from "../../model/rpc.ts";
 
-/** Longest message, in bytes. `write` sends no more than this, and returns how much it has sent. */
+/**
+ * Maximum size of a message, in bytes. Each `write` call sends at most this many bytes, and returns
+ * the number of bytes sent.
+ */
 const PIECE_BYTES = 32 * 1024;
 
 /**
@@ -56,8 +59,8 @@ export class StreamDuplex implements Duplex {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    // After `closeWrite`, do not cancel: a cancellation would overtake data that is still on its
-    // way.
+    // If `closeWrite` was called, drain the stream instead of cancelling it. A cancellation would
+    // overtake data that is still in transit.
     if (this.#ended) void this.#drain();
     else this.#stream.cancel("the other end of the connection has gone");
     this.#onClose();

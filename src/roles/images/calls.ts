@@ -23,13 +23,13 @@ export const ImageCall = obj({
     "early",
   ]),
   /**
-   * The repository for `find`, `tags` and `early`; for `login` and `share`, the image reference
-   * from the service's spec.
+   * For `find`, `tags` and `early` requests, this is the repository name. For `login` and `share`
+   * requests, it is the image reference from the service's spec.
    */
   name: opt(str),
   /** For `find`: a tag or a digest. */
   reference: opt(str),
-  /** For `size` and `read`. */
+  /** For `size` and `read` requests: the digest of the file. */
   digest: opt(str),
   /** For `lost`: files that the sender should have, but does not. */
   digests: opt(list(str)),
@@ -42,12 +42,12 @@ export const ImageCall = obj({
    * X-Registry-Auth header.
    */
   auth: opt(str),
-  /** For `put`. */
+  /** For a `put` request: the image that was pushed. */
   image: opt(PushedImage),
 });
 export type ImageCall = Infer<typeof ImageCall>;
 
-/** The answer to `needed`. */
+/** The leader's answer to a `needed` request. */
 export interface NeededImages {
   /** Disk usage in percent at which nodes remove unneeded images; 0 means never. */
   readonly percent: number;

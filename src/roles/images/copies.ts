@@ -9,16 +9,18 @@ import { nodeName } from "../../model/node.ts";
 
 /** Maximum number of concurrent copy operations. */
 const MAX_COPYING = 2;
-/** How long the leader waits before it repeats a failed copy of an image to a node. */
+/** How long the leader waits before it retries after failing to copy an image to a node. */
 const RETRY_MS = 60_000;
 /**
- * How often copies are checked even if the store has not changed. A node is considered lost once it
- * has been down for some minutes, and no change in the store marks that moment.
+ * Interval between periodic checks that every image has enough copies. Watching the store is not
+ * enough: a node counts as lost once it has been down for some minutes, and nothing in the store
+ * changes at that moment.
  */
 const CHECK_MS = 60_000;
 /**
- * How long a push waits for nodes whose state is unknown, if no other node can store a copy of the
- * image. When the leader's disk is full, nodes need up to 20 seconds to switch to a new leader.
+ * If an image needs another copy and only nodes in the state `unknown` could store it, a push waits
+ * this long for those nodes to reconnect. The wait must cover a leader change: when the leader's
+ * disk is full, nodes need up to 20 seconds to switch to a new leader.
  */
 const AWAIT_NODES_MS = 30_000;
 const MAX_FAILURES = 1_000;

@@ -20,8 +20,8 @@ export interface EarlyCopiesOptions {
   readonly logger: Logger;
   readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
   /**
-   * Returns the ids of the nodes that should get early copies of the layers that node `pusher` is
-   * receiving for repository `name`.
+   * Returns the ids of the nodes that should copy layers while the layers are still being pushed.
+   * `name` is the repository, and `pusher` is the id of the node that receives the push.
    */
   readonly placesFor: (name: string, pusher: string) => readonly string[];
 }
@@ -55,9 +55,9 @@ export class EarlyCopies {
   }
 
   /**
-   * Makes other nodes copy an upload while node `from` receives it. Does nothing if the upload is
-   * already being copied, or if {@link MAX_EARLY} uploads are. Resolves when each copy has
-   * succeeded or failed.
+   * Makes other nodes copy an upload while node `from` is still receiving it. Does nothing if this
+   * upload is already being copied, or if the limit of {@link MAX_EARLY} concurrent uploads is
+   * reached. Resolves when each copy has succeeded or failed.
    */
   async begin(from: string, name: string, upload: string, signal: AbortSignal): Promise<void> {
     const { ask, placesFor, logger } = this.#options;
@@ -79,9 +79,9 @@ export class EarlyCopies {
   }
 
   /**
-   * Waits until the early copies of a repository's layers to a node have ended or stalled. On a
-   * slow network they outlast the push. Copying the whole image before they end would send the same
-   * layers twice.
+   * Waits until node `nodeId` has finished its early copies of the layers of repository `name`, or
+   * until these copies stall. On a slow network, early copies can still be running after the push
+   * has ended. Copying the whole image at that point would send the same layers twice.
    */
   async arrived(nodeId: string, name: string, signal: AbortSignal): Promise<void> {
     for (const copy of [...this.#running.values()]) {
@@ -90,7 +90,10 @@ export class EarlyCopies {
     }
   }
 
-  /** Whether a transfer has moved bytes within {@link STALL_MS}; false as soon as it ends. */
+  /**
+   * Waits for {@link STALL_MS}, then returns true if the transfer made progress in that time.
+   * Returns false immediately if the transfer ends during the wait.
+   */
   async #goesOn(transfer: Transfer): Promise<boolean> {
     const before = transfer.bytes;
     const { promise, resolve } = Promise.withResolvers<boolean>();
@@ -99,8 +102,8 @@ export class EarlyCopies {
   }
 
   /**
-   * The bytes of an upload, for a node that {@link begin} chose to copy it.
-   * @throws FleetError forbidden for other nodes
+   * Streams an upload to node `nodeId`.
+   * @throws FleetError forbidden unless {@link begin} chose that node to copy the upload
    */
   async *read(nodeId: string, upload: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const { ask, files, nodeId: own } = this.#options;

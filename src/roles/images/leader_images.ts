@@ -60,7 +60,7 @@ export interface LeaderImagesOptions
    * the helper fails.
    */
   readonly credentialsOf: (helper: string, registry: string) => Promise<string | undefined>;
-  /** Sends a request to a node: to read its image files, or to make it store some. */
+  /** Sends a node a request to read its image files or to store image files. */
   readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
   readonly perform: <M extends ImageMethod>(
     method: M,
@@ -137,7 +137,8 @@ export class LeaderImages {
   }
 
   /**
-   * Returns the answer to a request. For `read` it is undefined, and {@link serve} sends the bytes.
+   * Returns the result of a node's request. A `read` request has no result: this method returns
+   * undefined, and {@link serve} sends the bytes.
    * @throws FleetError
    */
   async answer(nodeId: string, call: ImageCall, signal: AbortSignal): Promise<unknown> {
@@ -258,8 +259,8 @@ export class LeaderImages {
     const name = helperProgram(login.Helper);
     const found = helpersLogin(await this.#options.credentialsOf(name, loginKey(registry)));
     if (found) return found;
-    // Include this manager's name: the error is displayed on tasks that run on other nodes, but the
-    // helper failed here.
+    // Name this manager in the message. The helper failed here, but users see the error on tasks
+    // that run on other nodes.
     const own = this.#options.store.get("node", this.#options.nodeId);
     const place = own ? nodeName(own) : "the leader";
     throw new FleetError("unavailable", `${name} on ${place} has no login for ${registry}`);
@@ -279,7 +280,7 @@ export class LeaderImages {
     const { store } = this.#options;
     const known = findImage(store, name, reference);
     // If no running node has the image's files, report the image as unknown, so that the next push
-    // restores it. Engines skip pushing a manifest that the cluster claims to have.
+    // restores it. If the cluster claimed to have the manifest, the engine would skip pushing it.
     const image = known && isReachable(store, known) ? known : this.#public.find(name, reference);
     if (!image) return undefined;
     // A node that stores the image needs no permission, because it has the files already.
@@ -289,9 +290,10 @@ export class LeaderImages {
   }
 
   /**
-   * Answers a size query from a node that does not have the file itself. Returns undefined if the
-   * node may not read the file, or if the file is unavailable (no other running node has it and
-   * this leader is not fetching it). An engine then uploads the file again in its next push.
+   * Returns the size of a file, for a node that does not have the file itself. Returns undefined if
+   * the node may not read the file, or if the file is unavailable (no other running node has it and
+   * this leader is not fetching it). When the answer is undefined, an engine that is pushing an
+   * image uploads the file again.
    */
   #size(nodeId: string, digest: string): number | undefined {
     if (!this.#allows(nodeId, digest)) return undefined;
@@ -310,7 +312,8 @@ export class LeaderImages {
     const { id } = await perform("image.put", { image, nodeId }).catch((error: unknown) => {
       const own = store.get("node", ownId);
       if (!own || !messageOf(error).includes("no space left")) throw error;
-      // Say which node's disk is full, because the user is pushing to a different node.
+      // Name the leader as the node whose disk is full, because the user may be pushing the image
+      // to a different node.
       const message = `the disk of ${nodeName(own)} is full: ${messageOf(error)}`;
       throw new FleetError(kindOf(error), message);
     });
@@ -344,7 +347,7 @@ export class LeaderImages {
     }
   }
 
-  /** The running nodes that have a file, except the node that asks for it. */
+  /** Returns the running nodes that have the file with this digest, excluding the node `asker`. */
   #holders(digest: string, asker: string): Node[] {
     const { store } = this.#options;
     const has = ({ Digest, Blobs }: Image) =>

@@ -17,7 +17,10 @@ const IMAGE = {
   ...{ Tags: ["latest"], Blobs: [{ Digest: digest("b"), Size: 5 }], Manifests: [] },
 };
 
-/** Nodes m1 (the leader) and m2, and an image that only the nodes in `Nodes` store. */
+/**
+ * Sets up two nodes, m1 (the leader) and m2, and one image. `Nodes` lists the nodes that store the
+ * image.
+ */
 function world(Nodes: string[], refusal?: FleetError) {
   const store = new MemoryStore();
   const change = (act: (tx: Transaction) => void) => {

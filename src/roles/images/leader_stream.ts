@@ -6,8 +6,9 @@ import type { Running } from "../node/running.ts";
 import type { ImageCall } from "./calls.ts";
 
 /**
- * How far the leader can send ahead of this node's reader. The leader reads files in pieces of 1
- * MiB, and can send a whole piece without waiting for this node.
+ * The flow-control window: how many bytes the leader may send before this node has read them. The
+ * leader reads files in 1 MiB pieces. The window is larger than that, so the leader can send a
+ * whole piece without waiting.
  */
 const WINDOW_BYTES = 1536 * 1024;
 

@@ -3,8 +3,9 @@ import { missingImages } from "../../core/images/missing.ts";
 import type { View } from "../../model/view.ts";
 
 /**
- * How long the leader waits before it tries again to fetch an image. This covers the window of
- * Docker Hub's rate limit, which counts every pull, even if the layers then do not fit on the disk.
+ * How long the leader waits before it tries again to fetch an image. The wait is as long as the
+ * window of Docker Hub's rate limit. Every attempt counts towards that limit, even if it fails
+ * because the layers do not fit on the disk.
  */
 const RETRY_MS = 6 * 3_600_000;
 
@@ -16,9 +17,9 @@ export interface MissingImagesOptions {
 }
 
 /**
- * Fetches external images that services need but that no node has requested from the cluster. This
- * happens if the nodes' engines already had the image, or if the cluster had only one node at the
- * time.
+ * Fetches external images that services need but that the cluster has not stored, because no node
+ * has requested them. A node makes no request if its engine already has the image, or if it is the
+ * cluster's only node at the time.
  */
 export class MissingImages {
   readonly #options: MissingImagesOptions;

@@ -50,8 +50,8 @@ export class NodeImages {
   }
 
   /**
-   * The cluster's login for an image's registry; undefined if there is none or this node needs
-   * none.
+   * Returns the cluster's login for the registry of `image`. Returns undefined if the cluster has
+   * no such login, or if this node is a worker and none of its tasks uses that registry.
    */
   async login(
     image: string,
@@ -71,7 +71,10 @@ export class NodeImages {
     return await this.#ask(call, signal) === true;
   }
 
-  /** The images of all services, and the disk usage at which nodes remove other images. */
+  /**
+   * Returns the images that services need, and the disk usage at which a node starts to remove the
+   * unneeded images.
+   */
   async needed(signal: AbortSignal): Promise<NeededImages> {
     return await this.#ask({ ask: "needed" }, signal) as NeededImages;
   }
@@ -86,13 +89,13 @@ export class NodeImages {
    * succeeded or failed.
    */
   async copyEarly(name: string, upload: string, signal: AbortSignal): Promise<void> {
-    // Ignore a failure: without an early copy, the file is copied after the push.
+    // A failure is harmless: the other nodes then copy the file after the push has finished.
     await this.#ask({ ask: "early", name, upload }, signal).catch(() => {});
   }
 
   /**
-   * Reports a pushed image to the leader. If the leader changes before it has answered, reports the
-   * image to the new leader.
+   * Reports a pushed image to the leader. If the leader changes before an answer arrives, the
+   * report is sent again to the new leader.
    */
   async push(image: PushedImage, signal: AbortSignal): Promise<void> {
     await this.#patiently(signal, () => this.#ask({ ask: "put", image }, signal));

@@ -6,7 +6,7 @@ import type { ListedImage } from "../../model/image.ts";
 import type { View } from "../../model/view.ts";
 
 const KEEP_MS = 24 * 3_600_000;
-/** Maximum number of old images that one call removes to free space on a node's full disk. */
+/** Maximum number of old images that one call of `giveUp` removes when a node's disk is full. */
 const MAX_GIVEN_UP = 20;
 
 export interface OldImagesOptions {
@@ -19,7 +19,10 @@ export interface OldImagesOptions {
 /** Removes images from the cluster that no service needs any more. */
 export class OldImages {
   readonly #options: OldImagesOptions;
-  /** When this leader first found each image unneeded (milliseconds since 1970), by image id. */
+  /**
+   * Maps an image id to the time at which this leader first noticed that no service needs the
+   * image, in milliseconds since 1970.
+   */
   readonly #unneededSince = new Map<string, number>();
 
   constructor(options: OldImagesOptions) {
@@ -55,7 +58,7 @@ export class OldImages {
       try {
         await remove(ID);
       } catch (error) {
-        // The next call tries again.
+        // The image is still in the store, so a later cleanup tries again to remove it.
         logger.log("debug", "an old image was not removed", {
           image: Name,
           error: messageOf(error),

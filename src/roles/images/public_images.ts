@@ -37,7 +37,9 @@ export interface PublicImagesOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   /**
-   * Connects to an image's registry. @throws FleetError when nodes have to pull from it directly
+   * Connects to an image's registry.
+   * @throws FleetError if the leader cannot fetch the image. Each node must then pull the image
+   * directly from the registry.
    */
   readonly open: (
     image: string,
@@ -77,8 +79,8 @@ export class PublicImages {
   }
 
   /**
-   * Starts to fetch an image that is named by its digest, unless the cluster has it. Returns
-   * whether nodes can pull the image from the cluster.
+   * Starts to fetch `image`, a reference with a digest, unless the cluster already has the image.
+   * Returns true if nodes can pull the image from the cluster.
    */
   async ensure(image: string, auth: string | undefined): Promise<boolean> {
     const stored = storedAs(image);
@@ -99,8 +101,9 @@ export class PublicImages {
       return this.#open(image, stored, undefined);
     }).then(() => true, (error: unknown) => {
       this.#fetching--;
-      // Back off from the registry, unless it only refused this request: a missing login or image
-      // says nothing about the registry's other images.
+      // Stop contacting the registry for a while, unless the error is `unauthorized` or
+      // `not-found`. These two errors concern only this image, and the registry may still serve
+      // other images.
       if (!REFUSALS.has(kindOf(error))) this.#resting.set(registry, clock.now() + REST_MS);
       logger.log("info", "nodes pull an image themselves", { image, reason: messageOf(error) });
       return false;
@@ -183,8 +186,9 @@ export class PublicImages {
   }
 
   /**
-   * Reads and stores the manifest with this digest. For an index, also reads the manifests for the
-   * cluster's platforms, and puts them before the index in the result.
+   * Reads and stores the manifest with this digest. If the manifest is a multi-platform index, also
+   * reads the manifest of each platform that the cluster uses. In the result, the platform
+   * manifests come before the index.
    */
   async #read(opened: OpenedImage, name: string, digest: string): Promise<PushedImage[]> {
     const { bytes, mediaType } = await opened.manifest(digest);

@@ -121,8 +121,8 @@ export class AgentSession {
   }
 
   /**
-   * Whether the node's assignments include one of these networks. If `any` is true, tests instead
-   * whether they include any network at all.
+   * True if the node's assignments include at least one of `networks`. If the parameter `any` is
+   * true, `networks` is ignored and every assigned network counts as a match.
    */
   isOn(networks: ReadonlySet<string>, any: boolean): boolean {
     if (any) return this.#networks.size > 0;

@@ -12,9 +12,9 @@ const MAX_NOTES = 16;
 let notes = 0;
 
 /**
- * Performs a control method in one transaction. If a user asked for it, the same transaction adds
- * an entry to the audit log (`volume.report` is never logged). A refusal is recorded in a separate
- * transaction.
+ * Performs a control method in one transaction. If the call comes from a user, the same transaction
+ * adds an entry to the audit log (`volume.report` is never logged). If the call is refused, the
+ * refusal is logged in a separate transaction.
  */
 export async function performAsUser<M extends ControlMethod>(
   write: <T>(run: (context: ControlContext) => T) => Promise<T>,

@@ -71,7 +71,9 @@ interface Subject {
   readonly role: Role;
 }
 
-/** Returns a certificate for `subject`, signed by the root that is current in the transaction. */
+/**
+ * Returns a certificate for `subject`, signed by the current root CA as the transaction sees it.
+ */
 type Sign = (context: ControlContext, subject: Subject) => Signed;
 
 interface Signed {
@@ -102,8 +104,8 @@ export async function issueCertificate(
         : renew(context, nodeId, localSigner(trust, request.csr))
     );
   }
-  // An external CA is slow to respond, so it cannot be called inside a transaction. The request is
-  // checked before the CA signs, and again after.
+  // An external CA is too slow to call inside a transaction. The request is therefore validated
+  // twice: once before the CA signs, and once afterwards.
   const subject = await leader.write((context) =>
     nodeId === undefined
       ? { nodeId: context.newId(), role: wouldJoinAs(context, trust, request) }
@@ -240,10 +242,10 @@ function reply(context: ControlContext, subject: Subject, { certPem }: Signed): 
 }
 
 /**
- * Issues this manager's own certificate with the root key in its copy of the store. The leader is
- * not involved, because it is unreachable once all managers' certificates have expired. Signing
- * locally adds no risk: every manager has the root key anyway. Returns undefined when the store has
- * no root key or the node is not a manager.
+ * Issues this manager's own certificate, using the root key from the manager's local copy of the
+ * store. This bypasses the leader, which cannot be reached if the certificates of all managers have
+ * expired. Signing locally adds no risk, because every manager has the root key anyway. Returns
+ * undefined if the store has no root key or the node is not a manager.
  */
 export function signOwn(
   view: View,

@@ -22,11 +22,11 @@ export interface ClusterWorkOptions extends ControlLoopsOptions, DispatcherOptio
   readonly clock: Clock;
   /** Performs control methods for volumes. If absent, the leader does not manage volumes. */
   readonly performVolume?: LeaderVolumesOptions["perform"];
-  /** Without these, nothing is deployed from Git. */
+  /** Dependencies for deployments from Git. If omitted, nothing is deployed from Git. */
   readonly repos?: Pick<LeaderReposOptions, "tools" | "perform">;
-  /** Without these, domains get no certificates. */
+  /** Dependencies for issuing certificates. If omitted, domains get no certificates. */
   readonly domains?: Pick<LeaderDomainsOptions, "tools" | "perform">;
-  /** Without these, the cluster stores no images. */
+  /** Dependencies for the cluster's image store. If omitted, the cluster stores no images. */
   readonly images?: Pick<
     LeaderImagesOptions,
     "files" | "nodeId" | "openPublic" | "perform" | "credentialsOf"

@@ -54,7 +54,7 @@ interface Performer {
   write<T>(run: (context: ControlContext) => T, signal?: AbortSignal): Promise<T>;
 }
 
-/** Performs control methods, on the leader. */
+/** Performs control methods on the leader, forwarding the call if this node is not the leader. */
 export class ControlCalls {
   readonly #manager: Performer;
   readonly #options: ControlCallsOptions;
@@ -101,8 +101,8 @@ export class ControlCalls {
       ? await this.#prepareRootChange(args as ControlArgs<"cluster.update">)
       : undefined;
     const more = { ...(prepared && { prepared }), ...(trace !== undefined && { trace }) };
-    // Copy the context only when there is something to add. Spreading it runs the slow `managers`
-    // getter, which most control methods do not need.
+    // Copy the context only when there is something to add. Spreading the context calls its slow
+    // `managers` getter, whose result most control methods do not need.
     const isPlain = prepared === undefined && trace === undefined;
     const extended = (context: ControlContext): ControlContext =>
       isPlain ? context : { ...context, ...more };

@@ -14,7 +14,10 @@ import { commitTraced } from "./traced_changes.ts";
  */
 export interface Reconciler {
   readonly name: string;
-  /** All keys. Used when the leader starts, and for the regular full check. */
+  /**
+   * Returns all keys. Called when this manager becomes leader, and periodically to recheck every
+   * key.
+   */
   allKeys(view: View): Iterable<string>;
   /** The keys that a change affects. Called once for every change, in log order. */
   keysOf(change: Applied, view: View): Iterable<string>;
@@ -69,9 +72,10 @@ export function isLostRace(error: unknown): boolean {
 }
 
 /**
- * Drives one control loop: collects the keys that changed, lets the reconciler decide, and commits
- * its changes. It decides again after a conflict, and at the times that the reconciler asked for.
- * Ends only by throwing: the abort reason, or an error that the loop cannot handle.
+ * Drives one control loop: collects the keys that changed, passes them to the reconciler, and
+ * commits the reconciler's changes. A key is reconciled again after a conflict, and at any time
+ * that the reconciler requested. The function never returns: it throws the abort reason, or an
+ * error that the loop cannot handle.
  */
 export async function runControlLoop(
   options: ControlLoopOptions,
@@ -138,7 +142,10 @@ class ControlLoop {
     if (this.#dirty.size > before) this.#wake();
   }
 
-  /** Sleeps until the store changes, or until the next deadline or the next full check. */
+  /**
+   * Sleeps until the store changes, a key's deadline arrives, or it is time for the periodic
+   * recheck of all keys.
+   */
   async #rest(): Promise<void> {
     const { clock, reconciler, store } = this.#options;
     const fullPassAt = clock.now() + FULL_PASS_MS;
@@ -163,8 +170,8 @@ class ControlLoop {
   }
 
   /**
-   * Pauses to batch further changes and to let the cooldown after the last pass expire. The pause
-   * cannot be cancelled, but it is short.
+   * Waits briefly between passes, so that further changes can be batched and the loop does not
+   * monopolise the CPU. The wait cannot be cancelled.
    */
   #pause(): Promise<void> {
     const { clock } = this.#options;
@@ -172,8 +179,8 @@ class ControlLoop {
   }
 
   /**
-   * Returns the keys that have changed or are due. Keys that are still in their cooldown are
-   * deferred.
+   * Returns the keys that have changed or whose deadline has arrived. A key that is slow to
+   * reconcile is deferred until its cooldown ends (see {@link LoopPace}).
    */
   #takeKeys(): string[] {
     const { clock } = this.#options;

@@ -34,7 +34,7 @@ export interface ControlLoopsOptions {
   readonly tracer?: Tracer | undefined;
   /** Digest of a root certificate, in the format used in join tokens. */
   readonly caDigest: (caPem: string) => string;
-  /** The issuer that appears in certificates signed by this root. */
+  /** Returns the issuer that appears in certificates signed by the root certificate `caPem`. */
   readonly caIssuer: (caPem: string) => Issuer;
 }
 

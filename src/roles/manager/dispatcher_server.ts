@@ -36,14 +36,15 @@ import type { Writer } from "./writer.ts";
 /** Maximum number of changes in one transaction; the same as in SwarmKit. */
 const MAX_CHANGES = 200;
 /**
- * After a check of all deadlines, the loop sleeps four times as long as the check took. Otherwise
- * checks could keep the leader busy: one runs whenever a session ends or a machine is probed, and
- * with 10,000 nodes a check takes milliseconds.
+ * After checking all session deadlines, the loop sleeps four times as long as the check took.
+ * Without this pause, the checks could keep the leader busy: a check runs whenever a session ends
+ * or a machine is probed, and takes milliseconds with 10,000 nodes.
  */
 const REST_PER_LOOK = 4;
 /**
- * Upper limit for that sleep. It is well below a second, because the leader extends all deadlines
- * if a check runs much later than scheduled.
+ * Upper limit for the extra pause between two checks of the session deadlines (see
+ * {@link REST_PER_LOOK}). The limit must stay well below a second: a check that runs a second late
+ * is treated as a stall of the leader, and all deadlines are then extended.
  */
 const MAX_REST_MS = 250;
 
@@ -52,13 +53,15 @@ export interface DispatcherOptions extends SessionOptions {
   readonly random: Random;
   readonly meter?: Meter | undefined;
   /**
-   * Whether the machine at an address responds, even if its agent does not run. If this function is
-   * absent, a machine is assumed to be down whenever its agent is lost.
+   * Checks whether the machine at an address responds, which it can do even when its agent is not
+   * running. If this option is omitted, a machine is assumed to be down whenever its agent is lost.
    */
   readonly machineAnswers?: MachineAnswers;
 }
 
-/** Serves the agents' sessions while this manager leads, and exchanges data with their nodes. */
+/**
+ * While this manager is the leader, serves the agents' sessions and exchanges data with the nodes.
+ */
 export class DispatcherServer implements LeaderWork {
   images: LeaderImages | undefined;
   readonly #exchanges: LeaderExchanges;
@@ -228,8 +231,8 @@ export class DispatcherServer implements LeaderWork {
     try {
       await writer.write((tx) => ensureIngress(tx, () => newId(random)), this.#group?.signal);
     } catch (error) {
-      // Not fatal. When a service first publishes a port, creating the network is retried, and any
-      // error is then reported to the user.
+      // This failure is not fatal. The leader tries again to create the ingress network when a
+      // service first publishes a port, and reports any error to the user then.
       logger.log("warn", "no network for published ports yet", { error: messageOf(error) });
     }
   }
@@ -306,7 +309,8 @@ export class DispatcherServer implements LeaderWork {
     for (const id of networksOf(task)) {
       for (const nodeId of Object.keys(store.get("network", id)?.Gateways ?? {})) {
         const node = store.get("node", nodeId);
-        // After a change of leader, a node without a session may still send traffic to the task.
+        // Include nodes that have not reconnected since a change of leader. They have no session,
+        // but may still send traffic to the task.
         if (node && (node.Status.State === "ready" || isAwaited(node))) nodes.add(nodeId);
       }
     }
@@ -327,8 +331,8 @@ export class DispatcherServer implements LeaderWork {
     let everyNetwork = false;
     let everybody = false;
     for (const { op, table, object, previous } of changes) {
-      // Send the settings again, because they contain the trusted roots, which are part of the
-      // cluster object.
+      // The nodes' settings include the trusted root certificates, which come from the cluster
+      // object. A change to that object can therefore require sending the settings again.
       if (table === "cluster") {
         members = true;
         everyNetwork ||= object.NetworkKeys !== previous?.NetworkKeys ||

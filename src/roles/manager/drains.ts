@@ -14,11 +14,14 @@ export class Drains {
    */
   readonly #waiting = new Map<string, { owner: string; nodes: Map<string, number | undefined> }>();
   /**
-   * For each node, the tasks that wait for its confirmation. A message from the node is compared
-   * only with these tasks.
+   * For each node, the tasks whose drain still needs that node's confirmation. This index avoids
+   * scanning all draining tasks whenever a node sends a message.
    */
   readonly #awaiting = new Map<string, Set<string>>();
-  /** For each node, the sequence number of the last message that its kernel has applied. */
+  /**
+   * For each node, the sequence number of the last assignment message that the node has applied to
+   * its kernel.
+   */
   readonly #applied = new Map<string, number>();
   readonly #onDrained: (taskId: string, owner: string) => void;
 
@@ -66,7 +69,7 @@ export class Drains {
     this.#advance(nodeId);
   }
 
-  /** Records that the node's kernel has applied the messages up to `sequence`. */
+  /** Records that the node has applied all messages up to number `sequence` to its kernel. */
   applied(nodeId: string, sequence: number): void {
     this.#applied.set(nodeId, sequence);
     this.#advance(nodeId);

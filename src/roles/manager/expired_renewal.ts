@@ -18,8 +18,8 @@ export interface ExpiredRequest {
 }
 
 /**
- * The text that the old key signs. It states its purpose, so a signature made for anything else
- * cannot be used here.
+ * The text that a node signs with its old key to request a renewal. The text states its own
+ * purpose, so that a signature made for any other purpose cannot be reused for a renewal.
  */
 export function renewalText(nodeId: string, clusterId: string, csrPem: string): string {
   return `fleet: node ${nodeId} of cluster ${clusterId} renews its certificate for ${csrPem}`;

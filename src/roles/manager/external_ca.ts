@@ -26,8 +26,9 @@ export interface ExternalSignRequest {
 /** CAs outside the cluster. This manager authenticates to them with its own certificate. */
 export interface ExternalCa {
   /**
-   * Asks the CAs one after the other and resolves to the first certificate, as PEM. The CAs'
-   * servers may have certificates from public roots or from the roots in `trustPem`.
+   * Asks each CA in turn to sign the request, and returns the first certificate issued, as PEM. A
+   * CA's HTTPS server is trusted if its TLS certificate chains to a public root or to a root in
+   * `trustPem`.
    * @throws FleetError unavailable, naming each CA and why it did not sign
    */
   sign(

@@ -33,7 +33,8 @@ Deno.test("a forced new cluster has one member and keeps every entry, committed 
     data,
   });
   storage.append([entry(1, node("w1")), entry(2, new Uint8Array()), entry(3, node("w2"))]);
-  // Only the first entry is known to be committed, but the last one may have been acknowledged too.
+  // Of the three entries, this manager only knows that the first is committed. However, the last
+  // entry may also have been committed and acknowledged to a client.
   storage.setHardState({ term: 5, vote: "m2", commit: captured.index + 1 });
   const written: Parameters<RaftLog["append"]>[0][] = [];
   const log = Object.assign(storage, {

@@ -7,7 +7,9 @@ import type { Member, Membership } from "./membership.ts";
 export interface GroupView {
   /** Index of the last entry that this view includes. */
   readonly index: number;
-  /** Whether the manager is the leader. Only the leader gets messages from all other members. */
+  /**
+   * True if this view comes from the leader. Only the leader gets messages from all other members.
+   */
   readonly leading: boolean;
   readonly members: readonly Member[];
   /**
@@ -32,10 +34,10 @@ export interface GroupAskerOptions {
 }
 
 /**
- * Fetches the leader's view of the group, to learn which members are reachable. A follower cannot
- * tell: it only sees which of its connections are open, and a connection to a vanished machine
- * stays open for a while. The leader is asked only on demand, and concurrent callers share one
- * request.
+ * Fetches the leader's view of the consensus group, to learn which members are reachable. A
+ * follower cannot determine this by itself. It only sees which of its connections are open, and a
+ * connection to a vanished machine stays open for a while. The leader is asked only on demand, and
+ * concurrent callers share one request.
  */
 export class GroupAsker {
   readonly #options: GroupAskerOptions;

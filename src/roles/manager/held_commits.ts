@@ -3,14 +3,14 @@ import type { Message } from "../../core/raft/message.ts";
 import type { RaftId } from "../../core/raft/types.ts";
 
 /**
- * How long the leader may wait before it tells followers of a commit. The wait is short, because
- * followers apply a change only when they know that it is committed. Reads are not delayed, because
- * heartbeats contain the commit index, too.
+ * How long the leader may wait before it tells followers of a commit. The wait must be short,
+ * because a follower cannot apply a change until it knows that the change is committed. The wait
+ * does not delay reads, because heartbeats also carry the commit index.
  */
 const LEAST_MS = 2;
 /**
- * The longer wait that applies while another entry is being prepared. Under load, preparing an
- * entry takes several milliseconds.
+ * The longest time that the leader delays telling followers of a commit. It waits beyond `LEAST_MS`
+ * only while another log entry is being prepared, which takes several milliseconds under load.
  */
 const MOST_MS = 20;
 

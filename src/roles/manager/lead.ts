@@ -45,8 +45,8 @@ export class Lead {
   }
 
   async end(): Promise<void> {
-    // Cancel a pending retry. If this manager soon became leader again, the retry could start the
-    // work before the store has caught up.
+    // Cancel any pending retry. Otherwise, if this manager soon became leader again, the retry
+    // could start the leader's work before the store has caught up with the log.
     this.#cancelRetry();
     const group = this.#group;
     this.#group = undefined;

@@ -57,8 +57,8 @@ export class LeaderCalls {
       if (connection.lost || error === connection.caller.closed.reason) {
         throw unknownOutcome(LEADER_GONE, error);
       }
-      // Blame the leader only if `signal` is not aborted. Otherwise it was the caller's own
-      // timeout.
+      // If `signal` is aborted, the timeout is the caller's own. Otherwise the leader failed to
+      // respond in time.
       if (kindOf(error) === "timeout" && !signal?.aborted) {
         throw unknownOutcome(LEADER_SILENT, error);
       }
@@ -116,7 +116,7 @@ export class LeaderCalls {
       .then((caller): Connection => {
         const connection = { nodeId, caller, lost: false };
         if (this.#dialling === dialling) this.#connection = connection;
-        // Another node leads by now, or this object was closed.
+        // While the connection was being opened, the leader changed or `close` was called.
         else this.#lose(connection);
         return connection;
       }).finally(() => {

@@ -33,7 +33,7 @@ export interface LoadScalerOptions {
   readonly writer: Writer;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Asks the node of a task about the task's container. */
+  /** Sends a request about a task's container to the node that runs the task. */
   readonly ask: (taskId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
   /** Asks the proxies how many requests each service gets. */
   readonly requests: Pick<RequestRates, "look">;
@@ -53,7 +53,7 @@ interface Counters {
  */
 export class LoadScaler {
   readonly #options: LoadScalerOptions;
-  /** The last counters of each measured task. */
+  /** The most recent counter readings, by task id. */
   #counters = new Map<string, Counters>();
   /** Requests per second of each service. */
   #rates: ReadonlyMap<string, number> = new Map();
@@ -127,7 +127,8 @@ export class LoadScaler {
       }, signal);
     } catch (error) {
       signal.throwIfAborted();
-      // Another writer changed the service first; the next pass decides on the new state.
+      // Ignore a conflict with another write to the service. The next pass decides again, based on
+      // the updated service.
       if (!isLostRace(error)) throw error;
     }
   }
@@ -147,8 +148,9 @@ export class LoadScaler {
   }
 
   /**
-   * Adds the request rate to each task's usage figures. The service's rate is split evenly, because
-   * the proxies spread requests evenly. If no rate is available, `unrequested` gives the reason.
+   * Adds the request rate to each task's usage figures. Each task gets an equal share of the
+   * service's rate, because the proxies spread requests evenly. If no rate is available, the
+   * result's `unrequested` field holds the reason.
    */
   #withRequests(
     id: string,
@@ -210,8 +212,8 @@ const hasRequests = ({ targets }: Scaling): boolean =>
   targets.some(({ resource }) => resource === "requests");
 
 /**
- * Extrapolates from the measured sample to all running tasks by repeating its figures, which keeps
- * the average unchanged.
+ * At most {@link MAX_MEASURED} tasks of a service are measured. If more are running, this function
+ * extrapolates by repeating the entries of `uses`, which preserves the average load.
  */
 function asMany(uses: readonly TaskUse[], running: number): readonly TaskUse[] {
   if (running <= MAX_MEASURED || uses.length === 0) return uses;

@@ -1,31 +1,43 @@
-/** Minimum time to wait for further changes to batch. Related changes tend to arrive together. */
+/**
+ * Minimum time that the loop waits to collect further changes into one batch. Related changes tend
+ * to arrive together.
+ */
 const MIN_GATHER_MS = 2;
 /**
- * Maximum time to wait for further changes to batch. Up to this limit, the loop waits as long as
- * its last pass took, so that other loops get time to run.
+ * Maximum time that the loop waits to collect further changes into one batch. Up to this limit, the
+ * loop waits as long as its last pass took, so that other loops get time to run.
  */
 const MAX_GATHER_MS = 50;
 /**
- * If the decisions of a pass take longer than `SHORT_MS`, the loop pauses for four times the
- * excess. Small clusters stay below `SHORT_MS`, even before the JIT has warmed up.
+ * If one pass of the loop spends more than `SHORT_MS` on deciding what to change, the loop pauses
+ * for four times the excess. Small clusters stay below `SHORT_MS`, even before the JIT has warmed
+ * up.
  */
 const REST_PER_DECISION = 4;
 const SHORT_MS = 20;
 /** Longest pause of the whole loop. */
 const MAX_REST_MS = 250;
-/** Longest cooldown of slow keys. */
+/**
+ * The longest cooldown for slow keys, which are keys whose last two decisions each took longer than
+ * `SHORT_MS`.
+ */
 const MAX_SLOW_REST_MS = 5_000;
 
 /**
- * Limits the share of time that a control loop spends on decisions. A decision about a service
- * reads all of the service's tasks. Without pauses, the decision would be repeated after every few
- * task changes, so the work would grow with the square of the service's size.
+ * Limits the share of time that a control loop spends on decisions. A decision computes the changes
+ * for one key, such as a service. A decision about a service reads all of the service's tasks.
+ * Without pauses, the decision would be repeated after every few task changes, so the work would
+ * grow with the square of the service's size.
  *
- * The loop as a whole only pauses briefly. Slow keys, whose last two decisions both took long, get
- * a longer cooldown, so that a huge service hardly delays small ones. All times are monotonic.
+ * The loop as a whole only pauses briefly. A key is slow if its last two decisions both took long.
+ * Slow keys get a longer cooldown, so that a huge service hardly delays small services. All times
+ * are monotonic.
  */
 export class LoopPace {
-  /** Duration of the last decision, for keys whose last decision took long. */
+  /**
+   * The keys whose last decision took longer than `SHORT_MS`. `ms` is the duration of that
+   * decision, and `isSlow` is true if the decision before it also exceeded `SHORT_MS`.
+   */
   readonly #long = new Map<string, { readonly ms: number; readonly isSlow: boolean }>();
   #decidedMs = 0;
   #slowMs = 0;

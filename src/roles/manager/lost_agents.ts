@@ -4,10 +4,10 @@ import { ASK_AFTER_LEADER_CHANGE_MS } from "../../core/dispatcher/sessions.ts";
 import type { Now, Sessions } from "../../core/dispatcher/sessions.ts";
 import type { View } from "../../model/view.ts";
 
-/** Whether the machine at an address responds, even if its agent does not run. */
+/** Probes the machine at an address. True if the machine responds, even if its agent is down. */
 export type MachineAnswers = (address: string, signal: AbortSignal) => Promise<boolean>;
 
-/** How often a machine whose agent is lost is probed. */
+/** Interval between probes of a machine whose agent has lost its session. */
 const ASK_EVERY_MS = 500;
 
 export interface LostAgentsOptions {
@@ -16,7 +16,10 @@ export interface LostAgentsOptions {
   readonly machineAnswers: MachineAnswers | undefined;
   readonly clock: Clock;
   readonly now: () => Now;
-  /** Called after each probe, because a deadline may have changed. */
+  /**
+   * Called after each probe. A probe's result can change the deadline for marking the node as down,
+   * so the callback must check the deadlines again.
+   */
   readonly onAnswer: () => void;
 }
 

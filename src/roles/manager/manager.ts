@@ -52,8 +52,9 @@ export interface RaftInbox {
    */
   enquire(nodeId: string, run: Run): Promise<void>;
   /**
-   * @throws FleetError corrupt (the member runs on an outdated copy of its data) or forbidden (not
-   * a member)
+   * Accepts a member that has connected. `run` identifies the current start of its process.
+   * @throws FleetError corrupt if the member runs on an outdated copy of its data
+   * @throws FleetError forbidden if the node is not a member
    */
   admit(nodeId: string, run: Run): void;
   /** Called when another member finds that this one runs on an outdated copy of its data. */
@@ -86,12 +87,14 @@ export interface ManagerOptions {
   readonly joinedIndex: number;
   readonly tickMs: number;
   /**
-   * Starts all of the leader's work except the role manager. If any loop fails, all loops are
-   * stopped.
+   * Starts the work that only the leader does, such as the control loops. If any loop fails, all
+   * loops are stopped. The loop that promotes and demotes nodes (`runRoleManager`) is started
+   * separately.
    */
   readonly startLeaderWork: (manager: Manager, group: Group) => LeaderWork;
   /**
-   * Called with the ids of all blocked nodes, at the start and whenever the cluster object changes.
+   * Receives the ids of all nodes that the cluster has blocked (`BlockedNodes`). It is called at
+   * startup, and again whenever the cluster object changes.
    */
   readonly onBlocked: (nodeIds: readonly string[]) => void;
   /** Called when this manager cannot continue; the error says why. */
@@ -102,11 +105,14 @@ export interface ManagerOptions {
 
 /** How long a read waits for a majority before it is answered from this node's own state. */
 const READ_TIMEOUT_MS = 2_000;
-/** Pause before a new leader repeats its first read after a failure. */
+/**
+ * A new leader runs a read barrier before it starts work. If the barrier fails, the leader tries
+ * again after this delay.
+ */
 const FIRST_READ_RETRY_MS = 100;
 /** Pause between two parts of a snapshot. Snapshots are not urgent, so writes get priority. */
 const SNAPSHOT_PAUSE_MS = 10;
-/** How often raft's knowledge of the other members is saved. */
+/** How often this manager saves what raft knows about the other members' logs. */
 const MEMORY_PERIOD_MS = 5_000;
 
 /**
@@ -337,8 +343,8 @@ export class Manager {
   }
 
   /**
-   * The members as seen by this node. {@link groupView} is more accurate about which of them are
-   * reachable.
+   * Returns the raft members as this node sees them. To find out which members are reachable,
+   * prefer {@link groupView}, which is more accurate.
    */
   members(): Member[] {
     return this.#membership.members();
@@ -454,10 +460,10 @@ export class Manager {
   }
 
   /**
-   * Starts the leader's work once the store has all entries of earlier terms, because the leader's
-   * decisions are based on the store. The read barrier is retried for as long as this manager
-   * leads. It can time out without a loss of leadership, when followers answer heartbeats but are
-   * slow to store the new leader's first entry.
+   * Starts the leader's work once the store has applied all entries of earlier terms, so that the
+   * work does not act on stale state. A read barrier waits for those entries, and is retried for as
+   * long as this manager leads. The barrier can time out even though the manager is still the
+   * leader: followers may answer heartbeats but be slow to store the new leader's first entry.
    */
   #catchUp(): void {
     if (this.#stopped) return;

@@ -249,8 +249,8 @@ Deno.test("followers report the leader's view of the reachable members, also soo
     const left = [leader.nodeId, follower.nodeId].sort();
     for (const manager of [leader, follower]) assert.deepEqual(await reachable(manager), left);
 
-    // The leader dies, too. Once there has been no leader for longer than an election takes, the
-    // last manager answers at once and reports only itself as reachable.
+    // The leader dies, too. Wait for longer than an election takes. The remaining manager must then
+    // answer at once, and report only itself as reachable.
     managers.away.add(leader.nodeId);
     await managers.clock.advance(6_000);
     const asked = managers.clock.monotonic();

@@ -23,21 +23,25 @@ export interface MemberDoorOptions {
   readonly membership: Membership;
   readonly dialer: RpcDialer;
   readonly applied: () => number;
-  /** Index of the entry that added this member. */
+  /** Index of the log entry that added the local manager to the consensus group. */
   readonly joinedIndex: number;
 }
 
 /**
- * Accepts raft connections from members only. Having a manager certificate is not enough, because a
- * demoted manager keeps its certificate for a while, and a caller's own claims prove nothing.
+ * Accepts raft connections from members only. A manager certificate does not prove membership,
+ * because a demoted manager keeps its certificate for a while. The caller's own claims prove
+ * nothing either.
  *
  * If the local log is behind, an unknown peer may be a new member, or even the leader. A known
- * member with a longer log must then confirm the peer. The confirmation is valid until the local
- * log reaches the index at which it was given.
+ * member with a longer log must then confirm the peer's membership. The confirmation carries the
+ * confirming member's log index, and expires when the local log reaches that index.
  */
 export class MemberDoor {
   readonly #options: MemberDoorOptions;
-  /** Unknown peers, each with the log index at which another member listed it as a member. */
+  /**
+   * Peers that are not in the local member list, but that another member has confirmed. Each value
+   * is the log index that the confirmation was based on.
+   */
   readonly #vouched = new Map<RaftId, number>();
   readonly #asking = new Map<RaftId, Promise<void>>();
   readonly #stopped = new AbortController();
@@ -78,7 +82,8 @@ export class MemberDoor {
   }
 
   /**
-   * Records that an unknown peer is confirmed. Beyond the limit, forgets the oldest confirmation.
+   * Records that another member has confirmed an unknown peer's membership. If this makes more than
+   * `MAX_VOUCHED` confirmations, forgets the oldest.
    */
   #vouch(id: RaftId, index: number): void {
     this.#vouched.delete(id);
@@ -105,9 +110,11 @@ export class MemberDoor {
   }
 
   /**
-   * Asks `member` to confirm that `id` is a member, and returns the log index of its answer.
-   * @throws if `member` does not list `id`, or if its answer may be stale: its index must be ahead
-   * of the local one and must include the entry that added this manager
+   * Asks another manager to confirm that the peer `id` is a member. Returns the log index that the
+   * answer is based on.
+   * @throws if the answer does not list `id`, or may be stale. To count as current, the answer's
+   * index must be greater than the locally applied index, and at least the index at which the local
+   * manager joined.
    */
   async #askMember(member: Address, id: RaftId): Promise<number> {
     const { dialer, applied, joinedIndex } = this.#options;

@@ -19,8 +19,8 @@ const FORGED_TERM = 99;
 const CLAIM = 1e12;
 
 /**
- * The message with which `from` would try to take over `victim`: it claims leadership and makes
- * `from` a voter.
+ * Builds the append message that node `from` would send to take over `victim`. The message claims
+ * that `from` is the leader, and adds `from` as a voter.
  */
 function forged(from: string, victim: RealManager): Append {
   const { lastIndex, commit, term } = victim.manager.runner.node.status();
@@ -85,7 +85,8 @@ Deno.test("a demoted manager with its old certificate is refused by every member
   await using managers = await RealManagers.prepare(["m1"], { workers: ["old"] });
   const one = await managers.start("m1");
   await eventually("it leads", () => one.manager.runner.leading);
-  // A stranger can have a valid certificate too, if the cluster was re-created from an old log.
+  // `stranger` was never a member. Such a node can still have a valid certificate, if the cluster
+  // was re-created from an old log.
   for (const as of ["old", "stranger"]) await attack(managers, one, as);
   assert.ok(one.manager.runner.leading);
 });
@@ -134,8 +135,8 @@ Deno.test("a member that was away accepts a leader that was added in the meantim
   await eventually("it follows", () => away.manager.runner.leader === "m4", 60_000);
   await eventually("it knows", () => away.manager.confState().voters.includes("m4"), 60_000);
 
-  // The new member's list of known managers omits m4, although m4 is the leader while the new
-  // member catches up.
+  // The new member m5 must catch up from the leader m4, even though m4 is missing from m5's list of
+  // known managers.
   const joined = await add("m5");
   const knownManagers = joined.knownManagers.filter(({ nodeId }) => nodeId !== "m4");
   const fifth = await managers.start("m5", { ...joined, knownManagers });

@@ -8,7 +8,7 @@ import type { ConfState, RaftId } from "../../core/raft/types.ts";
  */
 export interface Run {
   readonly joinedIndex: number;
-  /** How many times a manager was started on this log. */
+  /** How many times a manager process has been started with this member's raft log. */
   readonly starts: number;
   /** A random id for this start of the process. */
   readonly name: string;
@@ -16,11 +16,11 @@ export interface Run {
 
 /** The data that a member saves about the other members, in addition to raft's own state. */
 export interface MemoryRecord {
-  /** How many times a manager was started on this log. */
+  /** How many times a manager process has been started with this member's raft log. */
   readonly starts: number;
   /**
-   * An index that this member has confirmed. If its log ends before this index, its data is an
-   * outdated copy.
+   * A log index that this member is known to have acknowledged in the past. If the log now ends
+   * before this index, the member's data is an outdated copy.
    */
   readonly confirmed: number;
   readonly peers: readonly {
@@ -73,15 +73,16 @@ export class MemberMemory {
   }
 
   /**
-   * The indexes that the other members have confirmed, as saved before this start. Raft begins with
-   * them (`RaftConfig.remembered`).
+   * Returns the log index that each other member has confirmed, as saved before this process
+   * started. Raft is initialised with these indexes (`RaftConfig.remembered`).
    */
   remembered(): [RaftId, number][] {
     return [...this.#confirmed];
   }
 
   /**
-   * Highest index that this member is known to have confirmed, whether or not its log contains it.
+   * The highest log index that this member is known to have acknowledged. The index can be beyond
+   * the end of the log, if the log is an outdated copy.
    */
   get confirmed(): number {
     return this.#ownConfirmed;
@@ -98,9 +99,10 @@ export class MemberMemory {
   }
 
   /**
-   * Validates and records the incarnation that a connected member reports.
-   * @throws FleetError corrupt if the member runs on a copy of its data: a newer incarnation has
-   * already been seen, or a different process with the same start count
+   * Validates and records the incarnation (process start) that a connected member reports.
+   * @throws FleetError corrupt if the member runs on a copy of its data. That is the case if a
+   * newer incarnation has already been seen, or if a different process has reported the same start
+   * count.
    */
   admit(id: RaftId, run: Run): void {
     const known = this.#runs.get(id);
@@ -125,9 +127,9 @@ export class MemberMemory {
   }
 
   /**
-   * Records the index that each other member has confirmed, according to raft, and forgets the
-   * incarnations of removed members. If this changes the record, it is saved with the next log
-   * write. As a fallback, the next call that changes nothing saves it immediately.
+   * Records the log index that each other member has confirmed, according to raft, and forgets the
+   * incarnations of removed members. A changed record is saved with the next log write. That write
+   * may never come, so a later call that finds nothing new saves the pending record immediately.
    */
   note(remembered: readonly (readonly [RaftId, number])[], conf: ConfState): void {
     let changed = remembered.length !== this.#confirmed.size;

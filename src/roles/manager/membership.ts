@@ -31,7 +31,10 @@ export interface MembershipOptions {
   readonly view: View;
   readonly clock: Clock;
   readonly tickMs: number;
-  /** Managers' addresses known at startup; used until the addresses are available in the store. */
+  /**
+   * The managers' addresses that were known at startup. They are used until the store has the
+   * addresses.
+   */
   readonly knownManagers: readonly Address[];
   /** Index of the entry that added this member; 0 for the founder. */
   readonly joinedIndex: number;
@@ -65,15 +68,15 @@ export class Membership {
       : undefined;
   }
 
-  /** Whether there has been no leader for longer than elections take. */
+  /** True if this node has known no leader for longer than an election normally takes. */
   get leaderless(): boolean {
     const since = this.#leaderlessSince;
     return since !== undefined && this.#options.clock.monotonic() - since >= this.#silenceMs();
   }
 
   /**
-   * The members as seen by this node. The leader hears from all of them; a follower only knows
-   * which connections are open.
+   * Returns the members as seen by this node. The leader judges whether a member is reachable by
+   * the member's recent messages. A follower only knows whether a connection to the member is open.
    */
   members(): Member[] {
     const runner = this.#options.runner();
@@ -138,8 +141,9 @@ export class Membership {
   }
 
   /**
-   * True until this member has applied the entry that added it. Until then, its log may list
-   * members that have since been removed, so `knownManagers` is used instead.
+   * True until this member has applied the log entry that added it to the group. While it catches
+   * up, its log may list members that have since been removed. The list of members therefore comes
+   * from `knownManagers` during that time.
    */
   get #catchesUp(): boolean {
     return this.conf.voters.length === 0 ||

@@ -52,7 +52,10 @@ export interface StateMachine {
   /** Applies one committed entry's data; empty data only advances the index. */
   apply(index: number, data: Uint8Array): void;
   restore(snapshot: Snapshot): void;
-  /** Encodes the state as of `index`, the last index applied at the time of the call. */
+  /**
+   * Encodes the state as it is at the time of the call. The returned `index` is the last log index
+   * applied to that state.
+   */
   snapshot(): Promise<{ index: number; data: Uint8Array }>;
 }
 
@@ -87,9 +90,14 @@ export interface RaftRunnerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly meter?: Meter | undefined;
-  /** Runs a function after the current burst of input, so that many steps share one fsync. */
+  /**
+   * Runs `fn` after the current burst of messages and proposals, so that they all share one fsync.
+   */
   readonly defer: (fn: () => void) => void;
-  /** Whether another entry is about to be proposed. */
+  /**
+   * Returns true if another entry is about to be proposed. The leader then delays announcing a new
+   * commit index, because the append for that entry will carry the index anyway.
+   */
   readonly expectsEntry?: () => boolean;
   readonly tickMs: number;
   readonly snapshotInterval: () => number;
@@ -116,19 +124,19 @@ const DISK_RETRY_MS = 1_000;
 /** Maximum number of read requests in flight. */
 const MAX_READS = 4_096;
 /**
- * How long a read waits for missing entries once the leader has responded. This is longer than the
- * timeout for the response itself, because a manager that has just joined needs seconds to get its
- * first snapshot.
+ * How long a linearizable read waits for missing log entries after the leader has reported its
+ * commit index. This is longer than the timeout for the leader's response, because a manager that
+ * has just joined needs several seconds to get its first snapshot.
  */
 const ENTRIES_TIMEOUT_MS = 10_000;
 
 /**
- * Runs one raft node: feeds it ticks and messages, stores its decisions, sends its messages and
- * applies committed entries.
+ * Runs one raft node: feeds it ticks and messages, persists its log entries and hard state, sends
+ * its messages and applies committed entries.
  *
- * Each round keeps raft's order: entries and hard state reach the disk before any message that
- * confirms them is sent. Only a leader's own messages, such as appends, may be sent earlier,
- * because they confirm nothing.
+ * Each round keeps the order that raft requires: entries and hard state reach the disk before any
+ * message that confirms them is sent. Only a leader's own messages, such as appends, may be sent
+ * earlier, because they confirm nothing.
  */
 export class RaftRunner implements Proposer {
   readonly #options: RaftRunnerOptions;
@@ -284,10 +292,10 @@ export class RaftRunner implements Proposer {
   }
 
   /**
-   * Resolves once all entries that were committed before the call are applied here, so that the
-   * store can be read linearizably.
-   * @throws FleetError unavailable when no leader confirms within `timeoutMs` that a majority
-   * follows it, or when the entries do not arrive here in time
+   * Resolves once this member has applied all entries that were committed before the call. The
+   * store can then be read linearizably.
+   * @throws FleetError unavailable if no leader confirms its leadership with a majority within
+   * `timeoutMs`, or if the entries do not reach this member in time
    */
   readBarrier(timeoutMs: number): Promise<void> {
     if (this.#stopped || this.#unwritten) return Promise.reject(lostLeadership());
@@ -372,8 +380,9 @@ export class RaftRunner implements Proposer {
   }
 
   /**
-   * Handles one Ready, from writing it to applying it. Returns false when the disk is full and the
-   * Ready must be tried again.
+   * Handles one `Ready`, the raft node's batch of pending work: writes it to disk, sends its
+   * messages and applies its committed entries. Returns false if the disk is full, in which case
+   * the same `Ready` must be tried again.
    */
   #round(): boolean {
     const { node, transport, machine } = this.#options;

@@ -117,7 +117,8 @@ Deno.test("on a full disk proposals are refused, decided ones are kept, and writ
   await settle();
   await runner.propose(bytes("one"));
   storage.full = true;
-  // "two" is stored and applied once there is room. "three" is refused before it gets into the log.
+  // The proposal "two" gets into the in-memory log, and is stored and applied once the disk has
+  // room again. The proposal "three" is refused before it gets into the log.
   await assert.rejects(runner.propose(bytes("two")), {
     kind: "unavailable",
     message: /no space left .*; nobody knows yet whether the change was made: "fleet audit"/,
@@ -273,7 +274,8 @@ Deno.test("an answer to a read of the previous process does not count for this o
       index: 1,
       context,
     });
-    // In the second run, the leader's answer to the first run's read arrives late.
+    // In the second iteration, deliver the leader's late answer to the read from the first
+    // iteration.
     for (const context of asked) runner.step(answer(context));
     await settle();
     assert.equal(read, false);

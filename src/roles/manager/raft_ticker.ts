@@ -15,9 +15,9 @@ export interface RaftTickerOptions {
 }
 
 /**
- * Delivers ticks to the raft core. To avoid idle wake-ups, a timer is set only for the next tick
- * that has an effect. Earlier ticks are delivered together, when the timer fires or before the
- * core's next input.
+ * Delivers clock ticks to the raft core. Most ticks only advance a counter. To avoid needless
+ * wake-ups, the timer is set for the next tick that makes the core act. The ticks before that one
+ * are delivered in a batch, either when the timer fires or before the core's next input.
  */
 export class RaftTicker {
   /** While false, ticks that fall due are dropped. */
@@ -44,13 +44,15 @@ export class RaftTicker {
     this.#tickedAt += passed * tickMs;
     const idle = node.idleTicks();
     if (!this.enabled || idle === Infinity) return;
-    // Deliver ticks only up to the first that has an effect, and drop the rest. If the process was
-    // paused, the core should read the messages that have arrived instead of starting an election.
+    // Stop after the first tick that makes the core act, and drop the remaining ticks. Many ticks
+    // can be due at once if the process was paused. The core should then read the messages that
+    // arrived during the pause instead of starting an election.
     for (let left = Math.min(passed, idle); left > 0; left--) node.tick();
   }
 
   /**
-   * Sets the timer for the next tick that has an effect. Call this after passing input to the core.
+   * Sets the timer for the next tick that makes the raft core act. Call this after passing input to
+   * the core.
    */
   plan(): void {
     const { clock, node, tickMs } = this.#options;

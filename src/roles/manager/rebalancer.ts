@@ -14,13 +14,13 @@ import type { Reconciler } from "./control_loop.ts";
 /** How long a new node must stay ready before tasks move to it. */
 export const SETTLE_MS = 10_000;
 /**
- * A request that is still open after this time is dropped, because the cluster has probably changed
- * since.
+ * A rebalance request that is still open after this time is dropped, because the cluster has
+ * probably changed since the request was made.
  */
 const REQUEST_LIFE_MS = 60 * 60_000;
 /**
- * While tasks move or nodes reconnect, open requests are checked again after this time, even
- * without an event.
+ * The interval at which open rebalance requests are checked while tasks are moving or nodes are
+ * reconnecting. The check runs even if the store has not changed.
  */
 const LOOK_AGAIN_MS = 5_000;
 /**
@@ -149,8 +149,9 @@ function fulfil(
 }
 
 /**
- * Whether tasks of the request's services are still being moved or updated. The request then stays
- * open for another plan.
+ * True if tasks are still being moved or updated in the given service, or in any replicated service
+ * if `serviceId` is undefined. The rebalance request then stays open, so that more moves can be
+ * planned afterwards.
  */
 function someBusy(view: View, serviceId: string | undefined, nowMs: number): boolean {
   for (const service of view.all("service")) {

@@ -63,8 +63,8 @@ export function reaperReconciler(random: Random): Reconciler {
     name: "task reaper",
     allKeys: allServices,
     *keysOf(change, view) {
-      // Skip updates of live tasks: they are the most frequent changes, and leave nothing to
-      // remove.
+      // Skip updates of live tasks. Such updates are the most frequent changes, and they never give
+      // the reaper anything to remove.
       if (change.table === "task" && change.op === "update" && isLive(change.object)) return;
       yield* serviceKeys(change, view);
     },
@@ -99,8 +99,9 @@ export function enforcerReconciler(random: Random): Reconciler {
 const EVERYTHING = "all";
 
 /**
- * Assigns tasks to nodes. Keeps a record of the tasks on each node between decisions; a full check
- * rebuilds it from the store.
+ * Assigns tasks to nodes. The scheduler keeps an in-memory record of the tasks on each node. The
+ * record is rebuilt from the store whenever the control loop calls `allKeys`, which happens when
+ * the leader starts and then periodically.
  */
 export function schedulerReconciler(): Reconciler {
   const scheduler = new Scheduler();
@@ -116,14 +117,15 @@ export function schedulerReconciler(): Reconciler {
 }
 
 /**
- * A nearly full network causes only one warning. The warning can be logged again after the
- * network's usage has dropped below this fraction.
+ * The warning that a network is nearly full is logged only once. It can be logged again after the
+ * network's address usage has dropped below this fraction of its capacity.
  */
 const CALM_AT = 0.75;
 
 /**
- * Assigns addresses on overlay networks. Keeps a record of used addresses between decisions; a full
- * check compares it with the store and rebuilds it.
+ * Assigns addresses on overlay networks. The allocator keeps an in-memory record of the addresses
+ * in use. The control loop periodically calls `allKeys`, which logs an error if the record differs
+ * from the store, and then rebuilds the record.
  */
 export function allocatorReconciler(logger: Logger): Reconciler {
   const allocator = new Allocator();
@@ -221,8 +223,9 @@ export function supersededReconciler(): Reconciler {
 }
 
 /**
- * Removes tasks that attached a user's own container to a network, once the container or its node
- * is gone. Unlike other ended tasks, they are not kept as history.
+ * Removes an attachment task once its container or its node is gone. An attachment task connects a
+ * user's standalone container to a network. Unlike other ended tasks, attachment tasks are not kept
+ * as history.
  */
 export function attachmentReconciler(): Reconciler {
   const isAttachment = (task: Task) => task.Spec.NetworkAttachmentSpec !== undefined;
@@ -272,8 +275,8 @@ export function rootRotationReconciler(tools: RotationTools, logger: Logger): Re
 }
 
 /**
- * How far the audit log may exceed its limit before it is trimmed, so that not every new entry
- * causes a trim.
+ * The number of entries by which the audit log may exceed its limit. This slack avoids trimming the
+ * log after every new entry.
  */
 const AUDIT_SLACK = 100;
 

@@ -124,7 +124,8 @@ Deno.test("an old version is kept for a while after its last use, in case a clie
     },
   });
   const look = (nowMs: number) => {
-    // The full check before each decision must not restart the wait.
+    // Call `allKeys` before each `reconcile`, to check that listing all keys does not restart the
+    // delay before an unused config is removed.
     const [key] = reconciler.allKeys(store);
     return reconciler.reconcile(store, key ?? "config old", nowMs);
   };
@@ -143,14 +144,14 @@ Deno.test("an old version is kept for a while after its last use, in case a clie
   deepStrictEqual(changes, []);
   strictEqual(wakeAtMs, 21_000);
   deepStrictEqual(look(20_999), { changes: [], wakeAtMs: 21_000 });
-  // The old config is used again, for example by a service that was rolled back, so the wait starts
-  // again.
+  // A service uses the old config again, as it might after a rollback. This restarts the delay
+  // before the config is removed.
   write((tx) => tx.create("service", service("again")));
   deepStrictEqual(look(30_000).changes, []);
   write((tx) => tx.remove("service", "again"));
   strictEqual(look(40_000).wakeAtMs, 60_000);
-  // After the clock is set back, the wait starts again, instead of getting longer by the
-  // difference.
+  // Setting the clock back restarts the delay before the config is removed. The delay must not grow
+  // by the amount that the clock was set back.
   strictEqual(look(10_000).wakeAtMs, 30_000);
   deepStrictEqual(look(30_000).changes, [{ op: "remove", table: "config", id: "old" }]);
 });

@@ -16,7 +16,10 @@ import type { Writer } from "./writer.ts";
 const BUSY_PERIOD_MS = 200;
 const RECENT_PERIOD_MS = 1_000;
 const QUIET_PERIOD_MS = 5_000;
-/** Long enough for a promoted node to get its certificate and join raft. */
+/**
+ * How long `RECENT_PERIOD_MS` applies after a node has changed. This is long enough for a promoted
+ * node to get its certificate and join raft.
+ */
 const RECENT_MS = 60_000;
 /** A learner counts as caught up when at most this many entries are missing. */
 const CAUGHT_UP_ENTRIES = 100;
@@ -34,9 +37,9 @@ export interface RoleManagerOptions {
 }
 
 /**
- * Brings raft's membership in line with the nodes' desired roles; runs on the leader. A promoted
- * node first gets a manager certificate, then joins by itself (`raft.join`). A demoted manager
- * first leaves raft, then loses its role, so a worker is never a member.
+ * Brings raft's membership in line with the nodes' desired roles. Runs on the leader. A promoted
+ * node first gets a manager certificate, and then joins raft by itself (`raft.join`). A demoted
+ * manager leaves raft before it loses its role, so that a worker is never a raft member.
  */
 export async function runRoleManager(
   options: RoleManagerOptions,
@@ -108,8 +111,8 @@ async function settleOnce(options: RoleManagerOptions): Promise<void> {
       }
       if (node.Spec.Role === "worker" && node.Role === "manager") await demote(options, node, conf);
     } catch (error) {
-      // Continue with the other nodes: a failed demotion may only succeed once another node has
-      // been promoted.
+      // Continue with the other nodes. If a demotion failed, it may be unable to succeed until
+      // another node has been promoted.
       problems.push(error);
     }
   }

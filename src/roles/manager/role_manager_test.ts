@@ -91,7 +91,7 @@ Deno.test("roles: a promoted node gets the role and a certificate, and a vote on
   strictEqual(roleOf("w1"), "manager");
   strictEqual(cluster.store.get("node", "w1")?.RenewCertificate, true);
   deepStrictEqual(said, []);
-  // The node has joined by itself, but is far behind.
+  // w1 has joined the raft group as a learner on its own, but its log is far behind the leader's.
   conf.learners.push("w1");
   match["w1"] = 500;
   await clock.advance(2_000);
@@ -120,7 +120,7 @@ Deno.test("roles: a leader that is demoted hands over the lead first", async () 
   });
   want("m1", "worker");
   await clock.advance(250);
-  // Without m1, only one of the two remaining managers could be reached, which is no majority.
+  // m1 is not demoted: only one of the two remaining managers is reachable, which is no majority.
   deepStrictEqual(said, []);
   strictEqual(roleOf("m1"), "manager");
   await end();

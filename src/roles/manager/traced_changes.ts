@@ -3,7 +3,10 @@ import { compareStates } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { Change } from "../../model/view.ts";
 
-/** Maximum number of traces in which one commit or message is recorded as a span. */
+/**
+ * A single commit or message can concern tasks from many traces. It adds a span to at most this
+ * many of those traces.
+ */
 const MAX_TRACES = 16;
 
 /**
@@ -20,8 +23,8 @@ export async function commitTraced(
   const spans = startSpans(tracer, loop, changes.flatMap(startingTask), { startMs: beganMs });
   const [first] = spans;
   try {
-    // The changes of several traces are committed together. Spans that `commit` starts can belong
-    // to only one trace, the first.
+    // One commit can contain changes from several traces, but a span belongs to a single trace. Any
+    // spans started inside `commit` therefore go to the first trace.
     await (first ? tracer.within(first, commit) : commit());
     for (const span of spans) span.end();
   } catch (error) {
@@ -30,7 +33,10 @@ export async function commitTraced(
   }
 }
 
-/** Adds spans for tasks that are sent to a node in one message. */
+/**
+ * Records that a message has assigned tasks to a node, by adding a span to the trace of each
+ * request that started some of these tasks.
+ */
 export function traceAssignments(
   tracer: Tracer,
   nodeId: string,

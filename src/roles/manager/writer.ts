@@ -16,9 +16,9 @@ export interface Proposer {
 }
 
 /**
- * Once a log entry has this many changes, no further writes are batched into it. This is twice
- * SwarmKit's limit of 200, because most changes also add a record to the audit log, which is a
- * second change.
+ * Once a log entry has this many changes, no further writes are batched into it. SwarmKit's limit
+ * is 200. fleet allows twice as many, because most changes come with an audit log record, which
+ * counts as a second change.
  */
 const MAX_CHANGES_PER_ENTRY = 400;
 /**
@@ -27,7 +27,10 @@ const MAX_CHANGES_PER_ENTRY = 400;
  */
 const MAX_WAITING = 10_000;
 
-/** Maximum number of traces in which one log entry is recorded as a span. */
+/**
+ * Proposing a log entry is recorded as a span in the trace of each writer that shares the entry.
+ * This limits the number of such spans per entry.
+ */
 const MAX_TRACES = 16;
 
 interface Waiting {
@@ -54,7 +57,10 @@ export class Writer {
   readonly #tracer: Tracer | undefined;
   readonly #waiting: Waiting[] = [];
   #running = false;
-  /** How many queued writers each need their own log entry, because their batch was too large. */
+  /**
+   * Number of writers at the front of the queue that must each get a separate log entry. These
+   * writers were queued again because their combined changes were too large for one entry.
+   */
   #alone = 0;
 
   constructor(
@@ -127,8 +133,9 @@ export class Writer {
       try {
         value = waiting.run(tx);
       } catch (error) {
-        // The error may be caused by changes of this batch that are not committed yet, so the
-        // writer runs again after this batch.
+        // The error may be caused by an earlier writer's changes in this batch, which are not
+        // committed yet. So leave the failed writer in the queue, and run it again in the next
+        // batch.
         if (batch.size > 0) break;
         this.#waiting.shift();
         waiting.reject(error);

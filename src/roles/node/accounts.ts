@@ -22,8 +22,8 @@ const TIMEOUT_MS = 5_000;
 /** How long a worker caches a manager's response about a client. */
 const KEPT_MS = 2_000;
 /**
- * How long a response is cached if the cluster has no accounts. This is longer, so that few
- * requests have to wait for a manager.
+ * How long a manager's response is cached if the cluster has no accounts. This is longer than
+ * {@link KEPT_MS}, so that few requests have to wait for a manager.
  */
 const KEPT_WITHOUT_ACCOUNTS_MS = 30_000;
 /** Maximum number of cached responses; the oldest are evicted first. */
@@ -77,15 +77,16 @@ export class Accounts {
     try {
       return (await this.#ask(running, proof)).found ?? undefined;
     } catch (error) {
-      // `unimplemented` comes from an older manager that does not support accounts. The cluster
-      // then has no accounts, because they require support from all managers.
+      // `unimplemented` comes from an older manager that does not support accounts. Accounts can
+      // only exist if all managers support them, so the cluster has no accounts in that case.
       if (kindOf(error) === "unimplemented" || this.#hadNone(running)) return undefined;
       throw new FleetError("unavailable", `no manager answers: ${messageOf(error)}`);
     }
   }
 
   /**
-   * Call this after accounts have changed, so that `find` stops assuming that the cluster has none.
+   * Call this after any account has changed, so that `find` stops assuming that the cluster has no
+   * accounts.
    */
   begin(): void {
     if (this.#files.read(NO_ACCOUNTS) !== undefined) this.#files.remove(NO_ACCOUNTS);

@@ -45,7 +45,8 @@ Deno.test("a worker asks the managers once for many requests of a client", async
   await clock.advance(29_000);
   await own.find({ name: "ann" });
   assert.equal(state.asked, 2);
-  // Once there are accounts, an answer is reused for a shorter time, so that changes apply soon.
+  // Once the cluster has accounts, the worker caches the managers' answers for a shorter time, so
+  // that changes to an account take effect quickly.
   state.some = true;
   await clock.advance(1_000);
   await own.find({ name: "ann" });

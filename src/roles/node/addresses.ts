@@ -76,9 +76,9 @@ export function resolveAdvertiseAddress(
 }
 
 /**
- * This machine's address for traffic between containers: the given address, or that of the given
- * interface; otherwise the advertised address. Empty when the advertised address is unspecified
- * (`0.0.0.0`).
+ * Returns this machine's address for traffic between containers. `given` is an IP address or an
+ * interface name. Without `given`, returns the host part of the advertised address, or an empty
+ * string if that host is unspecified (`0.0.0.0`).
  * @throws FleetError invalid
  */
 export function resolveDataPathAddress(
@@ -163,9 +163,9 @@ export function foundersAddresses(
 }
 
 /**
- * The addresses of a manager after `--force-new-cluster`: its previous addresses, unless the
- * request overrides them. If the data path address was the same as the advertised address, the two
- * change together.
+ * Returns a manager's addresses after `--force-new-cluster`: its previous addresses, unless the
+ * request overrides them. If the previous data path address equalled the advertised address, it
+ * follows the new advertised address by default.
  * @throws FleetError invalid
  */
 export function recoveredAddresses(
@@ -192,9 +192,10 @@ export function recoveredAddresses(
 }
 
 /**
- * The addresses of a manager that is restored from a backup. Addresses from the request or the
- * agent's settings take precedence. Otherwise each address in the backup is reused if this machine
- * has it. The backup's port is reused even on a different machine.
+ * Returns the addresses for a manager that is being restored from a backup. Addresses from the
+ * request or the agent's settings take precedence. Otherwise an address from the backup is reused
+ * if it belongs to one of this machine's interfaces. The port from the backup is reused even on a
+ * different machine.
  * @throws FleetError invalid
  */
 export function restoredAddresses(

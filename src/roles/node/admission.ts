@@ -22,8 +22,8 @@ export function refusal(
 export function assertManager(manager: Manager, peer: Peer): void {
   if (peer.role !== "manager") throw new FleetError("forbidden", "only managers may do this");
   const node = manager.store.get("node", peer.nodeId);
-  // Also check the desired role: a newly promoted node may have its certificate before this
-  // manager's store shows the new role.
+  // Check the desired role (`Spec.Role`) as well as the current role. A newly promoted node may get
+  // its manager certificate before this manager's store shows the change in `Role`.
   if (node?.Role === "worker" && node.Spec.Role === "worker") {
     throw new FleetError("forbidden", `node ${peer.nodeId} is no longer a manager`);
   }

@@ -10,8 +10,9 @@ import type { Running } from "./running.ts";
 import { tlsInfo } from "./trust_root.ts";
 
 /**
- * Connects the agent to its node. Gives the agent information about the node, and updates the node
- * with the information that the managers send during a session.
+ * Creates the agent's interface to the node that it runs on. Through this interface, the agent
+ * reads information about the node, and passes on the updates that the managers send during a
+ * session.
  */
 export function agentHost(options: FleetNodeOptions, running: Running): AgentHost {
   const { trust, clock, files, logger } = options;

@@ -13,7 +13,7 @@ import { callLeader } from "./leader_dial.ts";
 import type { Running } from "./running.ts";
 
 /**
- * How long an attachment may wait to get an address and for the network to be set up on its node.
+ * How long to wait for a new attachment to get an address and for its node to set up the network.
  */
 const READY_TIMEOUT_MS = 30_000;
 /** How long a container that is already attached may wait for an address when it starts. */
@@ -85,13 +85,13 @@ export interface FoundNetwork {
 }
 
 /**
- * Attaches the user's own containers on this node to attachable networks. Requests go to this
- * node's manager, or to the leader if this node is a worker.
+ * Attaches this node's standalone containers (those outside services) to attachable networks. On a
+ * manager node, requests go to the local manager. On a worker, they go to the leader.
  */
 export class Attachments {
   readonly #running: () => Running;
 
-  /** @param running throws while this node is not in a cluster */
+  /** @param running Returns the node's running parts. Throws while the node is not in a cluster. */
   constructor(running: () => Running) {
     this.#running = running;
   }
@@ -127,9 +127,9 @@ export class Attachments {
   }
 
   /**
-   * Reports that a container is starting or has started. Other containers can find it by name
-   * again, and it gets an address on each of its networks.
-   * @throws FleetError unavailable: no manager can be reached; conflict: a network has no free
+   * Reports that a container is starting or has started. The container's name resolves again for
+   * other containers, and the container gets an address on each of its networks.
+   * @throws FleetError unavailable if no manager can be reached; conflict if a network has no free
    * address
    */
   async started(request: StartedRequest, signal: AbortSignal): Promise<PlaceAgain[]> {
@@ -253,9 +253,9 @@ async function attach(
 }
 
 /**
- * Waits until the attachment runs on its node and has an address.
- * @throws FleetError conflict, with the reason. It is deliberately not `unavailable`, which would
- * make a worker retry the request with every other manager.
+ * Waits until the attachment's task is running on its node and has an address.
+ * @throws FleetError conflict if the attachment fails or times out. The code is deliberately not
+ * `unavailable`, which would make a worker retry the request with every other manager.
  */
 async function placeOf(
   manager: Manager,
@@ -310,8 +310,8 @@ async function placeOf(
 }
 
 /**
- * Releases attachments. Errors are ignored, because the agent also ends an attachment when it finds
- * that the container is gone.
+ * Releases attachments. Errors can be ignored, because the agent releases an attachment anyway once
+ * it notices that the container is gone.
  */
 async function release(
   manager: Manager,

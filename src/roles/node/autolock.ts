@@ -12,9 +12,11 @@ const RETRY_MS = 30_000;
 
 /**
  * Keeps this manager's key files encrypted (sealed) with the cluster's unlock key, or unencrypted
- * if the cluster has no unlock key. Whenever the unlock key changes, `onSealed` must also replace
- * the manager's own keys: an old copy of the data directory may contain them unencrypted, or
- * encrypted with the old unlock key.
+ * if the cluster has no unlock key.
+ *
+ * `onSealed` is called after the files are encrypted with a new unlock key. It must replace the
+ * manager's own keys with new keys, because an old copy of the data directory may contain the
+ * current keys unencrypted, or encrypted with the old unlock key.
  */
 export function followUnlockKey(
   manager: Manager,
@@ -23,7 +25,10 @@ export function followUnlockKey(
   { clock, logger, isRunning }: {
     readonly clock: Clock;
     readonly logger: Logger;
-    /** False once the manager has stopped: a worker's keys must not be sealed. */
+    /**
+     * Returns false once the manager has stopped. The node may then be a worker, and a worker's
+     * keys must not be encrypted with the unlock key.
+     */
     readonly isRunning: () => boolean;
   },
 ): void {

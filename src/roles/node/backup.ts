@@ -32,16 +32,17 @@ export interface BackupHead {
 
 export interface Backup {
   readonly head: BackupHead;
-  /** The bytes as encoded by the store's codec. */
+  /** The snapshot of the store, still encoded. */
   readonly snapshot: Uint8Array;
   readonly index: number;
   readonly tables: { readonly [T in TableName]: readonly Objects[T][] };
 }
 
 /**
- * Everything needed to restore a cluster from one file: the store at one index, including the root
- * CA and the join tokens, and this manager's identity. The manager's private key is not included; a
- * restored manager gets a new certificate from the root.
+ * Builds the content of a backup file, which has everything needed to restore a cluster: a snapshot
+ * of the store (including the root CA and the join tokens) and this manager's identity. The
+ * manager's private key is not included; a restored manager gets a new certificate from the root
+ * CA.
  */
 export async function backupContent(
   manager: Manager,
@@ -132,8 +133,8 @@ export function restoredCredentials(
 }
 
 /**
- * Builds the identity with which the backed-up manager runs on this machine. If this machine has
- * the manager's old address, the workers reconnect by themselves.
+ * Builds the node identity for restoring a backup on this machine, based on the manager that made
+ * the backup. If this machine has that manager's address, the workers reconnect by themselves.
  * @throws FleetError invalid
  */
 export function restoredIdentity(

@@ -97,7 +97,8 @@ Deno.test("a restored cluster knows its manager's new certificate, and asks the 
   const node = tx.get("node", "m1")!;
   assert.equal(Date.parse(node.CertificateExpiry!), notAfterMs);
   assert.deepEqual(node.CertificateKeys, [keyId, "old"]);
-  // The worker must renew, because its certificate may be newer than the backup.
+  // The worker must renew its certificate. The current one may have been issued after the backup,
+  // in which case the restored cluster has no record of it.
   assert.equal(tx.get("node", "w1")!.RenewCertificate, true);
   assert.equal(node.RenewCertificate, undefined);
 });

@@ -62,7 +62,9 @@ import { becomeManager } from "./role_change.ts";
 import { halt } from "./running.ts";
 import type { Running } from "./running.ts";
 
-/** How long `init` and `join` wait for the first session. */
+/**
+ * How long `init` and `join` wait for this node's agent to open its first session with a manager.
+ */
 const REGISTER_MS = 10_000;
 
 /** The API's backend: represents this machine, whether or not it has joined a cluster. */
@@ -239,9 +241,9 @@ export class FleetNode implements Backend {
   }
 
   /**
-   * Uses this manager's data to create a single-manager cluster, even if the manager failed to
-   * start. Services, tokens and CA are kept. If the log cannot be rewritten, the manager continues
-   * as before, or starts as soon as it can.
+   * Creates a single-manager cluster from this manager's data. This works even if the manager has
+   * failed to start. The services, tokens and CA are kept. If the Raft log cannot be rewritten, the
+   * manager stays in its old cluster: it resumes running, or starts as soon as it can.
    */
   async #forceNewCluster(request: InitRequest): Promise<string> {
     return await this.#life.exclusively(async () => {
@@ -280,7 +282,8 @@ export class FleetNode implements Backend {
   }
 
   /**
-   * Atomically rewrites the stored log for a cluster whose only manager is the node `alone`.
+   * Atomically rewrites the stored Raft log so that this node is the cluster's only manager.
+   * `alone` is the node's identity in that cluster.
    * @throws FleetError unavailable if this manager has not caught up since it joined
    */
   async #rewriteLog(alone: Identity): Promise<Identity> {

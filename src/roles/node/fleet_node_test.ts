@@ -451,7 +451,7 @@ Deno.test("if accounts exist, a person's requests are refused while the manager 
     const ann = { name: "ann" };
     assert.equal(await machine.settled(before.findPerson(ann)), undefined);
     await before.stop();
-    // Without accounts, a node accepts everybody even before it starts.
+    // If the cluster has no accounts, a node accepts every user, even before the node has started.
     assert.equal(await machine.create().findPerson(ann), undefined);
     const node = await machine.boot();
     await machine.settled(node.call("user.create", { spec: { Name: "ann", Role: "viewer" } }));

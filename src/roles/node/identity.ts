@@ -20,7 +20,7 @@ export interface Identity {
   readonly managers: readonly { readonly nodeId: string; readonly addr: string }[];
 }
 
-/** The file with the node's identity; only members have it. */
+/** The file with the node's identity. It exists only while the node is in a cluster. */
 export const IDENTITY = "node.json";
 /** This file exists while this node knows that the cluster has no accounts; see `accounts.ts`. */
 export const NO_ACCOUNTS = "node.no-accounts";
@@ -105,8 +105,8 @@ export function saveIdentity(files: StateFiles, identity: Identity): void {
 }
 
 /**
- * Writes the files that changed. They are written in an order that leaves the key with a matching
- * certificate, even if the process crashes midway.
+ * Writes the credential files that have changed. The order of the writes ensures that the stored
+ * key always has a matching certificate, even if the process crashes midway.
  */
 export function saveCredentials(files: StateFiles, credentials: TlsCredentials): void {
   if (files.read(FILES.caPem) !== credentials.caPem) files.write(FILES.caPem, credentials.caPem);

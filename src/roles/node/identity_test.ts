@@ -3,7 +3,10 @@ import { forgetIdentity, loadIdentity, saveCredentials, saveIdentity } from "./i
 import type { Identity } from "./identity.ts";
 import type { StateFiles } from "./ports.ts";
 
-/** An in-memory disk that simulates a power failure after `writes` writes or removals. */
+/**
+ * Creates an in-memory disk that can simulate a power failure. `state.writes` is the number of
+ * writes and removals that succeed before the failure.
+ */
 function disk() {
   const texts = new Map<string, string>();
   const state = { writes: Infinity };

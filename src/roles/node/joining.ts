@@ -20,10 +20,11 @@ export interface Joined {
 const MAX_CLOCK_SKEW_MS = 60 * 60 * 1000;
 
 /**
- * Asks the managers one after the other to admit this node. Fetches the root certificate, compares
- * its digest with the token's, sends a CSR with the token, and checks the returned certificate.
- * @throws FleetError invalid (token, addresses or clock), unauthorized (refused), unavailable (no
- * manager answered; names each address)
+ * Asks the managers one after the other to admit this node. Each attempt fetches the root
+ * certificate, compares its digest with the digest in the join token, sends a CSR together with the
+ * token, and checks the returned certificate.
+ * @throws FleetError invalid if the token, the addresses or the clock are wrong; unauthorized if a
+ * manager refuses the node; unavailable if no manager answers (the message names each address)
  */
 export async function joinCluster(options: {
   readonly remoteAddrs: readonly string[];
@@ -33,7 +34,8 @@ export async function joinCluster(options: {
   readonly trust: Trust;
   readonly nowMs: number;
 }): Promise<Joined> {
-  // Trim the token: the parser ignores white space around it, but the managers would refuse it.
+  // Trim the token. `parseJoinToken` ignores surrounding white space, but the managers would refuse
+  // a token that contains it.
   const token = options.token.trim();
   const { digest } = parseJoinToken(token);
   if (options.remoteAddrs.length === 0) {
@@ -76,9 +78,9 @@ async function joinThrough(
     trust.verify(reply.certPem, caPem, nowMs);
     return {
       reply,
-      // During a root rotation, `reply.caPem` contains other roots besides the one in the token.
-      // They can be trusted, because the manager that sent them was authenticated with the token's
-      // root.
+      // During a root rotation, `reply.caPem` contains other root certificates besides the root
+      // that the token identifies. These extra roots can be trusted, because the manager that sent
+      // them was authenticated against the token's root.
       credentials: { caPem: reply.caPem, certPem: reply.certPem, keyPem },
       managerAddr: address,
     };

@@ -21,15 +21,18 @@ import type { Running } from "./running.ts";
  * the managers block them.
  */
 const OPEN = "node.retired";
-/** Maximum number of certificates in the file. One is added only when the unlock key changes. */
+/**
+ * Maximum number of certificates in the file {@link OPEN}. A certificate is added only when the
+ * unlock key changes.
+ */
 const MAX_OPEN = 8;
 const RETRY_MS = 30_000;
 
 /**
- * Replaces a manager's key after the key files were encrypted with a new unlock key, because an
- * older copy of the files may still reveal the key. The manager first gets a new certificate with a
- * new key, then asks the cluster to block the old key. After a crash at any point, the replacement
- * resumes on the next start.
+ * Replaces a manager's TLS private key after its key files were encrypted with a new unlock key. An
+ * older copy of the files may still reveal the private key, so that key is no longer safe. The
+ * manager first gets a certificate with a new private key, then asks the cluster to block the old
+ * private key. After a crash at any point, the replacement resumes on the next start.
  */
 export class KeyRetirement {
   readonly #options: FleetNodeOptions;
@@ -43,7 +46,10 @@ export class KeyRetirement {
     this.#running = running;
   }
 
-  /** Starts a replacement. Call it when the key files were just encrypted with a new unlock key. */
+  /**
+   * Starts replacing the manager's private key. Call it right after the key files are encrypted
+   * with a new unlock key.
+   */
   begin(): void {
     const { certPem } = this.#running.credentials.current();
     this.#save([...new Set([certPem, ...this.#open()])].slice(0, MAX_OPEN));
@@ -51,8 +57,8 @@ export class KeyRetirement {
   }
 
   /**
-   * Takes the next step of a replacement, if one is under way. Call it at startup and after each
-   * change of the certificate.
+   * Takes the next step of a key replacement, if a replacement is under way. Call it at startup and
+   * whenever the node's certificate changes.
    */
   goOn(): void {
     const { credentials, renewal, halted } = this.#running;
@@ -147,16 +153,17 @@ function renewable(trust: Trust, certPem: string, roots: string, nowMs: number) 
   try {
     return trust.verify(certPem, roots, nowMs, RENEWAL_GRACE_MS);
   } catch (error) {
-    // If the certificate is not valid yet, throw instead of treating it as unusable: this manager's
-    // clock may be behind, and the certificate would soon become valid.
+    // A certificate that is not valid yet must not count as unusable, so rethrow the error. This
+    // manager's clock may be behind, in which case the certificate soon becomes valid here.
     if (kindOf(error) !== "unauthorized" || trust.inspect(certPem).notBeforeMs > nowMs) throw error;
     return undefined;
   }
 }
 
 /**
- * Returns a reason to refuse an otherwise valid certificate. It is refused if its key was retired,
- * or if it was issued before the certificate that replaced the node's retired key.
+ * Returns a reason to refuse an otherwise valid certificate, or undefined to accept it. A
+ * certificate is refused if its key was retired. Once a node has retired a key, any of that node's
+ * certificates that predate the replacement certificate are refused as well.
  */
 export function retiredKey(
   view: View | undefined,

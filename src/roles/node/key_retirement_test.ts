@@ -61,7 +61,8 @@ Deno.test("a retired key opens no connection; the newest key does, and cannot be
   retire(old);
   await assert.rejects(connect(old), /mgr2 was replaced when its manager was locked/);
   await connect(next);
-  // The old key must be gone from the list, or it could still renew an expired certificate.
+  // The old key must be gone from `CertificateKeys`. Otherwise its holder could still use the key
+  // to renew an expired certificate.
   assert.deepEqual(tx.get("node", "mgr2")?.CertificateKeys, [keyId(next!)]);
 });
 
@@ -71,7 +72,7 @@ Deno.test("retiring a key also retires all earlier keys, even from before a prom
   const { tx } = context;
   const JoinTokens = { Worker: "w", Manager: "m" };
   tx.create("cluster", { ID: "c1", Spec: {}, RootCA: { CACert: ca.pem, JoinTokens } });
-  /** A certificate of the same node, `daysAgo` days old. */
+  /** Issues a certificate for node mgr2 that is back-dated by `daysAgo` days. */
   const certificate = (daysAgo: number, role: "worker" | "manager") => {
     const { keyPem, csrPem } = crypto.createKeyAndCsr();
     const issued = crypto.issue({
@@ -104,7 +105,8 @@ Deno.test("retiring a key also retires all earlier keys, even from before a prom
   for (const each of [worker, open]) await assert.rejects(connect(each), /was replaced/);
   assert(!byNext!.closed.aborted);
   byNext!.close();
-  // Later certificates stay valid, even one that a manager signed for itself.
+  // A certificate that is issued after the retirement is accepted, even if the manager signed that
+  // certificate itself.
   (await connect(certificate(0, "manager"))).close();
 });
 
@@ -138,7 +140,10 @@ async function leader() {
     refuse: (_, certPem) => certPem && retiredKey(tx, crypto, certPem),
   });
   const connect = (by: ReturnType<typeof renew>) => lab.dialer(by).connect(lab.address);
-  /** Retires the key of the certificate `open`. The manager's current certificate is `own`. */
+  /**
+   * Makes the manager retire an old key. `open` is the old key's certificate (PEM), and `own` is
+   * the manager's current certificate.
+   */
   const retire = async (open: string, own: ReturnType<typeof renew>) => {
     const files = new Map([["node.retired", JSON.stringify([open])]]);
     const clock = new ManualClock();

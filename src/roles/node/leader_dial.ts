@@ -20,8 +20,9 @@ export async function dialLeader(
       nodeId: string;
       addr: string;
     };
-    // Compare the ids too: if this machine's address has changed, the node's own manager is dialled
-    // at the loopback address, which is never the leader's known address.
+    // The addresses can differ even if the dialled manager is the leader, so compare the node ids
+    // too. After this machine's address has changed, the node dials its own manager at the loopback
+    // address, which never equals the leader's recorded address.
     isLeader = leader.addr === address ||
       caller.peer.role !== "anonymous" && caller.peer.nodeId === leader.nodeId;
     if (isLeader) return caller;
@@ -58,7 +59,8 @@ export async function callLeader(
       signal?.throwIfAborted();
       if (error instanceof FleetError && !["unavailable", "timeout"].includes(error.kind)) {
         if (leader) throw error;
-        // Try the other managers before failing: this address may now belong to another cluster.
+        // Save the error and try the other managers. This address may have refused the node only
+        // because it now belongs to another cluster.
         refusal ??= error;
       }
       failures.push(messageOf(error));

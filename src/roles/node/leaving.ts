@@ -12,9 +12,9 @@ import type { Running } from "./running.ts";
 import { heardManagersState } from "./local_state.ts";
 
 /**
- * Refuses `leave` on a node that is not running as a cluster member. A node that is locked or
- * failed to start is still a member, and can leave only with `--force`. The message for a locked
- * node is Docker's.
+ * Throws the error for `leave` on a node that is not an active cluster member: the node is locked,
+ * failed to start, or belongs to no cluster. In the first two cases the node is still a member and
+ * can leave only with `--force`. The message for a locked node is the same as Docker's.
  */
 export function refuseLeaveOutside(
   why: { readonly locked: boolean; readonly error: string },
@@ -63,8 +63,8 @@ export async function refuseLeave(manager: Manager, lost = ""): Promise<never> {
 const MAX_NAMED = 5;
 
 /**
- * Describes, in one sentence, which containers would lose a cluster network; empty if there are
- * none.
+ * Returns a sentence listing the containers that would lose a cluster network if this node left the
+ * cluster. Returns an empty string if there are no such containers.
  */
 export function containersThatLose(attached: readonly Task[]): string {
   const places = attached.map(({ ID, Name, NetworksAttachments }) =>
@@ -132,8 +132,8 @@ export async function leaveCluster(
 }
 
 /**
- * Addresses of the managers to notify that this node is leaving. If this node is itself a manager,
- * only those that it can reach are included.
+ * Returns the addresses of the managers to notify that this node is leaving. If this node is itself
+ * a manager, unreachable managers are left out.
  */
 export function managersToTell({ manager, identity }: Running): string[] {
   return manager
@@ -144,8 +144,8 @@ export function managersToTell({ manager, identity }: Running): string[] {
 }
 
 /**
- * Tells the leader that this node has left. Its host name becomes free, so that the machine gets
- * the same name when it joins again.
+ * Tells the leader that this node has left. This frees the node's host name, so that the machine
+ * gets the same name if it joins again.
  */
 export async function tellLeaving(
   dialer: RpcDialer,

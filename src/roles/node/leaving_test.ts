@@ -11,7 +11,7 @@ import {
   refuseLeaveOutside,
 } from "./leaving.ts";
 
-/** Manager `m1` of a group; `reachable` says which members can be reached. */
+/** A fake manager `m1`. `reachable` has one entry per Raft member, true if it can be reached. */
 function manager(reachable: readonly boolean[], leading: boolean, said: string[] = []): Manager {
   const members = reachable.map((up, i) => ({
     nodeId: `m${i + 1}`,

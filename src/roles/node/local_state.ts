@@ -23,7 +23,7 @@ export function memberState(running: Running, error: string, trust: Trust): Loca
   };
 }
 
-/** The managers as this manager sees them. */
+/** Returns the state of all managers, according to this manager's own view. */
 export function managersState(manager: Manager): ManagerState {
   return stateOf(manager.ownView());
 }

@@ -141,8 +141,8 @@ function registerLeaveRoute(table: RouteTable, manager: () => Manager): void {
 }
 
 /**
- * Adds the calling node, which holds a manager certificate, to raft as a learner. The role manager
- * makes it a voter once it has caught up.
+ * Adds the calling node, which holds a manager certificate, to raft as a learner. Once the node has
+ * caught up, `role_manager.ts` promotes it to a voter.
  */
 async function joinRaft(manager: Manager, body: unknown, context: RpcContext): Promise<unknown> {
   const { addr } = (body ?? {}) as { addr?: unknown };
@@ -193,8 +193,8 @@ async function releaseName(manager: Manager, nodeId: string): Promise<void> {
 }
 
 /**
- * Removes a leaving node that never had a session, which means that its join failed. Returns false
- * for other nodes.
+ * Removes a leaving node from the store if it never had a session, which means that its join
+ * failed. Returns true if the node was removed.
  */
 function forgetFailedJoin(tx: Transaction, node: Node, nowMs: number): boolean {
   if (node.Description !== undefined) return false;

@@ -25,7 +25,10 @@ import type { Running } from "./running.ts";
 
 /** How long to wait before the node tries again to start as a member. */
 const START_RETRY_MS = 3_000;
-/** Pause before the next attempt to replace old keys, after a failure such as a full disk. */
+/**
+ * A manager replaces its own keys whenever the cluster gets a new unlock key. If the replacement
+ * fails, for example on a full disk, the manager tries again after this delay.
+ */
 const SEALED_RETRY_MS = 30_000;
 
 /**
@@ -45,7 +48,10 @@ export class MemberLife {
     this.#options = options;
   }
 
-  /** The running parts; undefined outside a cluster, and while the node cannot start. */
+  /**
+   * The running parts of this node, such as its agent and manager. Undefined while the node is in
+   * no cluster, or is a member but cannot start.
+   */
   get running(): Running | undefined {
     return this.#running;
   }
@@ -58,7 +64,7 @@ export class MemberLife {
     return this.#error;
   }
 
-  /** Drops the reference to the running parts; the caller must stop them. */
+  /** Drops the reference to the node's running agent and manager. The caller must stop them. */
   release(): void {
     this.#running = undefined;
   }
@@ -99,8 +105,8 @@ export class MemberLife {
   }
 
   /**
-   * Runs `enter` if this node belongs to no cluster. The check comes first, because `enter` wipes
-   * the data of earlier clusters.
+   * Runs the `enter` callback only if this node belongs to no cluster. The callback wipes the
+   * stored data of any earlier cluster, so it must not run on a current member.
    */
   fromOutside<T>(enter: () => Promise<T>): Promise<T> {
     return this.exclusively(() => {
@@ -130,8 +136,8 @@ export class MemberLife {
   }
 
   /**
-   * Makes this node a member. `begin` starts the manager, if the node gets one. After a failure
-   * nothing is left behind.
+   * Makes this node a cluster member. If the node is to be a manager, the `begin` callback starts
+   * the manager. If a step fails, everything is stopped and the stored membership is removed.
    */
   async enter(
     identity: Identity,

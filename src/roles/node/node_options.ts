@@ -37,7 +37,7 @@ export interface AgentHost {
   }): void;
   /** The facts about this node's certificate that managers and users see. */
   tlsInfo(): TLSInfo;
-  /** The cluster's network attachments for containers outside services. */
+  /** Reports to the managers when a standalone container on a cluster network starts or stops. */
   readonly attachments: Pick<Attachments, "started" | "stopped">;
   /** Calls `listener` when the certificate changes. The returned function unsubscribes. */
   onTlsChange(listener: () => void): () => void;
@@ -71,7 +71,7 @@ export interface FleetNodeOptions {
   readonly tickMs: number;
   /** From `--listen-addr`; `init` and `join` may override it. */
   readonly listenAddr: string;
-  /** Opens the durable log; with `fresh` it fails if a log exists. */
+  /** Opens the durable Raft log. If `fresh` is true, fails when a log already exists. */
   readonly openLog: (fresh: boolean) => RaftLog & MemoryRecordStorage & { close(): void };
   readonly wipeLog: () => void;
   readonly openTransport: (

@@ -76,8 +76,9 @@ export interface Trust {
     issuerKeyDerBase64: string;
   };
   /**
-   * @throws FleetError unauthorized unless `rootPem` signed the certificate and it is valid now, or
-   * expired at most `graceMs` ago
+   * Verifies a certificate and returns its contents. The certificate must be signed by `rootPem`.
+   * It must also be valid now, or have expired at most `graceMs` ago.
+   * @throws FleetError unauthorized if either condition fails
    */
   verify(certPem: string, rootPem: string, nowMs: number, graceMs?: number): CertificateFacts;
   inspect(certPem: string): CertificateFacts;
@@ -136,7 +137,8 @@ export interface NodeNetwork {
     refuse: (peer: Peer, certPem?: string) => string | undefined,
   ): RpcDialer;
   /**
-   * Connects without a certificate. `unverified` may only be used to fetch the root certificate.
+   * Connects without a client certificate. Passing `"unverified"` as `caPem` skips verification of
+   * the server, and is only allowed for fetching the root certificate.
    */
   dialAnonymously(address: string, caPem: string | "unverified"): Promise<RpcCaller>;
 }

@@ -39,7 +39,10 @@ export interface RenewalOptions {
   readonly managers: () => readonly string[];
   /** Issues the certificate locally, on a manager whose store contains the root's key. */
   readonly signHere: (csrPem: string) => IssueReply | undefined;
-  /** Called when new credentials are in use. Their role may have changed. */
+  /**
+   * Called once the new credentials are in use. The new certificate may give the node a different
+   * role.
+   */
   readonly onRenewed: (credentials: TlsCredentials, role: Role) => Promise<void>;
 }
 
@@ -51,7 +54,10 @@ export class Renewal {
   #again = false;
   #stopped = true;
   #failures = 0;
-  /** The threshold of the last expiry warning, in days before expiry. */
+  /**
+   * The threshold that triggered the last expiry warning, as a number of days before the
+   * certificate expires.
+   */
   #warned: number | undefined;
 
   constructor(options: RenewalOptions) {
@@ -69,7 +75,8 @@ export class Renewal {
   }
 
   /**
-   * Renews after a short random delay, so that nodes do not all renew at once in a root rotation.
+   * Renews the certificate after a short random delay, so that nodes do not all renew at once when
+   * the root CA is rotated.
    */
   renewSoon(): void {
     if (this.#running) this.#again = true;
@@ -134,8 +141,8 @@ export class Renewal {
   }
 
   /**
-   * Requests a new certificate. `noted` is false when this manager signed the certificate itself,
-   * so that the cluster has no record of it yet.
+   * Requests a new certificate. In the result, `noted` says whether the cluster has recorded the
+   * certificate. It is false if this manager signed the certificate locally.
    */
   async #request(): Promise<{ credentials: TlsCredentials; reply: IssueReply; noted: boolean }> {
     const { trust, managers, clock, credentials: held, signHere } = this.#options;
@@ -174,7 +181,10 @@ export class Renewal {
     }
   }
 
-  /** Warns once at each threshold that the certificate is about to expire. */
+  /**
+   * Warns that the certificate is about to expire. Logs one warning each time the number of days
+   * left reaches another threshold.
+   */
   #warn(): void {
     const { trust, credentials, clock, logger } = this.#options;
     const facts = trust.inspect(credentials.current().certPem);

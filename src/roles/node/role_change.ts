@@ -28,8 +28,8 @@ export async function becomeManager(
   };
   if (running.halted) throw new FleetError("unavailable", "this node is stopping");
   running.identity = { ...running.identity, role: "manager", advertiseAddr: addr, ...reply };
-  // Remove any log left from an earlier membership, such as a failed promotion. The join above has
-  // ended that membership, so the log is obsolete.
+  // An earlier membership in the consensus group, for example from a failed promotion, may have
+  // left a raft log. The join above has ended that membership, so remove the obsolete log.
   options.wipeLog();
   const log = options.openLog(true);
   running.log = log;
@@ -37,9 +37,9 @@ export async function becomeManager(
 }
 
 /**
- * The address at which the managers reach this node: the advertised address if this machine still
- * has it, otherwise the machine's address on the route to the managers. The advertised address can
- * be missing or outdated, because a worker does not need one.
+ * Returns the address at which the managers can reach this node. This is the advertised address if
+ * the machine still has it, and otherwise the machine's address on the route to the managers. A
+ * worker does not need an advertised address, so that address can be missing or outdated.
  * @throws FleetError unavailable when no manager answers
  */
 async function addressFor(
@@ -82,21 +82,23 @@ export async function changeRole(
   }
   const others = (running.manager?.members() ?? []).filter(({ nodeId }) => nodeId !== before.nodeId)
     .map(({ nodeId, addr }) => ({ nodeId, addr }));
-  // A manager that never caught up does not know the other members, so keep the managers that were
-  // known before.
+  // A manager that never caught up with the raft log does not know the other members. In that case,
+  // keep the previous list of managers.
   const managers = others.length > 0 ? others : before.managers;
   running.identity = { ...before, role, managers };
   await haltManager(running, logger);
   if (running.halted) return;
   try {
-    // Only managers use the unlock key, so store the keys unencrypted.
+    // The node is now a worker. Only managers use the unlock key, so store the node's keys
+    // unencrypted.
     lock.setUnlockKey(undefined);
     saveIdentity(files, running.identity);
   } catch (error) {
-    // Keep the old role, so that the next renewal tries the change again.
+    // Keep the old role, so that the role change is retried after the next certificate renewal.
     running.identity = { ...running.identity, role: before.role };
     throw error;
   }
-  // Remove the log last: a node that is still stored as a manager cannot start without its log.
+  // Remove the raft log last. As long as the saved identity says that this node is a manager, the
+  // node cannot start without the log.
   options.wipeLog();
 }

@@ -17,14 +17,14 @@ export interface RunningAgent {
    */
   readonly registered?: Promise<void>;
   /**
-   * Tells the managers, if possible, that this node no longer runs anything, so that they do not
-   * wait for it.
+   * Tries to tell the managers that this node no longer runs any tasks, so that the managers do not
+   * wait for the node.
    */
   announceAbsence?(): Promise<void>;
   stop(): Promise<void>;
-  /** The network attachments of this node's containers outside services. */
+  /** Returns the network attachments of this node's standalone (non-service) containers. */
   attached(): Promise<readonly Task[]>;
-  /** Stops and removes the containers of all of this cluster's tasks; called after leaving. */
+  /** Stops and removes the cluster's task containers on this node, after the node has left. */
   removeTasks(): Promise<void>;
 }
 
@@ -44,9 +44,12 @@ export interface Running {
   /** Why the manager stopped, if it failed. */
   failure: unknown;
   readonly renewal: Renewal;
-  /** Set on managers. Replaces keys that an old copy of the data directory may reveal. */
+  /**
+   * Only set on managers. Replaces the manager's key after the unlock key has changed, because an
+   * old copy of the data directory could still reveal the manager's key.
+   */
   retirement: { goOn(): void } | undefined;
-  /** The roots to trust, as reported by the last session. */
+  /** The root CA certificates that the managers last told this node to trust. */
   toldTrustRoot: string | undefined;
 }
 
@@ -59,7 +62,8 @@ export function managerAddresses(running: Running): string[] {
     [];
   const addresses = [...own, ...running.identity.managers].map(({ addr }) => addr);
   if (running.manager) {
-    // Even if this machine's address has changed, its own manager is reachable locally.
+    // Also try this node's own manager at its listen address. A local connection works even if the
+    // machine's address has changed.
     const { host, port } = parseHostPort(running.identity.listenAddr, DEFAULT_PORT);
     addresses.push(formatHostPort({ host: host === "0.0.0.0" ? "127.0.0.1" : host, port }));
   }

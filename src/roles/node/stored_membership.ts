@@ -4,7 +4,10 @@ import type { StateFiles, Trust } from "./ports.ts";
 
 type Stored = ReturnType<typeof loadIdentity>;
 
-/** The error for a member that could not start. It says how to continue, or how to leave. */
+/**
+ * Returns the error for a node that belongs to a cluster but could not start. The message tells the
+ * user how to recover, or how to leave the cluster.
+ */
 export function notStarted(error: string): FleetError {
   return new FleetError(
     "unavailable",

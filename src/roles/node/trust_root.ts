@@ -7,9 +7,10 @@ import type { HeldCredentials } from "./identity.ts";
 import type { Trust } from "./ports.ts";
 
 /**
- * Switches to the root certificates that the cluster reported. They apply from the next handshake;
- * open connections are not affected. If the node's own certificate is not valid under the new
- * roots, the change waits for a renewal: otherwise the node would lock itself out.
+ * Makes this node trust the root certificates that the cluster reported (`told`). They apply from
+ * the next handshake; open connections are not affected. If the node's own certificate is not valid
+ * under the new roots, switching would lock the node out. In that case, the node keeps the old
+ * roots until its certificate is renewed.
  */
 export function followTrustRoot(
   told: string | undefined,

@@ -46,16 +46,20 @@ export function startRepos(group: Group, options: LeaderReposOptions): void {
 }
 
 /**
- * Polls one repository. Also checks it immediately when a new request for it appears in the store.
+ * Polls one Git repository. When a user or a webhook requests a check through the store, also
+ * checks the repository immediately.
  */
 class Follower {
-  /** Whether the cluster changed since the stacks were compared with their files. */
+  /**
+   * True if a service, secret, config or network has changed since the deployed stacks were last
+   * compared with their files in the repository.
+   */
   isTouched = true;
   readonly #id: string;
   readonly #options: LeaderReposOptions;
   readonly #stopped = new AbortController();
   readonly #ended = Promise.withResolvers<void>();
-  /** The id of the request that was pending in the store when the last check began. */
+  /** The id of the "check now" request that was pending in the store when the last check began. */
   #heard: string | undefined;
   #wake = () => {};
   #round: RepoRound | undefined;
@@ -70,7 +74,10 @@ class Follower {
     await this.#ended.promise;
   }
 
-  /** Checks the repository immediately if `wish` is a request id that has not been seen yet. */
+  /**
+   * Checks the repository immediately if there is a new request to do so. `wish` is the id of the
+   * pending request from a user or a webhook, if any.
+   */
   hear(wish: string | undefined): void {
     if (wish !== undefined && wish !== this.#heard) this.#wake();
   }
@@ -116,8 +123,9 @@ class Follower {
       const round = this.#round;
       void round?.over.then(() => {
         if (this.#wake !== go || signal.aborted) return;
-        // Storing a round's results clears the request that the round handled. So any request that
-        // is still in the store is new, and is handled at once.
+        // The deployment round is over. Storing its results also clears the "check now" request
+        // that it handled. If the results were stored, a request that is still in the store is
+        // therefore new, and is handled at once.
         const isHeard = store.get("repo", this.#id)?.Wish !== undefined;
         if (isHeard && isWell && round.isStored) cancels.push(clock.after(0, go));
         else if (isHeard || round.hasToRepeat) cancels.push(clock.after(retryMs, go));
@@ -149,7 +157,8 @@ class Follower {
         ));
     if (isSame && !wantsMore) {
       if (!round.isOver) {
-        // Let the current round keep waiting for its tasks, so that it notices if they fail.
+        // This commit is still being deployed. Let that deployment keep waiting for its tasks, so
+        // that task failures are noticed.
         round.wish = Wish?.ID ?? round.wish;
         return true;
       }
@@ -158,8 +167,8 @@ class Follower {
         return true;
       }
     }
-    // End the previous round without waiting for its tasks: its commit may never converge, and the
-    // new commit may be the fix.
+    // End the previous deployment without waiting for its tasks. The tasks of the old commit may
+    // never converge, and the new commit may be the fix.
     await round?.end();
     signal.throwIfAborted();
     const state = { Commit: commit, ...(hostKeys === undefined ? {} : { HostKeys: hostKeys }) };
@@ -171,7 +180,7 @@ class Follower {
     return true;
   }
 
-  /** Records which stacks were changed or removed directly in the cluster by a user. */
+  /** Records which stacks a user has changed or removed directly in the cluster, bypassing Git. */
   async #compare(
     repo: Repo,
     { commit, found, problem }: RepoRound,

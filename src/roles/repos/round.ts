@@ -34,7 +34,10 @@ export class RepoRound {
   readonly isAll: boolean;
   /** Folders that have a compose file, but are inside the folder of another stack. */
   #inner: readonly string[] = [];
-  /** Whether the next check must deploy this commit again, because a failure may be temporary. */
+  /**
+   * True if a failure in this round may be temporary. The next check of the repository must then
+   * deploy this commit again.
+   */
   hasToRepeat = false;
   /** A problem that concerns the whole repository, not a single stack. */
   problem: string | undefined;
@@ -99,8 +102,8 @@ export class RepoRound {
     await this.#removeGone(signal);
     const due = this.found.filter((stack) => this.#isDue(stack));
     const hasWork = due.length > 0;
-    // Report "pending" only if no stack waits for approval. If one does, the round's final status
-    // will be "pending", and GitLab rejects a second "pending" for the same commit.
+    // Skip this initial "pending" report if any stack needs approval. In that case the round's
+    // final status is also "pending", and GitLab rejects a second "pending" for the same commit.
     if (hasWork && this.#told === "" && due.every(({ name }) => this.#mayChange(name))) {
       await this.#report({ state: "pending", text: "the stacks are being deployed" });
     }
@@ -173,7 +176,8 @@ export class RepoRound {
   }
 
   /**
-   * The `Approved` field of a stack's record, if the stack's changes in this commit are approved.
+   * Returns the `Approved` field for a stack's record. Returns an empty object unless a user has
+   * approved this commit's changes to the stack.
    */
   #agreed(name: string): Pick<RepoStack, "Approved"> {
     return this.approved.has(name) ? { Approved: this.commit } : {};
@@ -198,7 +202,8 @@ export class RepoRound {
     }
     const owner = this.#takenBy(Name);
     if (owner !== undefined) {
-      // Retry at the next check: the stack may be moving from the other repository to this one.
+      // Another repository owns the stack. Retry at the next check, in case the stack is being
+      // moved from that repository to this one.
       this.hasToRepeat = true;
       return { ...here, Problem: owner };
     }
@@ -233,9 +238,9 @@ export class RepoRound {
   }
 
   /**
-   * Returns a problem if another repository owns the name of the stack, so that two repositories do
-   * not replace each other's stack. The repository that has deployed the stack owns the name. If
-   * neither or both have deployed it, the older repository does.
+   * Returns an error message if another repository owns the stack `name`. This keeps two
+   * repositories from overwriting each other's deployment. The owner is the repository that has
+   * deployed the stack. If both or neither have deployed it, the owner is the older repository.
    */
   #takenBy(name: string): string | undefined {
     const isOwn = this.#known(name)?.Own === true;
@@ -247,7 +252,10 @@ export class RepoRound {
     return other && `the stack ${name} comes from the repo ${other.Spec.Name} already`;
   }
 
-  /** Removes stacks that were deleted from the repository, or records why they still run. */
+  /**
+   * Removes the stacks that were deleted from the repository. If such a stack has to keep running,
+   * records the reason instead.
+   */
   async #removeGone(signal: AbortSignal): Promise<void> {
     const { store, tools, leading } = this.#options;
     const { ID: id, Spec } = this.#repo;

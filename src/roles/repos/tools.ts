@@ -49,14 +49,15 @@ export interface RepoTools {
     signal: AbortSignal,
   ): Promise<FoundStacks>;
   /**
-   * Describes the changes that a deployment would make, as lines of text. With `builds`, also lists
-   * the images that it would build.
+   * Describes the changes that a deployment would make, as lines of text. If `builds` is true, also
+   * lists the images that the deployment would build.
    * @throws FleetError
    */
   plan(job: RepoJob, builds: boolean): Promise<readonly string[]>;
   /**
-   * Deploys a stack, and calls `changed` after the last change. Then waits until the stack has
-   * converged or `enough` is aborted. Returns the reason if the stack has not converged.
+   * Deploys a stack, and calls the `changed` callback once all changes have been made. Then waits
+   * until the stack has converged or the signal `enough` is aborted. If the stack has not
+   * converged, returns the reason.
    * @throws FleetError if the stack was not deployed
    */
   deploy(job: RepoJob, enough: AbortSignal, changed: () => void): Promise<string | undefined>;
@@ -80,8 +81,8 @@ export interface LeaderReposOptions {
 }
 
 /**
- * Whether a failure is temporary: its cause is the cluster, a server or another deployment, so the
- * next check may succeed.
+ * True if a failure is temporary, so that the next check of the repository may succeed. Such
+ * failures are caused by the cluster, a server or another deployment.
  */
 export const passes = (error: unknown): boolean =>
   ["unavailable", "timeout", "internal", "conflict", "out-of-sequence"].includes(kindOf(error));
@@ -93,6 +94,9 @@ const servicesOf = (store: MemoryStore, stack: string): Service[] =>
 export const isRunning = (store: MemoryStore, stack: string): boolean =>
   servicesOf(store, stack).length > 0;
 
-/** The name of any service in the stack that was not deployed from `repo`; undefined if none. */
+/**
+ * Finds a service that belongs to the stack but was not deployed from `repo`, and returns its name.
+ * Returns undefined if there is no such service.
+ */
 export const foreignService = (store: MemoryStore, stack: string, repo: string) =>
   servicesOf(store, stack).find(({ Spec }) => Spec.Labels?.[REPO_LABEL] !== repo)?.Spec.Name;

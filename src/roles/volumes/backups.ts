@@ -51,7 +51,10 @@ export interface BackupRequest {
   readonly access: RepositoryAccess;
   readonly name?: string;
   readonly snapshot?: string;
-  /** An earlier snapshot that has most of the data, so that unchanged files are not read again. */
+  /**
+   * An earlier snapshot that already contains most of the data. Files that have not changed since
+   * that snapshot are not read again.
+   */
   readonly parent?: string;
   readonly quiet?: "freeze" | "unused";
   /**
@@ -64,8 +67,8 @@ export interface BackupRequest {
   readonly create?: boolean;
   readonly keep?: KeepRules;
   /**
-   * Whether the `keep` rules apply only to snapshots of this node's data. Set when the volume has
-   * different data on other nodes.
+   * If true, the retention rules in `keep` apply only to snapshots of this node's data. Set when
+   * other nodes hold different data for the same volume.
    */
   readonly ownHistory?: boolean;
   readonly prune?: boolean;
@@ -82,7 +85,10 @@ const LOCK_HOLDER = new RegExp(`^${LOCKED_WORDS}: .* on (\\S+) by `);
 const hostsOf = (view: View): string[] =>
   [...view.all("node")].flatMap(({ Description }) => Description?.Hostname ?? []);
 
-/** The longest grace period of the node's tasks that use the volume, in milliseconds. */
+/**
+ * Returns the longest stop grace period, in milliseconds, among the tasks that use the volume on
+ * this node.
+ */
 function graceMs(view: View, name: string, nodeId: string): number {
   const periods = [...view.tasksOfNode(nodeId)].filter((task) => localVolumes(task).includes(name))
     .map(({ Spec }) => (Spec.ContainerSpec?.StopGracePeriod ?? 0) / NS_PER_MS);
@@ -95,7 +101,8 @@ interface Running {
 }
 
 /**
- * Starts scheduled backups, and runs the backups, restores and checks that the store lists as jobs.
+ * Runs the backup, restore and check jobs that are recorded in the store. Also starts scheduled
+ * backups when they are due.
  */
 export class VolumeBackups {
   readonly #work: VolumeWork;
@@ -159,8 +166,9 @@ export class VolumeBackups {
       this.#tidying?.abort();
       this.#do(name, Job!, control.signal).catch(async (error: unknown) => {
         noteFailure(this.#work.options, "the end of a backup was not stored", error);
-        // The job is still in the store, so it will run again. Pause first: while the managers
-        // refuse changes, immediate retries would starve the rest of this process.
+        // The job is still in the store, so it will run again. Pause before it does. Otherwise,
+        // while the managers refuse writes, the job would fail and restart in a tight loop that
+        // starves the rest of this process.
         await sleep(this.#work.options.clock, RETRY_MS, signal).catch(() => {});
       }).finally(() => {
         this.#running.delete(id);
@@ -425,8 +433,9 @@ export class VolumeBackups {
   }
 
   /**
-   * Waits until the volume is used by as many tasks as before the backup (`tasks`), or until the
-   * timeout. If tasks fail to start, the backup still succeeds; their service reports the failure.
+   * Waits for the volume's tasks to start again after a backup, for at most `START_MS`. `tasks` is
+   * the number of tasks that used the volume before the backup. A timeout does not fail the backup,
+   * because the service itself reports tasks that fail to start.
    */
   async #whenBack(name: string, nodeId: string, tasks: number, signal: AbortSignal): Promise<void> {
     const { clock, store } = this.#work.options;

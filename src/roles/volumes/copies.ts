@@ -21,7 +21,8 @@ const LONG_MS = 3_000;
 const TAKE_OVER_TIMEOUT_MS = 10 * 60_000;
 
 /**
- * Keeps copies of volumes on other nodes. If the data of a volume is lost, a copy takes its place.
+ * Keeps copies of volumes on other nodes. If a volume's data is lost, one of the copies replaces
+ * the lost data.
  */
 export class VolumeCopies {
   readonly #work: VolumeWork;

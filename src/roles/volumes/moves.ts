@@ -8,8 +8,9 @@ import { noteFailure } from "./work.ts";
 import type { Transferred, VolumeWork } from "./work.ts";
 
 /**
- * Maximum number of copy passes while the tasks are still running. The passes end early if one
- * takes less than `SHORT_PASS_MS`, because little then remains to copy once the tasks stop.
+ * Maximum number of copy passes while the tasks are still running. A pass that takes less than
+ * `SHORT_PASS_MS` is the last of these, because it shows that little will be left to copy once the
+ * tasks stop.
  */
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 3_000;
@@ -21,8 +22,8 @@ const PROGRESS_MS = 2_000;
 const STOP_MS = 60_000;
 const STOP_LOOK_MS = 100;
 /**
- * Limits on the number of images that the target node pulls before the tasks stop, and on the total
- * time for these pulls.
+ * The target node pulls the tasks' images before the tasks are stopped. These constants limit the
+ * number of images and the total time for the pulls.
  */
 const MAX_IMAGES = 10;
 const IMAGE_TIMEOUT_MS = 10 * 60_000;
@@ -100,8 +101,9 @@ export class VolumeMoves {
     const { ID: id, From: from, To: to } = move;
     let sent = 0;
     /**
-     * The labels of the volumes that were not in use when their copy finished. These volumes skip
-     * the final pass if a comparison finds no difference.
+     * Maps a volume's name to its labels, for each volume that was not in use when its copy
+     * finished. These volumes skip the final copy pass if source and target turn out to be
+     * identical.
      */
     const whole = new Map<string, Transferred["labels"]>();
     if (move.Phase === "copy") {
@@ -242,8 +244,8 @@ export class VolumeMoves {
   }
 
   /**
-   * Makes the target pull the images of the tasks that use the volumes, so that the tasks can start
-   * there at once after the move.
+   * Makes the target node pull the images of all tasks that use the moving volumes. The tasks can
+   * then start on the target as soon as the move is done.
    */
   async #fetchImages({ names, move: { From, To }, signal }: Running): Promise<void> {
     const specs = names.flatMap((name) => this.#tasksWith(name, From))

@@ -22,11 +22,11 @@ const OFFER = {
   strangers: [],
 };
 
-/** A leader with a store, and two nodes. The first node has the data of the volume `data`. */
+/** Sets up a leader, its store and two nodes. `node1` holds the volume named "data". */
 function world(answer: (nodeId: string, what: string) => Promise<unknown>) {
   const clock = new ManualClock();
   const store = new MemoryStore();
-  /** While it is true, the managers reject all writes. */
+  /** Set `refusal.isOn` to make the managers reject all writes. */
   const refusal = { isOn: false };
   let ids = 0;
   const newId = () => `id${++ids}`;

@@ -93,8 +93,9 @@ export class VolumeReports {
   }
 
   /**
-   * Volumes to treat as present on the node even if its response omits them: their data arrived
-   * after the request was sent, or is being replaced by a restore.
+   * Returns the volumes that count as present on the node even if the node's response omits them.
+   * A volume counts if it changed after the request was sent (at store index `asked`), because its
+   * data may only just have arrived. It also counts while a restore may be replacing its data.
    */
   #changing(nodeId: string, asked: number): string[] {
     return [...this.#work.options.store.all("volume")].filter(({ Places, Version, Job }) =>

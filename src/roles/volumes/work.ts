@@ -10,8 +10,8 @@ import { timeMs } from "../../model/meta.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 
 /**
- * Inactivity timeouts for a node that works on a volume. The shorter one applies to a node that is
- * receiving data, because such a node reports its progress every second.
+ * How long a node may stay silent while it handles a volume request. The shorter timeout applies to
+ * a node that is receiving a volume's data, because such a node reports its progress every second.
  */
 const FETCH_SILENCE_MS = 90_000;
 const SILENCE_MS = 15 * 60_000;
@@ -63,8 +63,8 @@ export class VolumeWork {
     const silence = new AbortController();
     const limitMs = path === "volume-fetch" ? FETCH_SILENCE_MS : SILENCE_MS;
     const giveUp = () => silence.abort(new FleetError("timeout", "the node does not answer"));
-    // Backup requests have no timeout here: a large volume takes hours, and backups of stopped
-    // services have their own timeout.
+    // Backup requests get no timeout here, because backing up a large volume takes hours. A backup
+    // that stops the volume's services has a separate timeout.
     const watch = () =>
       path.startsWith("backup-") ? () => {} : this.options.clock.after(limitMs, giveUp);
     let cancel = watch();
@@ -82,9 +82,9 @@ export class VolumeWork {
   }
 
   /**
-   * When the volume's tasks began to stop for a move or a job. The tasks stop when the phase
-   * becomes `switch` or `stop`. That is the volume's most recent update, so its `UpdatedAt` gives
-   * the time, even after a change of leader.
+   * Returns the time at which the volume's tasks began to stop for a move or a job. The tasks stop
+   * when the phase becomes `switch` or `stop`. That phase change is the volume's most recent
+   * update, so the volume's `UpdatedAt` gives the time, even after a change of leader.
    */
   pauseBeganMs(name: string): number {
     const { store, clock } = this.options;
@@ -114,9 +114,10 @@ export class VolumeWork {
     const volume = this.options.store.get("volume", name);
     const copy = volume?.Copies?.find(({ NodeID }) => NodeID === to);
     const continues = copy?.From === from;
-    // The target may already hold a copy made from a third node. `spare` lets the target delete
-    // that copy, which is safe if the third node is ready and still has the data. After a reset of
-    // the volume, `From` names the target itself, so the copy's origin is unknown and it is kept.
+    // The target may already hold a copy that was made from a third node. `spare` allows the target
+    // to delete that copy, which is safe if the third node is ready and still has the data. After a
+    // reset of the volume, `copy.From` names the target itself. The copy's origin is then unknown,
+    // so the target must keep the copy.
     const spare = copy !== undefined && !continues && copy.From !== to &&
       this.options.store.get("node", copy.From)?.Status.State === "ready" &&
       volume!.Places.some(({ NodeID }) => NodeID === copy.From);
@@ -151,7 +152,7 @@ export interface Transferred {
   readonly strangers: readonly string[];
 }
 
-/** The answer of the sending node. */
+/** The sending node's answer to a `volume-offer` request. */
 const Offer = obj({
   port: int,
   ticket: str,
@@ -161,7 +162,7 @@ const Offer = obj({
   labels,
   strangers: list(str),
 });
-/** The answer of the receiving node. */
+/** The receiving node's answer to a `volume-fetch` request. */
 const Fetched = obj({ Bytes: int });
 
 /** Logs a failure at debug level, because a retry may succeed. */

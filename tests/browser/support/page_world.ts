@@ -311,8 +311,8 @@ function timeIn(query: URLSearchParams, name: string, otherwise: string): string
 /** A line in Docker's multiplexed format. */
 function frame(line: string, query: URLSearchParams): Uint8Array {
   const [time = "", text = ""] = [line.slice(0, line.indexOf(" ")), line.slice(line.indexOf(" "))];
-  // The engine puts a space after the details of a log driver. Here, the details are empty, so only
-  // the space is left.
+  // With `details=1`, the engine prefixes each message with the log driver's extra attributes and a
+  // space. This fake engine has no such attributes, so it writes only the space.
   const details = query.get("details") === "1" ? " " : "";
   const whole = query.get("timestamps") === "1" ? `${time} ${details}` : details;
   const message = new TextEncoder().encode(`${whole}${text.slice(1)}\n`);

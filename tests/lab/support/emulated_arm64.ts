@@ -8,7 +8,7 @@ const LIBRARIES = "/usr/aarch64-linux-gnu";
 export interface EmulatedArm64 extends AsyncDisposable {
   /** The release's executable for arm64. */
   readonly binary: string;
-  /** Variables that the executable needs on this machine. */
+  /** Environment variables that the arm64 executable needs in order to run on this machine. */
   readonly env: Readonly<Record<string, string>>;
 }
 

@@ -96,7 +96,8 @@ interface Descriptor {
 
 export async function keepsAttestations(lab: FleetLab, folder: string): Promise<void> {
   const host = lab.host("h1");
-  // The classic image store can keep neither an index nor attestations.
+  // The engine's classic image store cannot hold a multi-platform index or attestations, so skip
+  // this step unless the engine uses the containerd store.
   if (!await prepare(host, folder)) return;
   await ownClient(
     ...[host, folder, "buildx", "build", "--platform", PLATFORMS, "--provenance=true"] as const,

@@ -6,8 +6,8 @@
 
 export interface Query {
   /**
-   * The HTTP method and path. The caller replaces `{service-id}` and `{node}` by ids, and
-   * `{service}` by a filter for the service's running tasks.
+   * The HTTP method and path. The caller replaces `{service-id}` and `{node}` with ids. It replaces
+   * `{service}` with a filter that selects the service's running tasks.
    */
   readonly request: string;
   /** Pattern for a body that is not JSON. */

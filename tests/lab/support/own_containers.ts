@@ -95,8 +95,8 @@ export async function stopsAndStarts(lab: FleetLab, hosts: readonly string[]): P
       await watcher.status;
     }
   }
-  // A node that leaves the cluster loses its cluster networks. It refuses to leave while a
-  // container uses one, and names the container.
+  // A node that leaves the cluster loses its cluster networks. So the node refuses to leave while a
+  // container uses such a network, and the error names the container.
   const refused = await lab.try("h3", "leave");
   assert.notEqual(refused.code, 0);
   assert.match(refused.stderr, /so do your containers: mine \(back\)\. Remove them first/);
@@ -109,8 +109,8 @@ export async function stopsAndStarts(lab: FleetLab, hosts: readonly string[]): P
  * task gets the first address that becomes free.
  */
 export async function crowds(lab: FleetLab): Promise<void> {
-  // The subnet has five addresses besides the gateway's, and each node on the network takes one of
-  // them.
+  // The subnet has five usable addresses besides the gateway address. Each node on the network
+  // takes one of the five.
   const small = ["--attachable", "--subnet", "10.0.77.0/29"];
   await lab.docker("h1", "network", "create", "-d", "overlay", ...small, "small");
   const holder = ["run", "-d", "--name", "holder", "--network", "small"];

@@ -53,8 +53,9 @@ Deno.test("control plane: an agent that returns just as its node is given up bec
   });
   await time.pass(1_000);
   await found;
-  // Keep the log busy with back-to-back writes. Any other change then has to wait for the next log
-  // entry, so the store can change again before that entry is committed.
+  // Keep the log busy with back-to-back writes, so that every other change has to wait for the next
+  // log entry. This widens the gap between deciding on a change and committing it, and the store
+  // can change during that gap.
   let busy = true;
   const traffic = async () => {
     while (busy) {

@@ -22,7 +22,7 @@ import type { Proposer } from "../../../src/roles/manager/writer.ts";
 
 /** This simulation needs no certificates. */
 const NO_ROOTS = {} as ControlContext["roots"];
-/** The longest time to commit an entry. */
+/** The longest simulated delay before an entry is committed. */
 const MAX_COMMIT_MS = 15;
 
 /**

@@ -20,7 +20,10 @@ const MAX_STOP_MS = 3_000;
 /** The maximum time until a crashing program exits or a job completes. */
 const MAX_LIFE_MS = 5_000;
 
-/** Controls program failures. The images `bad` and `crash` fail until `calm` is set. */
+/**
+ * Controls simulated failures. Tasks that use the image `bad` or `crash` fail while `calm` is
+ * false.
+ */
 export interface Weather {
   calm: boolean;
   /** For benchmarks: preparing, starting and stopping programs takes no time. */

@@ -12,8 +12,8 @@ import type { ControlFault, ControlOptions } from "./options.ts";
 import { change, drawService, heal } from "./workload.ts";
 
 /**
- * After the end of the faults, the cluster must reach its desired state within this time (the
- * longest back-off is 5 min).
+ * After the faults end, the cluster must reach its desired state within this time. The limit leaves
+ * room for back-offs, which last up to 5 min.
  */
 const HEAL_WITHIN_MS = 20 * 60_000;
 const LOOK_EVERY_MS = 1_000;
@@ -256,8 +256,8 @@ class Run {
   }
 
   /**
-   * Repairs everything except some dead machines. Returns the milliseconds until the cluster has
-   * reached its desired state.
+   * Repairs all faults, except that a few randomly chosen machines may stay dead. Then waits for
+   * the cluster to reach its desired state, and returns the wait in milliseconds.
    */
   async #untilAsWanted(): Promise<number> {
     this.#weather.calm = true;

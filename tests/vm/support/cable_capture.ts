@@ -14,8 +14,8 @@ const LONGEST_S = 900;
 const HEAD_BYTES = 24;
 
 /**
- * Payload of a marker packet that is sent last. Once it appears in the capture file, all earlier
- * packets are there, too.
+ * Payload of a marker packet, which is sent after all other traffic. Once the marker appears in the
+ * capture file, all earlier packets have been written to the file, too.
  */
 const LAST = "fleet-last-packet";
 

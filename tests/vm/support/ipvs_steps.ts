@@ -19,8 +19,9 @@ import { waiting } from "./waiting.ts";
 const CHANGES = 25;
 const MOST_REPLICAS = 4;
 /**
- * Time limit for removing a dead task from IPVS. It is shorter than the agent's 10 s audit
- * interval, so that the test does not just wait for the next audit to remove the task.
+ * Time limit for removing a dead task from IPVS. The agent's network audit runs every 10 s and
+ * would also remove the task. The limit is shorter, so that the test does not just wait for the
+ * next audit.
  */
 const AT_ONCE_MS = 9_000;
 const SERVE = "/busybox sh -c '/busybox hostname >/index.html; exec /busybox httpd -f -p 80 -h /'";
@@ -118,7 +119,10 @@ if (!fork) {
 socket(S, AF_INET, SOCK_STREAM, 132) and bind(S, pack_sockaddr_in(9101, INADDR_ANY)) or die "sctp: $!";
 listen(S, 9);
 while (accept(C, S)) { recv(C, my $said, 99, 0); send(C, "sctp $said", 0); close C }`;
-/** Uses the machine's Perl, because the image has none. */
+/**
+ * The command that runs {@link TALKER} in a container. The container image has no Perl, so the
+ * virtual machine's Perl is mounted into the container.
+ */
 const TALK = "sh -c '/usr/bin/perl /srv/talker.pl & exec /busybox httpd -f -p 80 -h /'";
 const PERLS_FOLDERS = [["/usr", "/usr"], ["/usr/lib", "/lib"], ["/usr/lib64", "/lib64"], [
   "/srv",
@@ -166,8 +170,8 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
       for (const address of ["127.0.0.1", vm1.address, vm2.address]) {
         const said = await client.must(
           // Send several requests per task, so that each task is reached even if the round robin
-          // restarts. Requests to 127.0.0.1 are balanced by nftables, whose round robin is reset to
-          // the first task by each audit.
+          // restarts. Requests to 127.0.0.1 are balanced by nftables, and each of the agent's
+          // periodic network audits resets that round robin to the first task.
           `for i in 1 2 3 4 5 6 7 8 9; do curl -sS -m 60 http://${address}:8080/index.html; done`,
           patient,
         );
@@ -201,8 +205,8 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
     console.log(`    out of IPVS of both machines ${took} ms after it was dead`);
     assert(took < AT_ONCE_MS, `${took} ms`);
     for (const answer of await ask(lab, `${vm1.address}:8080`, 6)) assert.match(answer, /^\w+$/);
-    // Scale down, because the killed task's replacement starts only after the restart delay of 10
-    // min.
+    // The killed task is only replaced after the 10 min restart delay. Instead of waiting, scale
+    // the service down to two replicas.
     await vm1.must(`${CLIENT} service scale --detach web=2`, patient);
     await converged(lab, "web", 2);
   });
@@ -237,8 +241,8 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
     const [changes, last] = randomChanges();
     console.log(`    ${changes.length} changes, ${last} replicas at last`);
     await vm1.must(
-      // Repeat a failed change once, because the service may have changed between reading and
-      // writing.
+      // Retry a failed command once. It fails with a version conflict if the service changes
+      // between the client's read and its write.
       `change() { ${CLIENT} service "$@" >/dev/null || ${CLIENT} service "$@" >/dev/null || exit 1; }\n` +
         changes.map((change) => `change ${change}`).join("\n"),
       { timeoutMs: 4 * PATIENCE_MS },
@@ -285,8 +289,8 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
               `[ "$(${hello(protocol, address, port)})" = "${protocol} hello" ]`,
               PATIENCE_MS,
             ));
-        // Repeat each request until it succeeds, because a node may only notice a new address at
-        // its next audit.
+        // Repeat each request until it succeeds, because a node may not notice a new address until
+        // its next periodic network audit.
         for (const address of [asked, vm1.address, "::1"]) await answers(vm2, address);
         // The task runs on vm2. Requests that vm1 sends to itself must reach this task, too.
         for (const address of ["::1", "127.0.0.1", vm1.address]) await answers(vm1, address);
@@ -364,8 +368,8 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
  */
 function randomChanges(): [changes: readonly string[], replicas: number] {
   let replicas = 2;
-  // Whether the service also publishes port 8081. Nothing listens behind it: the test only checks
-  // IPVS.
+  // True while the service also publishes port 8081. The tasks do not listen on the target port,
+  // because the test only checks the IPVS table.
   let second = false;
   const changes = Array.from({ length: CHANGES }, () => {
     if (Math.random() < 0.5) {

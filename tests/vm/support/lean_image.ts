@@ -36,7 +36,8 @@ export async function leanImage(): Promise<SystemImage> {
 /** Folders that start empty in each virtual machine, instead of showing the host's files. */
 const OWN_FOLDERS = [
   ...["run", "srv", "root", "etc/docker", "etc/fleet"],
-  // The rest of the machine runs on overlayfs, on which the engine cannot store its layers.
+  // These folders need their own file system. The rest of the machine runs on overlayfs, on which
+  // the engine cannot store its layers.
   ...["var/lib/docker", "var/lib/containerd", "var/lib/fleet"],
 ].join(" ");
 const COMMON_FOLDERS = "tmp var/tmp";

@@ -9,9 +9,9 @@ import { filtersOf, passes } from "../query.ts";
 import { read } from "../read.ts";
 
 /**
- * `GET /fleet/audit`, newest entry first. Parameters: `limit`, `since` and `until` in seconds since
- * 1970, `result` (done, refused), `type`, and the filters `actor`, `action` and `object` (name or
- * id), which match any part of the text.
+ * Serves `GET /fleet/audit`, which lists up to `limit` audit entries, newest first. `since` and
+ * `until` are in seconds since 1970. The filters `type` and `result` ("done" or "refused") must
+ * match exactly. The filters `actor`, `action` and `object` (a name or id) match any substring.
  */
 export function auditRoutes(app: Hono, backend: Backend): void {
   app.get("/fleet/audit", (c) => {

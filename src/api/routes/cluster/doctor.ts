@@ -116,7 +116,7 @@ type Outcome = "open" | "failed" | "idle" | "untried";
 
 interface Verdict {
   readonly State: Outcome;
-  /** False when the result needs action. */
+  /** False if the user needs to fix something. */
   readonly OK: boolean;
   readonly Reason: string;
 }
@@ -147,7 +147,8 @@ async function look(
     );
   }
   const told = ofPort ?? ofNode;
-  // An unanswered datagram proves nothing, so rely on the node's own report instead.
+  // Only TCP ports are probed, because a missing reply to a datagram does not prove that a port is
+  // broken. For other protocols, rely on the problems that the node itself reports.
   if (protocol !== "tcp") {
     if (told && (told !== ofPort || !isIpv6Only(told))) return verdict("failed", told);
     return verdict("untried", told ?? `${protocol}: no problem is known; not tried`);
@@ -176,8 +177,9 @@ async function look(
 const isIpv6Only = (told: string) => told.includes(" over IPv6 ");
 
 /**
- * Problems that the node reports. `ofPort` concerns only this port. `ofNode` concerns all ports: it
- * is a problem of the mesh's network or of the whole node.
+ * Returns the problems that the node reports for a published port. `ofPort` is a problem with this
+ * port alone. `ofNode` is a problem with the routing mesh's network or with the whole node, and so
+ * affects every port.
  */
 function toldBy(
   { Description }: Node,

@@ -7,8 +7,8 @@ import { doctorRoutes } from "./doctor.ts";
 type Row = { Service: string; State: string; OK: boolean; Reason: string };
 
 /**
- * Runs the port check on a single node that has these problems and services. Every connection
- * attempt returns `probed`.
+ * Runs the port check on a cluster of one node. The node reports `problems`, and the cluster has
+ * `services`. `probed` sets the result of every connection attempt.
  */
 async function ask(
   problems: string[],

@@ -51,8 +51,8 @@ export function systemRoutes(
 }
 
 /**
- * Adds the cluster's section to the engine's `info`. The cluster's warnings are added to the
- * engine's, because Docker's client prints only that list.
+ * Adds the `Swarm` section to the engine's `info`. Also adds the cluster's warnings to the engine's
+ * list of warnings, because that is the only list that Docker's client prints.
  */
 export function infoWithWarnings(
   info: Readonly<Record<string, unknown>>,

@@ -20,8 +20,8 @@ interface FoundPlace extends AttachedPlace {
 }
 
 /**
- * Lower than the default priority of 0, so that an internal network does not become the default
- * gateway.
+ * Gateway priority of an internal network. It is below the default of 0, so that an internal
+ * network does not become the container's default gateway.
  */
 const INTERNAL_PRIORITY = -1;
 
@@ -172,9 +172,9 @@ async function attach(
 }
 
 /**
- * Finds a cluster network. Returns undefined if the engine must handle the request, because the
- * cluster has no such network. On a worker, the engine's own network of the same name takes
- * precedence.
+ * Looks up a cluster network. Returns undefined if the cluster has no such network, which means
+ * that the engine must handle the request. On a worker, also returns undefined if the engine has a
+ * local network of that name.
  * @throws FleetError forbidden on a worker if containers cannot be attached to the network
  */
 async function clusterNetwork(
@@ -186,8 +186,8 @@ async function clusterNetwork(
   const { state, manager } = backend.localState();
   if (state !== "active") return undefined;
   if (manager) return await backend.attachments.find(reference);
-  // On a worker, the lookup needs a manager. Ask the engine first, so that its own networks keep
-  // working while no manager is reachable.
+  // A worker must ask a manager to look up a cluster network. Ask the engine first, so that the
+  // engine's local networks keep working while no manager is reachable.
   const here = await whoseNetwork(context, engine, reference);
   if (here === "the engine's") return undefined;
   const found = await backend.attachments.find(reference);
@@ -276,8 +276,9 @@ function placed(
     Labels[`${ATTACHMENT_LABEL}${place.taskId}`] = "";
     dns.push(place.gateway);
   }
-  // The engine only accepts a container-wide MAC address that equals the one on the first network.
-  // So drop the field if the first network is a cluster network, where fleet assigns the address.
+  // The engine rejects the top-level `MacAddress` unless it equals the MAC address on the
+  // container's first network. If that network is a cluster network, fleet assigns the MAC address,
+  // so drop the field.
   const { MacAddress, ...others } = body;
   const isOurs = places.has(body.HostConfig?.NetworkMode ?? "");
   return {
@@ -287,8 +288,9 @@ function placed(
     HostConfig: {
       ...body.HostConfig,
       ...(mode === undefined ? {} : { NetworkMode: mode }),
-      // Only fleet's name server is set, so that names in the cluster take precedence. It forwards
-      // queries for all other names to the container's own name servers.
+      // Give the container only fleet's name server, so that the cluster's names take precedence.
+      // That server forwards all other queries to the name servers that the container would
+      // otherwise use.
       Dns: dns,
     },
     NetworkingConfig: { EndpointsConfig: endpoints as Record<string, EndpointConfig> },

@@ -44,7 +44,8 @@ export async function findRemoteTask(
   try {
     tasks = (await backend.read((view) => remoteTasks(view, reference, nodeId))).value;
   } catch {
-    // Without the managers, the request goes to this node's engine, which knows its own containers.
+    // The cluster's state is unavailable, so leave the request to this node's engine, which can
+    // still answer for its own containers.
     return undefined;
   }
   if (tasks.length <= 1) return tasks[0];
@@ -111,8 +112,8 @@ export function remoteContainerRoutes(app: Hono, backend: Backend, engine: Engin
     });
   });
 
-  // The returned id includes the task's id, because the next request about the command can reach
-  // any manager.
+  // The returned exec id includes the task's id. The client's next request about this exec can
+  // reach any manager, and that manager needs the task's id to find the container's node.
   app.post("/containers/:id/exec", async (c) => {
     const reference = c.req.param("id");
     const task = await findRemoteTask(backend, engine, reference);
@@ -125,8 +126,8 @@ export function remoteContainerRoutes(app: Hono, backend: Backend, engine: Engin
       return new Response(text, { status, headers: { "content-type": "application/json" } });
     }
     const { Id } = parseJson(text) as { Id?: unknown };
-    // Only return a well-formed id: clients put it into the path of their next request, which can
-    // reach this node's own engine.
+    // Reject a malformed exec id from the other node. The client puts the id into the path of its
+    // next request, and that request can reach this node's own engine.
     if (typeof Id !== "string" || !EXEC_ID.test(Id)) {
       throw new FleetError("unavailable", "the node's engine returned no id for the command");
     }

@@ -9,8 +9,8 @@ const HERE = "a".repeat(64);
 const FAR = "b".repeat(64);
 
 /**
- * Creates a two-node cluster. The first node receives the requests; the second reports `claims` as
- * its tasks' containers.
+ * Creates a two-node cluster. The first node receives the requests. `claims` lists the container
+ * ids that the second node reports for its tasks.
  */
 function cluster(...claims: string[]) {
   const fake = new FakeCluster();

@@ -18,7 +18,8 @@ export async function remoteExchange(
 ): Promise<Duplex | undefined> {
   const exec = remoteExec(target);
   const query = target.includes("?") ? target.slice(target.indexOf("?")) : "";
-  // The connection lasts until one of its ends closes it, so this signal never aborts.
+  // This signal is never aborted, because the connection must stay open until either side closes
+  // it.
   const { signal } = new AbortController();
   if (exec) {
     if (!backend.localState().manager) {

@@ -30,9 +30,9 @@ interface Container {
 }
 
 /**
- * `docker start` of a container on cluster networks. The container released its addresses when it
- * stopped. If another container has one of these addresses now, the starting container gets a new
- * one, and the engine's record is changed before the start.
+ * Handles `docker start` for a container on cluster networks. A container releases its IP addresses
+ * when it stops, so another container may have taken one of them since. In that case the starting
+ * container is given a new address, which is set in the engine before the start.
  */
 export function containerStartRoute(app: Hono, backend: Backend, engine: EngineFetch): void {
   app.post("/containers/:id/start", async (c) => {
@@ -77,7 +77,8 @@ async function hasPlaces(
 }
 
 /**
- * Requests the container's addresses again, and updates the engine's record if an address is new.
+ * Reserves the container's IP addresses in the cluster again. If the container is given a different
+ * address than before, sets the new address in the engine.
  * @throws FleetError conflict when no address is free
  */
 async function prepare(
@@ -92,8 +93,8 @@ async function prepare(
     places = await backend.attachments.started(request, context.req.raw.signal);
   } catch (error) {
     if (!["unavailable", "timeout"].includes(kindOf(error))) throw error;
-    // No manager answers, so the container keeps its last address. If another container has this
-    // address by now, the agent later gives the starting container a new one.
+    // No manager is reachable, so the container starts with its previous address. If another
+    // container has taken that address, the agent later assigns a new address to this container.
     backend.log(
       "warn",
       `container ${container.Id} starts with the address that it had last: ${messageOf(error)}`,

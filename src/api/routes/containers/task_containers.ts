@@ -28,7 +28,8 @@ export function taskContainerRoute(app: Hono, engine: EngineFetch): void {
     const tasks = wanted === "true" || wanted === "1";
     const limit = Number(url.searchParams.get("limit") ?? 0);
     if (tasks) rest["label"] = [...valuesOf(rest["label"]), TASK_LABEL];
-    // Apply the limit below instead: the engine would also count the tasks' containers.
+    // For `is-task=false`, apply the limit below, after task containers are filtered out. The
+    // engine would count those containers towards the limit.
     else url.searchParams.delete("limit");
     url.searchParams.set("filters", JSON.stringify(rest));
     const answer = await engine(url.pathname + url.search, {

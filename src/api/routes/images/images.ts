@@ -11,8 +11,8 @@ import { looseBoolean } from "../query.ts";
 import { read } from "../read.ts";
 
 /**
- * Images younger than this are not pruned: a deployment stores its images before its services
- * exist.
+ * Images younger than this are not pruned. A deployment stores its images before it creates its
+ * services, so a new image can look unused for a while.
  */
 const SPARED_MS = 10 * 60_000;
 const SWEEP_TIMEOUT_MS = 60_000;

@@ -8,8 +8,8 @@ export const NETWORK_FILTERS = ["dangling", "driver", "id", "label", "name", "sc
 const isTrue = (value: string) => /^(1|true)$/i.test(value);
 
 /**
- * Whether a cluster network passes the filters, as in Docker. For the filter `dangling`, `used`
- * says whether anything uses the network.
+ * Whether a cluster network passes the filters, which work as in Docker. The `dangling` filter
+ * calls the function `used` to find out whether the network is in use.
  */
 export function passesFilters(
   network: Network,

@@ -72,7 +72,8 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     const { Name: name = "" } = request;
     const isTaken = () => new FleetError("conflict", `network with name ${name} already exists`);
     if (request.Driver !== "overlay" && request.Scope !== "swarm") {
-      // If the managers do not answer, the engine can still create its own networks.
+      // Ignore a failed lookup, so that users can create local networks even while the managers are
+      // unreachable.
       const found = await clusterNetwork(c, backend, name).catch(() => undefined);
       if (found?.Spec.Name === name) throw isTaken();
       return await passOn(c, engine);
@@ -80,9 +81,10 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     requireManager(backend);
     const spec = specOf(request);
     const { value: taken } = await backend.read((view) => view.byName("network", name));
-    // Refuse the name if the local engine already has its own network of that name: the engine
-    // needs the name for the local network that backs the cluster network. If the engine does not
-    // answer, create the network anyway, since other nodes can still use it.
+    // Also refuse the name if this node's engine has an unrelated network with that name. Each
+    // cluster network is backed by an engine network of the same name, so the two would clash. If
+    // the engine does not answer, create the cluster network anyway, since other nodes can still
+    // use it.
     if (taken || await isEngines(c, engine, name).catch(() => false)) throw isTaken();
     const { id, warning } = await backend.call("network.create", { spec }, c.req.raw.signal);
     return c.json({ Id: id, Warning: warning }, 201);
@@ -184,7 +186,7 @@ async function localPart(
   return full.ok ? await full.json() as EngineNetwork : undefined;
 }
 
-/** Whether the engine has a network of its own with this name. */
+/** True if the engine has a network with this name that does not back a cluster network. */
 async function isEngines(context: Context, engine: EngineFetch, name: string): Promise<boolean> {
   if (name === "") return false;
   const version = /^\/v\d+\.\d+/.exec(targetOf(context))?.[0] ?? "";

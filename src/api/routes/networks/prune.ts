@@ -27,9 +27,9 @@ interface EngineNetwork {
 }
 
 /**
- * Serves `docker network prune`. The engine removes its unused local networks. It keeps the
- * networks that back cluster networks, because the routing mesh needs them even without containers.
- * A manager also removes unused cluster networks, except the ingress network.
+ * Serves `docker network prune`. The engine removes its unused local networks. Engine networks that
+ * implement cluster networks are kept, because the routing mesh needs them even when they have no
+ * containers. A manager also removes unused cluster networks, except the ingress network.
  */
 export function networkPruneRoute(app: Hono, backend: Backend, engine: EngineFetch): void {
   app.post("/networks/prune", async (c) => {
@@ -53,8 +53,8 @@ export function networkPruneRoute(app: Hono, backend: Backend, engine: EngineFet
 }
 
 /**
- * The path of the engine's prune request, with a filter that excludes the engine networks that back
- * cluster networks.
+ * Returns the path for a prune request to the engine. Adds a filter that protects the engine
+ * networks which implement cluster networks.
  */
 function sparing(context: Context, filters: Filters): string {
   const [path = ""] = targetOf(context).split("?", 1);
@@ -63,8 +63,9 @@ function sparing(context: Context, filters: Filters): string {
 }
 
 /**
- * Removes the engine's unused local networks one by one. Used when the request already excludes a
- * label. Adding fleet's label as a second exclusion would not work: the engine's prune spares a
+ * Removes the engine's unused local networks one by one, instead of calling the engine's prune.
+ * This is needed when the client's request already has a filter that excludes a label. Excluding
+ * fleet's label as well would not protect fleet's networks, because the engine's prune spares a
  * network only if it has all the excluded labels.
  */
 async function pruneEngine(

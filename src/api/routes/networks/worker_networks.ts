@@ -20,8 +20,8 @@ interface LocalPart {
 
 const BRIDGE_NAME = "com.docker.network.bridge.name";
 /**
- * The default name of the routing mesh's network. If a user has created this network again with
- * another name, workers do not recognise it.
+ * The default name of the routing mesh's network. Workers identify that network by this name alone,
+ * so they do not recognise it if a user has recreated it under another name.
  */
 const INGRESS = "ingress";
 
@@ -44,8 +44,8 @@ export class WorkerNetworks {
     filters: ReadonlyMap<string, readonly string[]>,
   ): Promise<Record<string, unknown>[]> {
     const networks = (await this.#parts(context)).map((part) => this.#network(part));
-    // The managers send a worker only the networks that it needs, so all of them are treated as in
-    // use.
+    // For filtering, every network counts as in use, because the managers send a worker only the
+    // networks that the worker needs.
     return networks.filter((network) => passesFilters(network, filters, () => true))
       .map(networkResource);
   }
@@ -94,8 +94,8 @@ export class WorkerNetworks {
         Name: "overlay",
         Options: vni === undefined ? {} : { [OPTION.vni]: vni },
       },
-      // The engine's gateway is this node's own address, not the network's gateway, so it is left
-      // out.
+      // Omit the gateway. The engine reports this node's own address as the gateway, and that is
+      // not the gateway of the cluster network.
       IPAMOptions: {
         Config: (IPAM?.Config ?? []).map(({ Subnet }) => (Subnet ? { Subnet } : {})),
       },

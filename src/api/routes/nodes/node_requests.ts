@@ -48,7 +48,7 @@ async function whole(answer: HttpAnswer): Promise<Response> {
   const body = new Blob(parts as Uint8Array<ArrayBuffer>[]);
   return new Response(body, {
     status: answer.status,
-    // Nodes answer in JSON, so the content type that a node sends is ignored.
+    // Nodes always answer in JSON, so set this content type regardless of what the node sent.
     headers: { "content-type": "application/json" },
   });
 }

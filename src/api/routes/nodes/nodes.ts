@@ -47,7 +47,8 @@ function unheard(node: Node, { managers }: ManagerState): Node {
 const NodeBody = obj({ ...annotationFields, Role: opt(str), Availability: opt(str) });
 
 /**
- * Requires a complete spec: a default for a missing field could demote a manager or undo a drain.
+ * Converts a request body to a node spec. `Role` and `Availability` are required, because filling
+ * in defaults for them could demote a manager or undo a drain.
  */
 function wholeSpec({ Role = "", Availability = "", ...rest }: Infer<typeof NodeBody>): NodeSpec {
   return {

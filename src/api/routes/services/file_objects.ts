@@ -14,7 +14,7 @@ import { read } from "../read.ts";
 type Kind = "secret" | "config";
 const SCHEMA = { secret: SecretSpec, config: ConfigSpec } as const;
 
-/** The object as the API shows it: a config with its data, a secret without. */
+/** Returns the object as the API shows it. A config includes its data, but a secret does not. */
 function shown(kind: Kind, object: Objects[Kind]): Record<string, unknown> {
   const { Data, ...spec } = object.Spec;
   return {
@@ -82,7 +82,7 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
     await backend.call(`${kind}.update`, { id: object.ID, version, spec }, c.req.raw.signal);
     return c.body(null, 200);
   });
-  // Docker cannot change the data of a secret or config; this route is fleet's own.
+  // This route is a fleet extension: Docker has no way to change the data of a secret or config.
   app.post(`/fleet${base}/:id/rotate`, async (c) => {
     const version = versionOf(c, kind);
     const { Data, Labels, Except = [] } = await bodyOf(c, RotateBody, `${kind} version`);

@@ -15,10 +15,10 @@ const CLIENTS_PIN_FROM = 30;
 const LOOKUP_TIMEOUT_MS = 10_000;
 
 /**
- * Pins the service's image to its current digest. As in Docker, this happens for clients that are
- * too old to pin images themselves; `?resolveImage=true` also requests it. This manager's engine
- * asks the registry, with the credentials from `logins`. If the digest cannot be found, the spec
- * stays unchanged, and a warning explains the consequences.
+ * Pins the service's image to its current digest. As in Docker, this is done for clients that are
+ * too old to pin images themselves. Any client can also ask for pinning with `?resolveImage=true`.
+ * This manager's engine queries the registry, using the credentials from `logins`. If the digest
+ * cannot be found, the spec stays unchanged, and a warning explains the consequences.
  */
 export async function pinImage(
   context: Context,

@@ -34,7 +34,7 @@ export function logRoutes(app: Hono, backend: Backend): void {
   });
 }
 
-/** Answers with the logs as a stream. Logs of tasks with a terminal have no frames. */
+/** Responds with a log stream. For tasks that have a terminal, the stream is not framed. */
 function logs(context: Context, backend: Backend, tty: boolean, selection: LogSelection): Response {
   const query = { ...queryOf(context), framed: !tty };
   const reader = readerOf(context);

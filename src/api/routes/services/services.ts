@@ -113,8 +113,8 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       ...(order ? { order } : {}),
     }, c.req.raw.signal);
     warnings.push(...updated.warnings);
-    // As in Docker, `null` means no warnings in an update response, whereas a create response omits
-    // the field.
+    // If there are no warnings, an update response has `Warnings: null`, whereas a create response
+    // omits the field. Docker does the same.
     return c.json({ Warnings: warnings.length > 0 ? warnings : null });
   });
 

@@ -204,7 +204,8 @@ function chosen(
   from?: string,
 ): Snapshot | undefined {
   if (wanted !== "") {
-    // Nodes list only the first 8 characters of each id, so compare only those.
+    // The snapshot lists that nodes return contain only the first 8 characters of each id, so
+    // compare only those characters.
     const [found, ...others] = all.filter(({ ID }) => ID.startsWith(wanted.slice(0, 8)));
     if (others.length === 0) return found;
     throw new FleetError(

@@ -80,8 +80,8 @@ export function volumeRoutes(app: Hono, backend: Backend): void {
   });
 
   /**
-   * The volume as the managers know it. Clients poll this route during a move, so the nodes are
-   * asked only about an unknown volume.
+   * Returns the volume from the managers' store. The nodes are queried only if the store does not
+   * know the volume. This keeps the route cheap, because clients poll it during a move.
    */
   app.get("/fleet/volumes/:name", async (c) => {
     const name = c.req.param("name");

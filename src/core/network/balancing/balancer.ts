@@ -9,12 +9,18 @@ export type MeshKind = "ipvs" | "nftables";
 
 /** A virtual address and its real servers. The same description is used for IPVS and nftables. */
 export interface VirtualServer {
-  /** Unique, and constant for the life of the service on that network. */
+  /**
+   * A unique key. It does not change as long as the service exists on this virtual server's
+   * network.
+   */
   readonly key: string;
   /** The service's name, for people who read the kernel's tables. */
   readonly name: string;
   readonly address: string;
-  /** Bridge of the server's network; containers on other networks cannot use the address. */
+  /**
+   * The bridge of this virtual server's network. Containers on other networks cannot use the
+   * virtual address.
+   */
   readonly bridge: string;
   readonly subnet: string;
   /** This node's address on the network, which tasks see as the client's address. */
@@ -99,9 +105,9 @@ interface PortOwners {
 }
 
 /**
- * Decides which service owns a published port. The managers refuse a second service on the same
- * port. If several services publish a port anyway, only the oldest gets it; otherwise the kernel
- * would merge them into one virtual server.
+ * Decides which service owns each published port. Normally there is no conflict, because the
+ * managers refuse a second service on the same port. If several services publish a port anyway,
+ * only the oldest service gets it. Otherwise the kernel would merge them into one virtual server.
  */
 export function portOwners({ services }: Picture): PortOwners {
   const owners = new Map<string, string>();

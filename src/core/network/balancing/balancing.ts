@@ -2,19 +2,19 @@ import type { PublishedServer, RealServer, VirtualServer } from "./balancer.ts";
 
 /** How many virtual servers this node's load balancer has, and how many tasks are behind them. */
 export interface Balancing {
-  /** Virtual addresses of services, on each network of the node. */
+  /** Counts for the services' virtual IP addresses, across all of the node's networks. */
   readonly services: Balanced;
-  /** Published ports. */
+  /** Counts for the published ports. */
   readonly ports: Balanced;
 }
 
 export interface Balanced {
   readonly servers: number;
-  /** Tasks that get new connections: weight 1. */
+  /** Number of tasks that get new connections. Their load balancer weight is 1. */
   readonly serving: number;
-  /** Tasks that keep their connections and get no new ones: weight 0. */
+  /** Number of tasks that only keep their existing connections. Their load balancer weight is 0. */
   readonly draining: number;
-  /** Servers without a serving task: they refuse connections. */
+  /** Number of virtual servers that refuse connections because they have no serving task. */
   readonly empty: number;
 }
 

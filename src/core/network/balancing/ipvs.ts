@@ -15,7 +15,7 @@ export interface IpvsService {
 
 export interface IpvsReal {
   readonly address: string;
-  /** 0 keeps the port that the client asked for. */
+  /** The task's port. If it is 0, IPVS keeps the destination port that the client used. */
   readonly port: number;
   readonly weight: number;
   /** Whether IPVS uses NAT (`-m`), the only forwarding method that fleet uses. */
@@ -33,15 +33,15 @@ export type IpvsOperation =
   };
 
 /**
- * Round robin is enough, because connections put a similar load on tasks and weights are only 1 or
- * 0.
+ * Plain round robin is enough. Each connection causes about the same load, and a task's weight is
+ * always 1 or 0.
  */
 const SCHEDULER = "rr";
 /** Marks stay below 2^31, because `ipvsadm` prints them as signed numbers. */
 const PORT_MARKS = 0x7000_0000;
 const VIP_MARKS = 0x7100_0000;
 const LOW_BITS = 0x00ff_ffff;
-/** How nftables recognises fleet's marks: `mark & mask == value`. */
+/** nftables rules recognise a firewall mark as fleet's if `(mark & mask) == value`. */
 export const OWN_MARKS = { mask: 0xfe00_0000, value: PORT_MARKS } as const;
 
 const PROTOCOLS = { tcp: 0, udp: 1, sctp: 2 } as const;
@@ -59,9 +59,9 @@ export function portMark(
 }
 
 /**
- * The mark of each virtual address. It contains the low 24 bits of the address, which are unique
- * within 10.0.0.0/8. When two addresses have the same low bits, the higher address gets the next
- * free mark.
+ * Maps each virtual address to its firewall mark. A mark contains the low 24 bits of the address,
+ * which are unique within 10.0.0.0/8. When two addresses have the same low bits, the higher address
+ * gets the next free mark.
  */
 export function vipMarks(balancers: readonly VirtualServer[]): Map<string, number> {
   const marks = new Map<string, number>();
@@ -78,7 +78,10 @@ export function vipMarks(balancers: readonly VirtualServer[]): Map<string, numbe
   return marks;
 }
 
-/** The services that IPVS must have, sorted by mark. Servers without tasks are left out. */
+/**
+ * Returns the desired IPVS services, sorted by mark. A published port or virtual address gets no
+ * service if it has no tasks.
+ */
 export function ipvsServices({ balancers, published }: DesiredState): IpvsService[] {
   const marks = vipMarks(balancers);
   const service = (mark: number, { reals }: VirtualServer | PublishedServer, port: number) => ({

@@ -156,7 +156,8 @@ Deno.test("each port, protocol and virtual address has its own mark in fleet's r
   strictEqual(new Set(all).size, 5);
   ok(all.every(isOwnMark));
   notStrictEqual(marks.get("10.0.0.5"), marks.get("172.0.0.5"));
-  // An address keeps its mark when higher addresses with the same low bits are added.
+  // Marks are derived from an address's low bits. If several addresses have the same low bits, the
+  // lowest address gets the mark that it would have on its own.
   strictEqual(vipMarks([vip("10.0.0.5")]).get("10.0.0.5"), marks.get("10.0.0.5"));
   const [service] = ipvsServices(state([], [vip("10.0.0.5", ["10.0.0.9", 1])]));
   strictEqual(service?.reals[0]?.port, 0);

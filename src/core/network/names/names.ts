@@ -13,7 +13,10 @@ import { addressOfReverseName } from "./reverse_names.ts";
  * to.
  */
 export interface NameTable {
-  /** Searched in list order, in two passes: first for service names, then for container names. */
+  /**
+   * A look-up searches these networks in order, first for service names and then again for
+   * container names.
+   */
   readonly networks: readonly NetworkNames[];
 }
 
@@ -22,7 +25,10 @@ export interface NetworkNames {
   readonly name: string;
   /** In CIDR form; reverse look-ups of addresses in these subnets are never forwarded. */
   readonly subnets: readonly string[];
-  /** Queries from an unknown address on an internal network are not forwarded. */
+  /**
+   * True for an internal network. If a query comes from this network's subnets but from no known
+   * container, it is not forwarded to other name servers.
+   */
   readonly internal?: boolean;
   readonly services: readonly ServiceNames[];
   readonly endpoints: readonly EndpointNames[];
@@ -32,7 +38,10 @@ export interface ServiceNames {
   readonly name: string;
   /** The service's aliases on this network. */
   readonly aliases: readonly string[];
-  /** Empty with endpoint mode dnsrr: the name then resolves to the serving tasks. */
+  /**
+   * The service's virtual IP addresses. Empty in the endpoint mode `dnsrr`, where the service's
+   * name resolves to the addresses of its serving tasks instead.
+   */
   readonly vips: readonly string[];
 }
 
@@ -46,8 +55,8 @@ export interface EndpointNames {
   /** The service's name; undefined for a standalone container. */
   readonly service?: string;
   /**
-   * The container's own names, such as its hostname and short id. If several containers have the
-   * same name, it resolves to all of them.
+   * The container's own names, such as its hostname and short id. A name that several containers
+   * share resolves to all of those containers.
    */
   readonly names: readonly string[];
   readonly addresses: readonly string[];
@@ -62,8 +71,8 @@ export interface EndpointNames {
    */
   readonly nameservers?: readonly string[];
   /**
-   * Whether the container is on internal networks only. Its queries are then not forwarded, because
-   * query names could be used to exfiltrate data.
+   * True if the container is on internal networks only. The queries of such a container are not
+   * forwarded to other name servers, because it could exfiltrate data in the names that it queries.
    */
   readonly confined?: boolean;
 }
@@ -102,8 +111,9 @@ interface Found {
   readonly addresses: readonly string[];
   readonly ttl: number;
   /**
-   * Whether this is a container's own name or alias. On an attachable network the container's node
-   * chooses these names, so they rank below the names of services.
+   * True if the name is a container's own name or alias. Service names take precedence over such
+   * names, because on an attachable network the node that runs a container can choose the
+   * container's names.
    */
   readonly own?: boolean;
 }
@@ -213,8 +223,8 @@ function indexNetwork(network: NetworkNames): NetworkIndex {
     if (!names.includes(qualified)) names.push(qualified);
   };
   /**
-   * Adds one category of names without overwriting earlier categories, so that a container cannot
-   * shadow a service's name.
+   * Adds one category of names, such as service names or container names. Names from earlier
+   * categories are not overwritten, so a container cannot shadow a service's name.
    */
   const define = (names: ReadonlyMap<string, Found>) => {
     for (const [name, found] of names) if (!byName.has(name)) byName.set(name, found);
@@ -276,8 +286,8 @@ function add(names: Map<string, Found>, name: string, found: Found): void {
 
 /**
  * Looks up the whole name on every network, then tries each way of splitting it into
- * `<name>.<network>`. Container names come last, so that they cannot shadow a service on another
- * network.
+ * `<name>.<network>`. If the whole name matches a container's own name, that match is used only as
+ * a last resort, so that a container cannot shadow a service on another network.
  */
 function find(networks: readonly NetworkIndex[], name: string): Found | undefined {
   let own: Found | undefined;

@@ -165,8 +165,8 @@ Deno.test("questions of a container on internal networks only are never forwarde
   assert.equal(ask("10.0.7.6", "example.com"), "forward");
   assert.equal(ask("10.0.8.6", "example.com"), "forward");
   assert.equal(ask("10.0.8.99", "example.com"), "forward");
-  // A standalone container has one endpoint per network. If any of its networks has outside access,
-  // queries from all its endpoints are forwarded.
+  // A standalone container has one endpoint per network. If any of the container's networks has
+  // outside access, its queries are forwarded no matter which endpoint they come from.
   assert.equal(ask("10.0.7.8", "example.com"), "forward");
   assert.equal(ask("10.0.7.8", "db"), "addresses");
   assert.equal(ask("10.0.7.9", "example.com"), "absent", "of the same name on another node");

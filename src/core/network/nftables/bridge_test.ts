@@ -42,7 +42,7 @@ Deno.test("only ports with the source preserve need the bridge to remember nodes
     /iifname "flx-4096" .* ip saddr != 10\.0\.0\.0\/24 .* tcp dport \{ 80 \} update @entries/,
   );
   match(script, /iifname != "flx-4096" .* tcp sport \{ 80 \} ether daddr set .* map @entries/);
-  // A second run keeps the remembered entries.
+  // The script deletes nothing, so running it again keeps the entries in the bridge's map.
   strictEqual(script.includes("delete"), false);
 });
 

@@ -7,7 +7,10 @@ const FACTS = { nodeId: "n1", dataPathAddr: "192.168.1.1", dataPathMtu: 1500, ap
 const NOTHING = "table netdev fleet\ndelete table netdev fleet\n";
 const CABLE = { mac: "02:42:0a:00:01:0a", device: "veth1" };
 
-/** One network with a task and a standalone container on this node, and `far` tasks on n2. */
+/**
+ * Builds a network that has a task and a standalone container on this node. `far` is the number of
+ * tasks on the other node, n2.
+ */
 function network(far: number): DesiredNetwork {
   const at = (nodeId: string, address: string) => ({
     nodeId,
@@ -44,7 +47,8 @@ Deno.test("the shortcut: it connects a task with other nodes, and nothing else",
     /ether saddr @far-4097 counter fwd to ether daddr map \{ 02:42:0a:00:01:0a : "veth1" \}/,
   );
   strictEqual(script.match(/meta protocol @lease /g)?.length, 2, "nothing without the lease");
-  // A preserved client address is outside the subnet, and its packets must go through the bridge.
+  // The rules only match addresses in the subnet. A packet that keeps an external client's source
+  // address therefore does not match, and goes through the bridge as it must.
   strictEqual(script.match(/ip saddr 10\.0\.0\.0\/16 ip daddr 10\.0\.0\.0\/16 /g)?.length, 2);
   ok(!script.includes("02:42:0a:00:01:02"), "not what is for the bridge itself");
 });

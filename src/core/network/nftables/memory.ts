@@ -9,13 +9,14 @@ import { TABLE } from "./ruleset.ts";
 const REMEMBERED_S = 1;
 
 /**
- * An idempotent script for `nft -f` that shortens the conntrack timeout for finished connections to
- * tasks.
+ * Returns an idempotent script for `nft -f` that shortens the conntrack timeout for finished
+ * connections to tasks.
  *
- * When the engine removes a container, it deletes the conntrack entries for the container's address
- * one by one, identifying each by client and published port. Meanwhile, a client may have reused
- * its source port for a new connection to another task. The engine would then delete the new
- * connection's entry, and replies would no longer reach the client.
+ * The short timeout avoids a race. When the engine removes a container, it deletes the conntrack
+ * entries for the container's address one by one, identifying each by client and published port.
+ * Meanwhile, a client may have reused its source port for a new connection to another task. The
+ * engine would then delete the new connection's entry, and replies would no longer reach the
+ * client.
  */
 export function nftMemoryScript({ networks }: DesiredState): string {
   if (networks.length === 0) {

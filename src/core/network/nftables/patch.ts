@@ -1,9 +1,10 @@
 import { TABLE } from "./ruleset.ts";
 
 /**
- * A script for `nft -f` that turns the rules of script `before` into those of script `after` in one
- * transaction. It only rewrites chains that differ. Returns all of `after` when either script has
- * no rules, and an empty string when nothing differs. Both scripts must come from `nftRuleset`.
+ * Returns a script for `nft -f` that changes the ruleset from `before` to `after` in one
+ * transaction, rewriting only the chains that differ. Both arguments must be scripts from
+ * `nftRuleset`. Returns all of `after` if either script has no rules, and an empty string if
+ * nothing differs.
  */
 export function nftPatch(before: string, after: string): string {
   if (before === after) return "";

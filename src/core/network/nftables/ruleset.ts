@@ -81,15 +81,18 @@ function publishedChains(published: readonly PublishedServer[]): string[] {
   });
 }
 
-/** The servers that have at least one task accepting new connections. */
+/**
+ * Returns the virtual addresses or published ports that have at least one task accepting new
+ * connections.
+ */
 function served<T extends VirtualServer | PublishedServer>(servers: readonly T[]): T[] {
   return servers.filter(({ reals }) => reals.some(({ weight }) => weight > 0));
 }
 
 /**
- * Matches packets to any address of the node, except its addresses on overlay networks. The node's
- * name server listens on those addresses, and a service that publishes port 53 must not hide it
- * from containers.
+ * Returns an expression that matches packets to any of the node's addresses, except its addresses
+ * on overlay networks. The node's name server listens on the overlay addresses. Without the
+ * exception, a service that publishes port 53 would receive the containers' DNS queries.
  */
 function atNode(networks: DesiredState["networks"], without?: string): string {
   const left = [...(without ? [without] : []), ...networks.map(({ subnet }) => subnet)];
@@ -118,8 +121,8 @@ function natChains({ networks, balancers, published }: DesiredState): string[] {
 }
 
 /**
- * Marks the packets that IPVS must balance. IPVS sees them in the input and output hooks, after
- * these chains.
+ * Returns the chains that mark packets for IPVS to load-balance. These chains run before IPVS,
+ * which sees the packets in the input and output hooks.
  */
 function markChains({ networks, balancers, published }: DesiredState): string[] {
   const vips = balancers.filter(({ reals }) => reals.length > 0);
@@ -138,9 +141,9 @@ function markChains({ networks, balancers, published }: DesiredState): string[] 
       ? [`    meta mark set iifname . ip daddr map { ${inside.join(", ")} }`]
       : []),
     ...marked(WITHOUT_CRC).map((rule) => `    ${here} meta mark set ${rule}`),
-    // Return early for SCTP packets from containers, so that they are not marked. A single negated
-    // rule would not work: a physical interface has no `iifkind`, so no test of `iifkind` ever
-    // matches it.
+    // Return early for SCTP packets from containers, so that they are not marked. A single rule for
+    // "not from a container" would miss packets from physical interfaces: these interfaces have no
+    // `iifkind`, so even a negated test of `iifkind` does not match.
     ...marked(WITH_CRC).flatMap((rule) => [
       `    ${FROM_CONTAINERS} meta l4proto { ${WITH_CRC.join(", ")} } return`,
       `    ${here} meta mark set ${rule}`,
@@ -234,8 +237,9 @@ function postroutingChain(
 }
 
 /**
- * Removes the mark from packets on their way to a task. VXLAN and ESP frames inherit the mark of
- * the packet inside, so IPVS would balance these frames, too.
+ * Returns a chain that removes fleet's firewall mark from packets on their way to a task. VXLAN and
+ * ESP frames inherit the mark of the packet that they carry. If the mark stayed, IPVS would
+ * load-balance these frames, too.
  */
 function unmarkChain({ networks }: DesiredState): string[] {
   const bridges = networks.map(({ bridge }) => `"${bridge}"`).join(", ");
@@ -250,8 +254,9 @@ function unmarkChain({ networks }: DesiredState): string[] {
 }
 
 /**
- * Rules that keep the client's source address, for published ports that ask for this. Clients on
- * overlay networks are excluded: tasks would answer them directly, not through this node.
+ * Returns rules that exempt connections from source NAT, for published ports that are configured to
+ * keep the client's address. Clients on overlay networks get no exemption, because tasks would
+ * reply to them directly instead of through this node.
  */
 function keptSources(
   networks: DesiredState["networks"],
@@ -292,8 +297,9 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
         unless("saddr", network)
       }ip daddr != ${network.subnet} ip daddr != 255.255.255.255 drop`
     ),
-    // The mesh's bridge accepts loopback addresses, because the node's connections to itself may
-    // leave through it. Containers must not reach the node's loopback that way.
+    // The routing mesh's bridge accepts loopback addresses (`route_localnet`), because connections
+    // from this node to 127.0.0.1 may be forwarded through the bridge. Containers must not use this
+    // setting to reach the node's loopback interface.
     ...networks.filter(({ ingress }) => ingress).map((network) =>
       `    iifname "${network.bridge}" ip daddr 127.0.0.0/8 drop`
     ),
@@ -330,8 +336,8 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
       `    oifname "${network.bridge}" iifname != "${network.bridge}" ${
         unless("daddr", network)
       }drop`,
-      // Containers whose outbound traffic uses this network can receive replies, but no new
-      // connections.
+      // The containers in `leaving` reach the outside through this internal network. Let them
+      // receive replies, but drop new connections from outside the network.
       ...(network.leaving.length > 0
         ? [`    oifname "${network.bridge}" iifname != "${network.bridge}" ct state new drop`]
         : []),
@@ -349,8 +355,9 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
       : []),
     "  chain quiet {",
     "    type filter hook output priority -10; policy accept;",
-    // A packet to a virtual address leaves by the device that it came in by, so the kernel would
-    // send an ICMP redirect to the container. The container must not follow it.
+    // A packet to a virtual address is forwarded through the same device on which it arrived, so
+    // the kernel would send an ICMP redirect to the sending container. Drop these redirects,
+    // because the container must not follow them.
     `    oifname { ${bridges} } icmp type redirect drop`,
     "  }",
   ];
@@ -364,7 +371,10 @@ function unless(which: "saddr" | "daddr", { leaving }: DesiredState["networks"][
   return leaving.length > 0 ? `ip ${which} != { ${leaving.join(", ")} } ` : "";
 }
 
-/** A chain is named after its virtual address, which is unique on the node and readable. */
+/**
+ * Names the chain after its virtual address, because the address is unique on the node and easy to
+ * read.
+ */
 function chainOf({ address }: VirtualServer): string {
   return `vip-${address.replaceAll(".", "-")}`;
 }

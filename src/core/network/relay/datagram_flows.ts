@@ -8,7 +8,7 @@ export interface DatagramFlow {
   /** Unique among the current flows. */
   readonly key: string;
   readonly published: number;
-  /** The task's address; `target` is the port. */
+  /** The IP address of the task that receives the flow. `target` is the port on that address. */
   readonly task: string;
   readonly target: number;
 }
@@ -81,8 +81,8 @@ export class DatagramFlows {
   }
 
   /**
-   * Begins a flow. Returns undefined when the port has no task for new clients; `ended` is the flow
-   * that was removed to make room.
+   * Begins a flow. Returns undefined if the port has no task that accepts new clients. If another
+   * flow was evicted to make room, it is returned as `ended`.
    */
   begin(
     key: string,

@@ -71,7 +71,7 @@ Deno.test("datagram flows: beyond the limit the least recently used flow ends", 
   strictEqual(flows.begin("4", 5353, 0)?.ended?.key, "3");
   strictEqual(flows.size, 3);
   strictEqual(flows.find("3", 0), undefined);
-  // Ending an old flow again does not touch the new one with the same key.
+  // Ending a flow a second time does not affect a newer flow that has the same key.
   const late = flows.find("1", 0)!;
   flows.end(late);
   const { flow } = flows.begin("1", 5353, 0)!;

@@ -7,8 +7,8 @@ export interface End {
 }
 
 /**
- * The header's signature, "\r\n\r\n\0\r\nQUIT\n". No other protocol's server mistakes it for a
- * request.
+ * The signature that starts a PROXY header, "\r\n\r\n\0\r\nQUIT\n". It is designed so that a server
+ * for any other protocol cannot mistake it for a valid request.
  */
 const SIGNATURE = [0x0d, 0x0a, 0x0d, 0x0a, 0x00, 0x0d, 0x0a, 0x51, 0x55, 0x49, 0x54, 0x0a];
 /** Version 2, command PROXY. */

@@ -13,9 +13,10 @@ export interface RelayedPort {
   /** Whether the task gets the client's address in a PROXY header (version 2); TCP only. */
   readonly header: boolean;
   /**
-   * Whether the agent also relays IPv4 connections; TCP only. These reach the agent only when the
-   * kernel is not forwarding them to tasks. False if tasks must see the client's source address,
-   * because a relayed connection comes from the node.
+   * True if the agent relays IPv4 connections as well as IPv6 connections; TCP only. An IPv4
+   * connection reaches the agent only when the kernel does not forward it to a task. The flag is
+   * false if tasks must see the client's source address, because a relayed connection has the
+   * node's address as its source.
    */
   readonly ipv4: boolean;
   /**
@@ -24,8 +25,8 @@ export interface RelayedPort {
    */
   readonly reals: readonly string[];
   /**
-   * Addresses of draining tasks, which keep their clients and get no new ones, sorted. Empty for
-   * TCP, where existing connections continue by themselves.
+   * Sorted addresses of draining tasks, which keep their existing clients but get no new clients.
+   * The list is empty for TCP, because an established connection stays with its task anyway.
    */
   readonly draining: readonly string[];
 }
@@ -42,8 +43,9 @@ export const isKernels = ({ source }: PublishedServer): boolean => source !== "p
 
 /**
  * The port of the node's name server, which the TCP relay must not bind. The name server binds the
- * node's IPv4 addresses on overlay networks, while the relay binds all addresses. Either the
- * relay's bind would fail, or it would stop the name server from binding on new networks.
+ * node's IPv4 addresses on overlay networks, while the relay binds all addresses. If the relay
+ * tried to bind this port, it would either fail or prevent the name server from binding on new
+ * networks.
  */
 export const NAME_PORT = 53;
 

@@ -42,8 +42,9 @@ Deno.test("UDP and SCTP ports keep the clients of draining tasks, even when no o
     const [last] = relayedPorts([server({ protocol, reals: drained })]);
     assert.deepEqual([last?.reals, last?.draining], [[], ["10.0.0.2"]]);
     assert.deepEqual(relayedPorts([server({ protocol, reals: [] })]), []);
-    // The managers refuse the PROXY protocol for UDP and SCTP. Without its header, the task would
-    // see the node's address instead of the client's, so the port is not relayed.
+    // The PROXY protocol is not supported for UDP and SCTP, and the managers refuse such ports.
+    // Such a port is not relayed either: without a PROXY header, the task would see the node's
+    // address instead of the client's.
     assert.deepEqual(relayedPorts([server({ protocol, source: "proxy" })]), []);
   }
 });
