@@ -12,8 +12,8 @@ import type { Role } from "../src/model/roles.ts";
 /** A task counts as recovered when it has run this long after a failure. */
 const STEADY_MS = 10_000;
 /**
- * If a slot last failed longer ago than this, the slot counts as recovered as soon as its new task
- * runs. The task need not run for `STEADY_MS` first.
+ * After a failure, a slot's new task normally has to run for `STEADY_MS` before the slot counts as
+ * recovered. That wait is skipped if the last failure is older than this.
  */
 const SERIES_MS = 120_000;
 /** Matches ids in error messages. These ids differ between tasks that fail for the same cause. */

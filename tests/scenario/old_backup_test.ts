@@ -6,8 +6,8 @@ import { backupFacts, readBackup } from "../../src/roles/node/backup.ts";
 import { api } from "./cluster_api.ts";
 
 /**
- * The passphrase of each backup, by format version. Format 1 allowed passphrases of only 8
- * characters.
+ * The passphrase of each backup, by format version. In format 1, the minimum length of a passphrase
+ * was 8 characters.
  */
 const PASSPHRASES = { 1: "8 chars." };
 

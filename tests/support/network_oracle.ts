@@ -221,8 +221,8 @@ async function balancerDifferences(
 const chainOf = (vip: string) => `vip-${vip.replaceAll(".", "-")}`;
 
 /**
- * Resolves all service names from inside one container on each of a host's networks, except
- * `ingress`. Returns a message for each wrong answer.
+ * Checks name resolution on a host. For each network except `ingress`, picks one attached container
+ * and resolves all service names there. Returns a message for each wrong answer.
  */
 async function nameDifferences(
   lab: FleetLab,

@@ -263,12 +263,12 @@ export class NodeVolumes {
   }
 
   /**
-   * Prepares to receive a new standby copy next to the current copy. Removes any unfinished copy:
-   * its files are hard-linked to the current copy, so writing to them would change the current
-   * copy.
+   * Prepares to receive a standby copy. The folder `current` holds the last complete copy, and
+   * `next` receives the new one. A leftover `next` is removed: its files are hard links into
+   * `current`, so writing to them would damage `current`.
    *
-   * If the current copy holds unrelated data (`continues` is false), it is set aside, because it
-   * may be the last copy of that data. If `isSpare` is set, such a copy is deleted instead.
+   * If `continues` is false, `current` holds unrelated data that may exist nowhere else. That data
+   * is set aside, or deleted if `isSpare` is true.
    */
   async #beginCopy(
     place: string,

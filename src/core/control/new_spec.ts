@@ -13,14 +13,14 @@ import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 type SpecContext = Pick<ControlContext, "tx" | "nowMs" | "trace" | "newId">;
 
 /**
- * Stores a validated spec, and keeps the previous spec for a rollback. `order` applies until this
- * update ends or another one begins.
+ * Stores a validated spec, and keeps the previous spec for a rollback.
  *
- * A change that does not affect the tasks (a replica count, a label) does not disturb an unfinished
- * rollout: a running rollout keeps its failure count, and a paused one stays paused. A paused
- * rollout resumes on a change that affects the tasks, or when the same spec is stored again. The
- * spec of a paused update is known to be bad, so the rollback target remains the spec from before
- * that update.
+ * If an earlier update is unfinished:
+ * - A change that does not affect the tasks (a replica count, a label) leaves that update as it is.
+ *   A running update keeps its failure count, and a paused update stays paused.
+ * - A paused update resumes if the change affects the tasks, or if the same spec is stored again.
+ * - The spec of a paused update is known to be bad, so the rollback target stays as it was.
+ * @param order overrides the service's update order (start-first or stop-first) for this update
  * @returns warnings about the service's domains
  */
 export function storeNewSpec(

@@ -134,8 +134,9 @@ export interface CopyState {
 }
 
 /**
- * Chooses the next image to copy and the node to copy it to. Returns undefined if all `images` have
- * enough copies. An image is skipped if no running node stores it.
+ * Chooses the next image to copy and the node to copy it to. Returns undefined if there is nothing
+ * to copy. An image is skipped if it has enough copies, if no running node stores it, or if no node
+ * can take it.
  *
  * The preferred target is the leader, then another manager, then a node that has images from the
  * same repository, because such images often share layers. The tie-breaker depends on the

@@ -76,9 +76,9 @@ const NO_PAST = { tasks: [] };
 
 /**
  * Selects the slots to remove when scaling down, so that the nodes stay evenly loaded (as in
- * SwarmKit). Slots without a node are removed first. The other slots are numbered 1, 2, … on each
- * node: running slots come before the rest, and ties go by slot number. The slots that come last in
- * this per-node numbering are removed next.
+ * SwarmKit). Slots without a node are removed first. After that, slots are taken from the nodes
+ * that have the most. Within a node, slots that are not running go first, then those with the
+ * highest slot number.
  */
 function chooseSurplus(
   draft: Draft,

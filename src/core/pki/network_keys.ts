@@ -20,8 +20,8 @@ export interface KeySource {
 
 /**
  * Rotates the keys of encrypted networks: drops the oldest key and adds a new key. Nodes encrypt
- * with the second newest key, which every node can decrypt with because it was distributed in the
- * previous rotation. The first rotation creates three keys.
+ * with the second newest key. That key was distributed in the previous rotation, so every node
+ * already has it. The first rotation creates three keys.
  */
 export function rotateNetworkKeys(
   before: readonly StoredNetworkKey[],

@@ -24,7 +24,7 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
   return out.finish();
 }
 
-/** @throws FleetError corrupt, also for a format or type that this program does not know */
+/** @throws FleetError corrupt if the data is damaged, or has an unknown format or type */
 export function decodeConfChange(data: Uint8Array): ConfChange {
   const input = new ByteReader(data, "membership change");
   const format = input.uint();

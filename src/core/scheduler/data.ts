@@ -14,8 +14,9 @@ import { MANY_FAILURES, versionKey } from "./node_info.ts";
 /**
  * Places a task on the node that holds its volume data. If the task cannot start there,
  * `staysWithData` decides whether it waits or goes elsewhere. Returns the reason if the task has to
- * wait. `pass.placed` has the tasks that this pass has already placed; in `view` they are still
- * pending.
+ * wait.
+ * @param pass the current scheduling pass. Its `placed` lists earlier placements, which `view` does
+ * not show yet.
  */
 export function placeWithData(
   view: View,

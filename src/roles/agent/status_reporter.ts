@@ -74,9 +74,9 @@ export class StatusReporter {
   }
 
   /**
-   * Requeues the unacknowledged statuses of an earlier session. If a task already has a queued
-   * status, that status is replaced only by one with a later task state. Messages are processed
-   * newest first, so the newest status wins among those with the same state.
+   * Requeues the statuses that an earlier session sent without getting an acknowledgement. The
+   * queue holds one status per task. If two statuses compete, the one that is further along in the
+   * task's life cycle wins. On a tie, the more recent status wins.
    */
   #takeBack(): void {
     for (const { updates } of this.#inFlight.splice(0).reverse()) {

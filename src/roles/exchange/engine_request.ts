@@ -17,9 +17,9 @@ const MAX_INSPECTION_BYTES = 4 * 1024 * 1024;
 export type DialEngine = () => Promise<Duplex>;
 
 /**
- * Sends the engine the head (request line and headers) of an HTTP request for a container. Returns
- * the connection, which carries the request body and the response. The head is built here from
- * allowed parts, so that only requests about this container reach the engine.
+ * Starts an HTTP request about `container` by sending the request line and headers to the engine.
+ * Returns the connection, which carries the request body and the response. Only allowed paths and
+ * headers are sent, so a caller cannot reach any other container.
  * @throws FleetError forbidden, not-found, unavailable
  */
 export async function requestEngine(

@@ -124,8 +124,8 @@ const CALM_AT = 0.75;
 
 /**
  * Assigns addresses on overlay networks. The allocator keeps an in-memory record of the addresses
- * in use. The control loop periodically calls `allKeys`, which logs an error if the record differs
- * from the store, and then rebuilds the record.
+ * in use. The control loop calls `allKeys` periodically. Each call rebuilds the record from the
+ * store, and logs an error if the old record was wrong.
  */
 export function allocatorReconciler(logger: Logger): Reconciler {
   const allocator = new Allocator();
