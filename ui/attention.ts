@@ -12,8 +12,8 @@ import type { Role } from "../src/model/roles.ts";
 /** A task counts as recovered when it has run this long after a failure. */
 const STEADY_MS = 10_000;
 /**
- * After a failure, a slot's new task normally has to run for `STEADY_MS` before the slot counts as
- * recovered. That wait is skipped if the last failure is older than this.
+ * How long a failure counts as recent. After a recent failure, the slot's new task must run for
+ * `STEADY_MS` before the slot counts as recovered.
  */
 const SERIES_MS = 120_000;
 /** Matches ids in error messages. These ids differ between tasks that fail for the same cause. */

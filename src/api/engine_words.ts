@@ -7,8 +7,8 @@ const OLDEST = "1.24";
 const HEADERS = ["api-version", "ostype", "server"] as const;
 
 /**
- * The engine's headers, which fleet adds to its own answers. They are fetched once, and updated
- * with every ping.
+ * A cache of the engine's response headers, which fleet adds to its own responses. The cache is
+ * filled on first use, and refreshed whenever a client pings the API.
  */
 export class EngineWords {
   readonly #engine: EngineFetch;

@@ -72,9 +72,9 @@ Deno.test("an error about a text in place of a list does not repeat the text", (
 
 Deno.test("a template with an unknown function is refused, whatever the function's name is", () => {
   const names = Object.getOwnPropertyNames(Object.prototype);
-  // Each name is tried in two templates. The second template passes service validation, because
-  // validation uses a dummy node with the id `nodeID` and so never enters the `if` branch. The
-  // error then appears when the template is expanded for a real task.
+  // None of these names is a template function, so both templates must fail. The second template
+  // hides the name in a branch that service validation skips, because validation uses a dummy node
+  // with the id `nodeID`.
   const texts = names.flatMap((
     name,
   ) => [`{{${name}}}`, `{{if ne .Node.ID "nodeID"}}{{${name} 1}}{{end}}`]);

@@ -67,8 +67,8 @@ export const BackupPlan = obj({
    */
   ExecLabel: opt(str),
   /**
-   * When the last backup began or the plan last changed. Backups that were due before this time are
-   * not run.
+   * The start of the last backup or the last change of the plan, whichever is later. Backups that
+   * were due before this time are not run.
    */
   Since: str,
   /**

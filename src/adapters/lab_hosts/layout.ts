@@ -13,7 +13,10 @@ const ID_LENGTH = 8;
 /** Each lab gets the lowest free subnet from 10.77.0.0/24 to 10.77.254.0/24. */
 export const MAX_SLOT = 254;
 
-/** Each host mounts its own version of these folders, which hides the machine's files in them. */
+/**
+ * A lab host mounts its own folders at these paths, so it cannot see the real machine's files
+ * there.
+ */
 const HIDDEN = /^\/(run|var\/run|etc|proc|sys)(\/|$)/;
 
 /** Paths, names and addresses of one host. */

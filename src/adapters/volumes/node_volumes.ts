@@ -263,12 +263,11 @@ export class NodeVolumes {
   }
 
   /**
-   * Prepares to receive a standby copy. The folder `current` holds the last complete copy, and
-   * `next` receives the new one. A leftover `next` is removed: its files are hard links into
-   * `current`, so writing to them would damage `current`.
+   * Prepares to receive a standby copy in the folder `next`. A leftover `next` is removed first:
+   * its files are hard links into the folder `current`, so writing to them would damage `current`.
    *
-   * If `continues` is false, `current` holds unrelated data that may exist nowhere else. That data
-   * is set aside, or deleted if `isSpare` is true.
+   * If `continues` is false, the new copy is unrelated to the data in `current`. That data is set
+   * aside, in case no other node has it. With `isSpare`, it is deleted instead.
    */
   async #beginCopy(
     place: string,

@@ -33,7 +33,10 @@ export interface UiSession {
  * manager.
  */
 export interface Continued {
-  /** Identifies the session; a new link replaces the previous link for the same session. */
+  /**
+   * Identifies the session. A session has at most one login link: a new link with the same key
+   * replaces the old link.
+   */
   readonly key: string;
   /** When the session on the other manager ends. The new session does not last longer. */
   readonly untilMs: number;

@@ -15,11 +15,12 @@ type SpecContext = Pick<ControlContext, "tx" | "nowMs" | "trace" | "newId">;
 /**
  * Stores a validated spec, and keeps the previous spec for a rollback.
  *
- * If an earlier update is unfinished:
- * - A change that does not affect the tasks (a replica count, a label) leaves that update as it is.
- *   A running update keeps its failure count, and a paused update stays paused.
- * - A paused update resumes if the change affects the tasks, or if the same spec is stored again.
- * - The spec of a paused update is known to be bad, so the rollback target stays as it was.
+ * A change that does not affect the tasks (a replica count, a label) leaves an unfinished update
+ * alone: a running update keeps its failure count, and a paused update stays paused. Users resume a
+ * paused update by changing the tasks, or by submitting the service with no change at all.
+ *
+ * While an update is paused, the service's current spec is known to be bad. It is therefore not
+ * saved as the rollback target.
  * @param order overrides the service's update order (start-first or stop-first) for this update
  * @returns warnings about the service's domains
  */

@@ -15,8 +15,8 @@ import { MANY_FAILURES, versionKey } from "./node_info.ts";
  * Places a task on the node that holds its volume data. If the task cannot start there,
  * `staysWithData` decides whether it waits or goes elsewhere. Returns the reason if the task has to
  * wait.
- * @param pass the current scheduling pass. Its `placed` lists earlier placements, which `view` does
- * not show yet.
+ * @param pass the current scheduling pass, with the placements that it has made so far. `view` does
+ * not show these placements yet.
  */
 export function placeWithData(
   view: View,

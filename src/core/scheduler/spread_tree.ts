@@ -5,8 +5,8 @@ import { NodeHeap } from "./node_heap.ts";
 import type { Candidate } from "./node_heap.ts";
 
 /**
- * The nodes that share one value of a spread label. Only leaf branches have candidates in their
- * heap.
+ * A subtree of the spread tree: the nodes that share one value of a spread label. The nodes are
+ * stored in `heap` at the lowest level of the tree; at higher levels, `heap` is empty.
  */
 interface Branch {
   readonly value: string;

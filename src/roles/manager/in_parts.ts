@@ -2,9 +2,8 @@ import { kindOf } from "../../base/errors.ts";
 
 /**
  * Calls `act` on `items` in order, in batches of at most `max`. If `act` rejects a batch as
- * `invalid`, the batch may be too large for one log entry, so it is halved and retried, down to
- * single items.
- * @throws any other error of `act`, and `invalid` for a single item
+ * `invalid`, the batch may be too large for one log entry, so it is halved and retried. If a single
+ * item is still `invalid`, that error is thrown. Errors of any other kind are thrown at once.
  */
 export async function inParts<T>(
   items: readonly T[],

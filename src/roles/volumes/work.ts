@@ -114,12 +114,10 @@ export class VolumeWork {
     const volume = this.options.store.get("volume", name);
     const copy = volume?.Copies?.find(({ NodeID }) => NodeID === to);
     const continues = copy?.From === from;
-    // The target may already hold a copy that came from a different node than the current source.
-    // `spare` allows the target to delete that copy. This is safe if the node that the copy came
-    // from is ready and still has the data.
-    //
-    // A reset of the volume overwrites `copy.From` with the id of the target. The real origin of
-    // the copy is then unknown, so the target must keep the copy.
+    // The target may already hold a copy from an earlier source, `copy.From`. `spare` allows the
+    // target to delete that copy, which is safe if the earlier source is ready and still has the
+    // data. After a reset of the volume, the earlier source is unknown (`copy.From === to`), so the
+    // copy must stay.
     const spare = copy !== undefined && !continues && copy.From !== to &&
       this.options.store.get("node", copy.From)?.Status.State === "ready" &&
       volume!.Places.some(({ NodeID }) => NodeID === copy.From);
