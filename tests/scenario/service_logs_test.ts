@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { Transaction } from "../../src/core/store/transaction.ts";
 import type { Backend } from "../../src/api/backend.ts";
+import { MAX_TASKS } from "../../src/api/logs/task_log.ts";
 import { answerConnection } from "../../src/base/http/answer.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import type { Applied, View } from "../../src/model/view.ts";
@@ -427,6 +428,17 @@ Deno.test("a followed log ends at once with its service, also while a node is aw
   } finally {
     globalThis.setTimeout = real;
   }
+});
+
+Deno.test("the logs of too many tasks end with the number of tasks that were left out", async () => {
+  const { send, task } = await cluster({ tty: true });
+  for (let i = 0; i < MAX_TASKS + 2; i++) task(`t${i}`, "running").say(1, "line");
+  const text = await (await send("/services/s/logs?stdout=1")).text();
+  assert.equal(text.match(/^line\r$/gm)?.length, MAX_TASKS);
+  assert.match(
+    text,
+    /reasons: 2 of 1026 tasks were left out, because .* ask for them by task id\n$/,
+  );
 });
 
 Deno.test("logs that could not be read are named at the end, in a frame or between the lines", async () => {

@@ -43,9 +43,18 @@ export async function* gatherLogs(
   }
 }
 
+const leftOut = (tasks: number): string =>
+  `${tasks - MAX_TASKS} of ${tasks} tasks were left out, because one request reads at most ` +
+  `${MAX_TASKS} logs: ask for them by task id`;
+
 async function* history(gathering: Gathering): AsyncGenerator<Uint8Array> {
-  const { query, seen, signal } = gathering;
-  const tasks = (await withContainers(gathering)).slice(0, MAX_TASKS);
+  const { query, seen, failures, signal } = gathering;
+  const selected = await withContainers(gathering);
+  const tasks = selected.slice(0, MAX_TASKS);
+  // With `follow`, the remaining tasks are read later, as the logs of other tasks end.
+  for (const { ID } of query.follow ? [] : selected.slice(MAX_TASKS)) {
+    failures.set(ID, leftOut(selected.length));
+  }
   for (const { ID } of tasks) seen.set(ID, "");
   // With a `tail` of 0, each task's last line is read but not shown, because `follow` needs this
   // line as its starting point.
