@@ -118,7 +118,7 @@ async function waitUntilGone(
           ...live.map((task) => `task ${task.ID} (${task.Status.State})`),
           ...left.map(({ Name }) => `network ${Name}`),
         ];
-        throw new FleetError("timeout", `still there after the wait: ${what.join(", ")}`);
+        throw new FleetError("timeout", `timed out waiting for the removal of ${what.join(", ")}`);
       }
       await env.sleep(POLL_MS, controller.signal);
     }

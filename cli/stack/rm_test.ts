@@ -13,6 +13,6 @@ Deno.test("a stack whose tasks do not end keeps no other stack from being remove
   });
   const { code, err } = await runFleet(["stack", "rm", "slow", "shop"], { host: agent.host });
   assert.notEqual(code, 0);
-  assert.match(err, /still there after the wait: task t1/);
+  assert.match(err, /timed out waiting for the removal of task t1/);
   assert.deepEqual(agent.writes.map(({ path }) => path), ["/services/slow", "/services/shop"]);
 });

@@ -5,6 +5,9 @@ import { checkRequest } from "../access/guard.ts";
 import { mayPass } from "./security.ts";
 import type { UiSession } from "./sessions.ts";
 
+export const READ_ONLY =
+  "this session is read-only: log in as an operator, with a link from fleet ui";
+
 const OWN_ACCOUNT = /^\/fleet\/account(\/|$)/;
 
 /**
@@ -22,7 +25,7 @@ export function checkForwarded({ role, person }: UiSession, method: string, path
       "forbidden",
       person || role === "operator" || method === "GET"
         ? `the dashboard does not serve ${method} ${path}: use the agent's socket`
-        : "this session may only look: get a link of an operator with fleet ui",
+        : READ_ONLY,
     );
   }
   if (person) checkRequest(person, method, path);
@@ -38,6 +41,6 @@ export function checkPlan({ role, person }: UiSession, stack: string): void {
     checkRequest(person, "POST", `/fleet/stacks/${stack}/plan`);
     checkStack(person, stack);
   } else if (role !== "operator") {
-    throw new FleetError("forbidden", "this login may only look: get a link with fleet ui");
+    throw new FleetError("forbidden", READ_ONLY);
   }
 }

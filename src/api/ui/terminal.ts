@@ -6,6 +6,7 @@ import type { OpenRequest, TerminalInput } from "../../base/http/exec.ts";
 import { whileStanding } from "../access/standing.ts";
 import type { Backend } from "../backend.ts";
 import type { UiSession } from "./sessions.ts";
+import { READ_ONLY } from "./rights.ts";
 
 /** The platform's function that upgrades a request to a WebSocket. */
 export type WebSocketUpgrade = (
@@ -42,7 +43,7 @@ export function openTerminal(
   },
 ): Response {
   if (session.role !== "operator") {
-    throw new FleetError("forbidden", "this session may only look: get a link with fleet ui");
+    throw new FleetError("forbidden", READ_ONLY);
   }
   // A web page cannot set headers on a WebSocket, so it sends the CSRF token in the protocol name.
   const protocol = `fleet.${session.csrf}`;

@@ -161,7 +161,9 @@ export class NodeExchanges {
   ): Promise<Duplex> {
     const { dialEngine, answers, containerOf } = this.#options;
     if (taskId === "") {
-      if (!answers) throw new FleetError("forbidden", "this node answers nothing about itself");
+      if (!answers) {
+        throw new FleetError("forbidden", "this node only answers requests about tasks");
+      }
       return answerConnection(await answers.answer(request.path, signal));
     }
     const container = containerOf(taskId);

@@ -116,7 +116,7 @@ export class Accounts {
     const late = new AbortController();
     const cancel = this.#clock.after(
       TIMEOUT_MS,
-      () => late.abort(new FleetError("timeout", `nothing within ${TIMEOUT_MS / 1_000} s`)),
+      () => late.abort(new FleetError("timeout", `no answer within ${TIMEOUT_MS / 1_000} s`)),
     );
     try {
       const addresses = identity.managers.map(({ addr }) => addr);

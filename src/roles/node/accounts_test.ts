@@ -67,7 +67,7 @@ Deno.test("without managers, a worker refuses only if somebody had an account, a
   Object.assign(state, { reachable: true, some: true });
   await accounts().find({ name: "ann" });
   state.silent = true;
-  const late = assert.rejects(accounts().find({ name: "ann" }), /nothing within 5 s/);
+  const late = assert.rejects(accounts().find({ name: "ann" }), /no answer within 5 s/);
   await clock.advance(5_000);
   await late;
 });
