@@ -77,10 +77,11 @@ Deno.test("images of the classic store are imported without a push by the engine
     );
 
     await t.step("an image that the engine has pushed keeps its digest", async () => {
-      const image = await build("plain:1", "FROM scratch\nCOPY Dockerfile /\n");
+      // The cluster gets the lower layer twice: from the imports above, and from the engine.
+      const image = await build("plain:1", "FROM busybox:latest\nCOPY Dockerfile /\n");
       await docker("h1", "push", image);
       const digest = await storedDigest("plain:1");
-      assert.match(await push(image), /layers sent: 0, in the cluster already: 1/);
+      assert.match(await push(image), /layers sent: 0, in the cluster already: 2/);
       assert.equal(await storedDigest("plain:1"), digest);
     });
 

@@ -1,8 +1,10 @@
 import { resultLines } from "../../base/http/result_lines.ts";
 import { inOnePiece } from "../../base/one_piece.ts";
+import { MAX_MANIFEST_BYTES, readManifest } from "../../core/images/manifest.ts";
 import { IMAGE_REGISTRY } from "../../model/image.ts";
 import type { Blob } from "../../model/image.ts";
 import type { ImportedLayers, LocalImage, LocalLayer } from "../../model/local_image.ts";
+import { whole } from "./bytes.ts";
 import { storeManifest } from "./manifests.ts";
 import type { RegistryParts } from "./ports.ts";
 import { append } from "./uploads.ts";
@@ -48,16 +50,19 @@ async function store(
   // An image can contain the same layer twice.
   const waiting = [...new Map(image.layers.map((layer) => [layer.id, layer])).values()];
   const blobs = new Map<string, Blob>();
+  const current = await currentFiles(parts, { name, tag }, signal);
   const failed = new AbortController();
   const stopped = AbortSignal.any([signal, failed.signal]);
   let sent = 0;
   await Promise.all(Array.from({ length: MAX_PACKING }, async () => {
     try {
       for (let layer; !stopped.aborted && (layer = waiting.shift());) {
-        const known = await findStored(parts, layer, stopped);
+        const kept = layer.knownAs.filter((digest) => current.has(digest));
+        const known = await findStored(parts, [...kept, ...layer.knownAs], stopped);
         const blob = known ?? await upload(parts, name, layer, stopped);
         if (!known) sent++;
-        layer.remember(blob.Digest);
+        // Other images may use the layer's first version, so a kept version must not replace it.
+        layer.remember(kept.includes(blob.Digest) ? layer.knownAs[0]! : blob.Digest);
         blobs.set(layer.id, blob);
       }
     } catch (error) {
@@ -71,12 +76,35 @@ async function store(
   return { Sent: sent, Known: blobs.size - sent };
 }
 
+/**
+ * Returns the digests of the files of the image that has the tag now. The cluster can have a layer
+ * in two versions, compressed by fleet and by the engine. Switching to the other version would give
+ * an unchanged image a new digest, and its tasks would be replaced.
+ */
+async function currentFiles(
+  { files, cluster }: RegistryParts,
+  { name, tag }: Target,
+  signal: AbortSignal,
+): Promise<ReadonlySet<string>> {
+  try {
+    const found = await cluster.find(name, tag, signal);
+    if (!found) return new Set();
+    const isHere = await files.size(found.Digest) !== undefined;
+    const bytes = isHere ? files.read(found.Digest) : cluster.read(found.Digest, 0, signal);
+    const { blobs } = readManifest(await whole(bytes, MAX_MANIFEST_BYTES), found.MediaType);
+    return new Set(blobs.map(({ Digest }) => Digest));
+  } catch {
+    // An import must be able to replace an image that is lost, or that this node may not read.
+    return new Set();
+  }
+}
+
 async function findStored(
   { files, cluster }: RegistryParts,
-  { knownAs }: LocalLayer,
+  digests: readonly string[],
   signal: AbortSignal,
 ): Promise<Blob | undefined> {
-  for (const Digest of knownAs) {
+  for (const Digest of digests) {
     const Size = await files.size(Digest) ?? await cluster.size(Digest, signal);
     if (Size !== undefined) return { Digest, Size };
   }

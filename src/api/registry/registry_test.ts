@@ -257,3 +257,21 @@ Deno.test("an import that fails in a layer leaves no upload and no image", async
   });
   assert.deepEqual([uploads.size, pushed], [0, []]);
 });
+
+Deno.test("an import keeps the version of a layer that the tag has now", async () => {
+  const [byFleet, byEngine] = [encoder.encode("packed by fleet"), encoder.encode("by the engine")];
+  const [first, second] = [await digestOf(byFleet), await digestOf(byEngine)];
+  const image = await localImage(["base"], { base: [first, second] });
+  const { ask, own, pushed } = world(image);
+  const importAs = async (tag: string) => {
+    await (await ask("POST", `/v2/a/import/${tag}`)).json();
+    return pushed.at(-1)!.Digest;
+  };
+  own.set(second, byEngine);
+  const before = await importAs("1");
+  own.set(first, byFleet);
+  assert.notEqual(await importAs("2"), before);
+  assert.equal(await importAs("1"), before);
+  // The image with the other tag still needs the first version.
+  assert.deepEqual(image.remembered, { base: first });
+});
