@@ -11,7 +11,7 @@ import { append } from "./uploads.ts";
 
 /**
  * Maximum number of an image's layers to pack concurrently. Each layer needs its own process, which
- * uses about 60 MiB of memory.
+ * uses about 125 MiB of memory for a layer of 5 GB, and 200 MiB for a layer of 100,000 files.
  */
 const MAX_PACKING = 3;
 const MANIFEST_TYPE = "application/vnd.docker.distribution.manifest.v2+json";
