@@ -257,6 +257,10 @@ function isPermission(error: unknown): boolean {
   return /permission denied|os error 13/i.test(causeText(error));
 }
 
+/** Text that Deno puts before the real reason of a failed request. */
+const FETCH_PREFIXES =
+  /(fetch failed|error sending request for url \(\S*\)|client error \(\w+\)): /g;
+
 function causeText(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause === undefined ? error.message : `${error.message}: ${causeText(error.cause)}`;
@@ -267,7 +271,7 @@ function causeText(error: unknown): string {
  * write. If the connection broke, the message then warns that the write may have been applied.
  */
 function connectError(host: string, error: unknown, changes = false): ConnectError {
-  const cause = causeText(error);
+  const cause = causeText(error).replaceAll(FETCH_PREFIXES, "");
   if (isPermission(error)) {
     return new ConnectError(
       `permission denied on ${host}: run as root, or join the group that owns the socket`,

@@ -44,7 +44,11 @@ async function importByAgent(
   } catch (error) {
     // An ApiError comes from an older agent, or from an engine without an agent.
     if (error instanceof ApiError || kindOf(error) === "unimplemented") return undefined;
-    throw new FleetError(kindOf(error), `${name}:${tag} was not stored: ${messageOf(error)}`);
+    // `fetch` reports a response that breaks off as a TypeError.
+    const reason = error instanceof TypeError
+      ? new FleetError("unavailable", "the connection to the agent broke; try again when it runs")
+      : error;
+    throw new FleetError(kindOf(reason), `${name}:${tag} was not stored: ${messageOf(reason)}`);
   }
 }
 

@@ -60,3 +60,10 @@ Deno.test("a refused push is explained if the engine shows only the status", asy
     /403 Forbidden \(a worker cannot replace an image that was pushed on another node: use a manager\)/,
   );
 });
+
+Deno.test("an agent that ends during an import is reported in a sentence", async () => {
+  const broken = new ReadableStream({ pull: (body) => body.error(new TypeError("fetch failed")) });
+  await assert.rejects(pushed(new Response(broken)), {
+    message: `${IMAGE} was not stored: the connection to the agent broke; try again when it runs`,
+  });
+});
