@@ -88,14 +88,18 @@ export function diffAssignments(
  */
 function sameForNode(a: Assignment, b: Assignment): boolean {
   if (a === b) return true;
-  if (a.kind === "task" && b.kind === "task") {
-    return a.task.DesiredState === b.task.DesiredState && a.task.Spec === b.task.Spec ||
-      sameTask(a.task, b.task);
-  }
+  if (a.kind === "task" && b.kind === "task") return sameTask(a.task, b.task);
   if ("data" in a && "data" in b) return a.kind === b.kind && a.data === b.data;
   return a.kind !== "task" && JSON.stringify(a) === JSON.stringify(b);
 }
 
 function sameTask(a: Task, b: Task): boolean {
-  return a.DesiredState === b.DesiredState && JSON.stringify(a.Spec) === JSON.stringify(b.Spec);
+  if (a.DesiredState !== b.DesiredState || !sameValue(a.Spec, b.Spec)) return false;
+  // A service's task keeps its addresses. A standalone container can get a new address each time
+  // it starts.
+  return !a.Spec.NetworkAttachmentSpec || sameValue(a.NetworksAttachments, b.NetworksAttachments);
+}
+
+function sameValue(a: unknown, b: unknown): boolean {
+  return a === b || JSON.stringify(a) === JSON.stringify(b);
 }

@@ -74,6 +74,16 @@ Deno.test("a difference between assignments omits the node's own reports, and th
   assert.deepEqual(difference?.remove.map(({ id }) => id), ["s1", "t2"]);
 });
 
+Deno.test("a node learns the new address of a standalone container that has started again", () => {
+  const started = { ...task("t1", "running", "running"), Spec: { NetworkAttachmentSpec: {} } };
+  const at = (Addresses?: string[]) =>
+    setOf({ ...started, NetworksAttachments: [{ NetworkID: "n", ...Addresses && { Addresses } }] });
+  assert.deepEqual(diffAssignments(at(), at(["10.0.1.9/24"]), 1)?.update.map(({ id }) => id), [
+    "t1",
+  ]);
+  assert.equal(diffAssignments(at(["10.0.1.9/24"]), at(["10.0.1.9/24"]), 1), undefined);
+});
+
 Deno.test("an update is only skipped if it leaves the node's assignments as they are", () => {
   const { Spec } = task("t", "new", "running", ["s1"]);
   const tasks = TASK_STATES.flatMap((state) =>
