@@ -20,7 +20,7 @@ const MAX_EVENTS = 500;
 /** How far back events are requested. */
 const SINCE_MS = 3_600_000;
 const DRAW_MS = 150;
-/** How long the page waits for past events before it reports that there are none. */
+/** How long the page waits for past events before it reports an empty list. */
 const PAST_MS = 700;
 
 export function Events() {

@@ -132,7 +132,7 @@ export interface DialogProps {
   readonly missing?: string;
   /** Whether the dialog stays open after the change, to show its result. */
   readonly keepOpen?: boolean;
-  /** Whether the dialog is purely informational, so that there is nothing to cancel. */
+  /** True for a dialog that only shows a result. Such a dialog has nothing to cancel. */
   readonly isResult?: boolean;
   /** The dialog's body: the form fields and a description of the change's effect. */
   readonly children: ComponentChildren;

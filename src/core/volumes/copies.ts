@@ -72,7 +72,7 @@ const hasCopy = (copies: readonly VolumeCopy[], id: string) =>
 
 /**
  * Returns the surplus copies, which can be deleted. Skips a volume if a node that holds its
- * original data is not ready, because the copies may then be all that is left of the data.
+ * original data is not ready, because the original may then be lost.
  */
 export function unwantedCopies(view: View): { volume: string; nodeId: string }[] {
   return [...view.all("volume")].flatMap(({ ID: volume, CopyPlan, Copies = [], Places }) => {
