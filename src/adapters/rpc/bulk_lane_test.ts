@@ -82,3 +82,17 @@ Deno.test("a manager without lanes serves their connections like any other", asy
   assert.equal(await caller.call("ping", {}), "pong");
   caller.close();
 });
+
+Deno.test("messages of the bulk lane stay intact while later reads reuse the socket's buffer", async () => {
+  const sent = [1, 65_536, 7, 300_000, 65_536, 0, 4_000].map((size, at) =>
+    new Uint8Array(size).fill(at + 1)
+  );
+  const routes = new Routes();
+  routes.streamRoute("read", { roles: ["worker"] }, async (stream) => {
+    for (const message of sent) await stream.send(message);
+  });
+  await using lab = await startLab(routes);
+  const caller = await lab.dialer((await fixtures()).worker).connect(lab.address, { lane: "bulk" });
+  assert.deepEqual(await Array.fromAsync(caller.open("read")), sent);
+  caller.close();
+});

@@ -16,7 +16,7 @@ import { parseAddress } from "./address.ts";
 import { Connection } from "./connection.ts";
 import * as bound from "./limits.ts";
 import { identify, pemOf } from "./peer.ts";
-import { socketChannel } from "./socket_channel.ts";
+import { OneBufferReader, socketChannel } from "./socket_channel.ts";
 
 export interface DialerOptions {
   readonly credentials: CredentialsSource;
@@ -91,9 +91,13 @@ async function connect(address: string, options: ConnectOptions): Promise<RpcCal
   options.signal?.throwIfAborted();
   const { host, port } = parseAddress(address);
   const timeoutMs = options.timeoutMs ?? bound.CONNECT_TIMEOUT_MS;
+  const onread = options.protocols.includes(bound.BULK_PROTOCOL)
+    ? new OneBufferReader()
+    : undefined;
   const socket = tls.connect({
     host,
     port,
+    ...(onread && { onread }),
     ...options.tls,
     servername: bound.MANAGER_SERVER_NAME,
     ALPNProtocols: [...options.protocols],
@@ -122,7 +126,7 @@ async function connect(address: string, options: ConnectOptions): Promise<RpcCal
     const peer = serverIdentity(socket, address, options);
     step = "the TLS handshake finished, the manager does not answer";
     connection = new Connection({
-      channel: socketChannel(socket),
+      channel: socketChannel(socket, onread),
       dialler: true,
       peer,
       peerLabel: `manager ${address}`,

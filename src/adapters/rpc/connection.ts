@@ -26,6 +26,7 @@ export interface Channel {
 }
 
 export interface ChannelEvents {
+  /** `chunk` is only valid during the call. */
   onData(chunk: Uint8Array): void;
   onDrain(): void;
   /** Called once; `error` is set unless the connection ended cleanly. */

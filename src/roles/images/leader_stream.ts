@@ -7,10 +7,10 @@ import type { ImageCall } from "./calls.ts";
 
 /**
  * The flow-control window: how many bytes the leader may send before this node has read them. The
- * leader reads files in 1 MiB pieces. The window is larger than that, so the leader can send a
- * whole piece without waiting.
+ * leader reads files in 1 MiB pieces. The window holds several pieces, so the leader can go on
+ * sending while this node writes one to its disk.
  */
-const WINDOW_BYTES = 1536 * 1024;
+const WINDOW_BYTES = 4 * 1024 * 1024;
 
 /**
  * Opens streams to the leader. Workers remember the leader's address, and look for the leader again
