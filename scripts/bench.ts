@@ -15,6 +15,10 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   lab: () => import("../tests/bench/lab.ts"),
   idle: () => import("../tests/bench/idle.ts"),
   images: () => import("../tests/bench/images.ts"),
+  "images-containerd": async () => {
+    const { run } = await import("../tests/bench/images.ts");
+    return { run: () => run("containerd") };
+  },
   volumes: () => import("../tests/bench/volumes.ts"),
   raft: () => import("../tests/bench/raft.ts"),
   restart: () => import("../tests/bench/restart.ts"),

@@ -1,5 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { usualArchitecture } from "../../src/model/architecture.ts";
+import { usesContainerd } from "../../src/model/local_image.ts";
 import type { ApiNode } from "../api_types.ts";
 import type { ApiClient } from "../client.ts";
 import type { VerbContext } from "../verb.ts";
@@ -44,7 +45,7 @@ async function obstacleOf(
   const { Name, DriverStatus } = await client.get<
     { readonly Name?: string; readonly DriverStatus?: readonly (readonly string[])[] | null }
   >("/info");
-  if (!DriverStatus?.some(([, value]) => value?.startsWith("io.containerd.snapshotter"))) {
+  if (!usesContainerd(DriverStatus)) {
     return {
       lack: `the engine of ${Name} needs the containerd image store`,
       fix: "turn it on, choose another engine with --build-on",

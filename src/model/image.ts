@@ -53,6 +53,16 @@ export const PushedImage = obj({
 });
 export type PushedImage = Infer<typeof PushedImage>;
 
+/** A layer that a node is still receiving, and that other nodes can begin to copy. */
+export interface EarlyUpload {
+  /** The repository. */
+  readonly name: string;
+  /** The id of the upload. */
+  readonly upload: string;
+  /** True if the layer was compressed before the upload began, so that it arrives fast. */
+  readonly isPacked: boolean;
+}
+
 /** The manifest that a tag or digest of an image stands for. */
 export const FoundImage = obj({ Digest: str, MediaType: str, Size: int });
 export type FoundImage = Infer<typeof FoundImage>;

@@ -1,11 +1,12 @@
 import type { EngineApi } from "../adapters/docker/engine.ts";
 import { BlobStore } from "../adapters/images/blob_store.ts";
 import { ClassicStore } from "../adapters/images/classic_store.ts";
+import { openEngineImage } from "../adapters/images/engine_images.ts";
 import { packInProcess } from "../adapters/images/pack_process.ts";
 import { serveLoopback } from "../adapters/images/loopback.ts";
 import type { LoopbackRegistry } from "../adapters/images/loopback.ts";
 import { disk } from "../adapters/health/machine.ts";
-import type { ClusterImages } from "../api/registry/ports.ts";
+import type { ClusterImages, LocalImages } from "../api/registry/ports.ts";
 import { registryApp } from "../api/registry/registry.ts";
 import { parseHostPort } from "../base/addresses.ts";
 import { FleetError } from "../base/errors.ts";
@@ -24,7 +25,8 @@ import { ownCommand } from "./own_command.ts";
 export class OwnImages {
   readonly files: BlobStore;
   readonly #cleanup: ImageCleanup;
-  readonly #local: ClassicStore;
+  readonly #classic: ClassicStore;
+  readonly #local: LocalImages;
   readonly #logger: Logger;
   #registry: LoopbackRegistry | undefined;
   #cluster: NodeImages | undefined;
@@ -38,7 +40,10 @@ export class OwnImages {
     );
     this.#cleanup = new ImageCleanup(dataDir, engine, this.files, logger);
     const pack = packInProcess(ownCommand());
-    this.#local = new ClassicStore(engine, `${dataDir}/images/layers.json`, pack);
+    this.#classic = new ClassicStore(`${dataDir}/images/layers.json`, pack);
+    this.#local = {
+      open: (reference, signal) => openEngineImage(engine, this.#classic, reference, signal),
+    };
     this.#logger = logger;
   }
 
@@ -55,7 +60,7 @@ export class OwnImages {
     await this.#cleanup.close();
     await this.#registry?.close();
     await this.files.close();
-    await this.#local.close();
+    await this.#classic.close();
   }
 
   /**

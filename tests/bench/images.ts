@@ -1,15 +1,21 @@
+import { engineFolder, fetchEngine } from "../../scripts/fetch_engine.ts";
 import { must } from "../../src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
+import { ownClient } from "../lab/support/own_client.ts";
 import { LabRegistry, REGISTRY_SETTINGS } from "../lab/support/registry.ts";
 
 const HOSTS = 3;
-const ROUNDS = 3;
+/** The differences are smaller with containerd's store, so it gets more rounds. */
+const ROUNDS = { classic: 3, containerd: 5 } as const;
 const MIB = 1024 * 1024;
 const BASE_MIB = 480;
 const LAYER_MIB = 20;
 /** The folders that supply the image content when `content` is "programs". */
 const PROGRAMS = "/usr/bin /usr/lib";
+
+/** The engines' image store. */
+type Store = keyof typeof ROUNDS;
 
 interface Setting {
   /** Link speed of the hosts, in `tc` notation. With "unlimited", the benchmark is CPU-bound. */
@@ -30,10 +36,20 @@ const SETTINGS: readonly Setting[] = [
  * docker-registry on one host. Then repeats this with one more layer, and counts the bytes that the
  * hosts receive.
  */
-export async function run(): Promise<void> {
-  const rows = [["cables", "content", "", "first", "after a change", "received for the change"]];
-  for (const setting of SETTINGS) rows.push(...await measure(setting));
-  printTable(rows);
+export async function run(store: Store = "classic"): Promise<void> {
+  const head = ["cables", "content", "", "first", "after a change", "received for the change"];
+  for (const setting of SETTINGS) printTable([head, ...await measure(store, setting)]);
+}
+
+async function startLab(store: Store): Promise<FleetLab> {
+  if (store === "classic") {
+    return await FleetLab.up("benchimages", HOSTS, { engineSettings: REGISTRY_SETTINGS });
+  }
+  await fetchEngine("sid");
+  return await FleetLab.up("benchimages", HOSTS, {
+    engines: [engineFolder("sid")],
+    engineSettings: { ...REGISTRY_SETTINGS, features: { "containerd-snapshotter": true } },
+  });
 }
 
 /** Limits each host's bandwidth in both directions. */
@@ -47,8 +63,8 @@ async function limitCables({ lab }: FleetLab, rate: string): Promise<void> {
   }
 }
 
-async function measure({ cable, content }: Setting): Promise<string[][]> {
-  const lab = await FleetLab.up("benchimages", HOSTS, { engineSettings: REGISTRY_SETTINGS });
+async function measure(store: Store, { cable, content }: Setting): Promise<string[][]> {
+  const lab = await startLab(store);
   const folder = await Deno.makeTempDir({ prefix: "bench-images-" });
   try {
     // All hosts are managers, because only managers may pull images that no task uses.
@@ -62,8 +78,8 @@ async function measure({ cable, content }: Setting): Promise<string[][]> {
       await must(["sh", "-c", `(date +%s%N; ${source}) | head -c ${bytes} >${folder}/content`]);
       await Deno.writeTextFile(`${folder}/Dockerfile`, `FROM ${base}\nCOPY content /${bytes}\n`);
       const build = ["build", "-q", "--no-cache", "-t", image, folder];
-      const { code, stderr } = await lab.host("h1").docker(build, { timeoutMs: 300_000 });
-      if (code !== 0) throw new Error(stderr);
+      if (store === "containerd") await ownClient(lab.host("h1"), folder, ...build);
+      else await docker("h1", ...build);
       // Flush now, so that pending writes from the build or the previous round do not affect the
       // timing.
       await must(["sync"]);
@@ -104,10 +120,11 @@ async function measure({ cable, content }: Setting): Promise<string[][]> {
       },
     };
     const times: Record<string, number[][]> = {};
-    for (let round = 0; round < ROUNDS; round++) {
+    for (let round = 0; round < ROUNDS[store]; round++) {
       // Rotate the order, so that each push method goes first in one round.
       const all = Object.entries(ways);
-      for (const [way, act] of [...all.slice(round), ...all.slice(0, round)]) {
+      const cut = round % all.length;
+      for (const [way, act] of [...all.slice(cut), ...all.slice(0, cut)]) {
         const name = `bench/${way.replaceAll(" ", "-")}${round}`;
         const image = `${name}:1`;
         await make(image, "busybox:latest");

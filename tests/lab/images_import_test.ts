@@ -1,7 +1,4 @@
-/**
- * Tests that `fleet image push` reads layers directly from the engine's files when the engine uses
- * the classic image store.
- */
+/** Tests that `fleet image push` reads layers directly from the files of both image stores. */
 import assert from "node:assert/strict";
 import { engineFolder, fetchEngine } from "../../scripts/fetch_engine.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
@@ -21,7 +18,7 @@ RUN rm -r /d/gone /d/emptied && mkdir /d/emptied && chmod 600 /d/noise && chown 
 const LISTING =
   "cd /d && find . -type f | sort | xargs md5sum && find . | sort | xargs stat -c '%n %a %u %F'";
 
-Deno.test("images of the classic store are imported without a push by the engine", async (t) => {
+Deno.test("images are imported without a push by the engine", async (t) => {
   // Enable the containerd image store. Only the second host uses it, because the first host runs
   // Engine 20.10, which ignores the setting.
   const mixed = Deno.env.get("FLEET_LAB_ENGINE") ? {} : {
@@ -94,6 +91,31 @@ Deno.test("images of the classic store are imported without a push by the engine
         "odd\n",
       );
     });
+
+    await t.step(
+      "layers of containerd's store are linked, and outlive the engine's image",
+      async () => {
+        if (!(await docker("h2", "info", "-f", "{{.DriverStatus}}")).includes("containerd")) return;
+        const image = "127.0.0.1:2378/packed:1";
+        await Deno.writeTextFile(`${folder}/Dockerfile`, DOCKERFILE);
+        await docker("h2", "build", "-t", image, ".");
+        await lab.fleet("h2", "image", "push", image);
+        const id = await docker("h2", "image", "inspect", "-f", "{{.Id}}", image);
+        assert.equal(await storedDigest("packed:1"), id.trim());
+        const find = [
+          "find",
+          `${lab.host("h2").layout.dataDir}/images`,
+          "-size",
+          "+8M",
+          "-links",
+          "2",
+        ];
+        assert.notEqual((await lab.host("h2").exec(find)).stdout, "");
+        await docker("h2", "rmi", image);
+        await docker("h2", "builder", "prune", "-af");
+        await assertSameOnBoth(image);
+      },
+    );
   }, mixed);
   await Deno.remove(folder, { recursive: true });
 });

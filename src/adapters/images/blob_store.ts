@@ -3,9 +3,8 @@ import type { Hash } from "node:crypto";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/image.ts";
 import { largePieces } from "./large_pieces.ts";
+import { READ_BYTES, readPieces } from "./read_pieces.ts";
 
-/** Size in bytes of each read from a file. */
-const READ_BYTES = 1024 * 1024;
 /**
  * Size in bytes of each write to an upload's file. Engines send chunks of only 32 KiB. The chunks
  * are batched because every write wakes an I/O thread and the readers that stream the upload to
@@ -29,6 +28,8 @@ const MIN_FREE_BYTES = 256 * 1024 * 1024;
 interface Upload {
   readonly path: string;
   readonly file: Deno.FsFile;
+  /** True if the file is a hard link to a complete file, which must not be written to. */
+  readonly isLinked: boolean;
   readonly hash: Hash;
   size: number;
   touchedMs: number;
@@ -91,8 +92,7 @@ export class BlobStore {
     await this.#ending.get(digest)?.catch(() => {});
     try {
       const { size } = await Deno.stat(this.#path(digest));
-      const now = new Date(this.#now());
-      await Deno.utime(this.#path(digest), now, now);
+      await this.#touch(this.#path(digest));
       return size;
     } catch {
       return undefined;
@@ -119,20 +119,19 @@ export class BlobStore {
     }
     try {
       if (offset > 0) await file.seek(offset, Deno.SeekMode.Start);
-      const buffer = new Uint8Array(Math.min(READ_BYTES, (await file.stat()).size));
-      for (let left = end - offset; left > 0 && buffer.length > 0;) {
-        const count = await file.read(buffer.subarray(0, left));
-        if (count === null) return;
-        left -= count;
-        yield buffer.subarray(0, count);
-      }
+      yield* readPieces(file, end - offset);
     } finally {
       file.close();
     }
   }
 
-  /** Begins an upload and returns its id. @throws FleetError unavailable if too many uploads run */
-  async begin(): Promise<string> {
+  /**
+   * Begins an upload and returns its id. `source` names a file that never changes, and whose bytes
+   * the caller will append. If possible, the upload becomes a hard link to this file. The appended
+   * bytes are then only checked, and need no space.
+   * @throws FleetError unavailable if too many uploads run
+   */
+  async begin(source?: string): Promise<string> {
     await this.#dropOld();
     if (this.#uploads.size >= MAX_UPLOADS) await this.#dropIdle();
     if (this.#uploads.size >= MAX_UPLOADS) {
@@ -140,10 +139,16 @@ export class BlobStore {
     }
     const id = crypto.randomUUID();
     const path = `${this.#folder}/uploads/${id}`;
-    const file = await Deno.open(path, { createNew: true, write: true, mode: 0o600 });
+    // A hard link fails if the source is on another mount.
+    const isLinked = source !== undefined &&
+      await Deno.link(source, path).then(() => true, () => false);
+    const file = await Deno.open(
+      path,
+      isLinked ? { read: true } : { createNew: true, write: true, mode: 0o600 },
+    );
     if (this.#uploads.size === 0) this.#busySinceMs = this.#now();
     this.#uploads.set(id, {
-      ...{ path, file, hash: createHash("sha256"), size: 0, isBusy: false },
+      ...{ path, file, isLinked, hash: createHash("sha256"), size: 0, isBusy: false },
       touchedMs: this.#now(),
       followers: new Set(),
     });
@@ -168,15 +173,15 @@ export class BlobStore {
     try {
       let checked = -Infinity;
       let synced = upload.size;
-      for await (const piece of largePieces(bytes, WRITE_BYTES)) {
-        if (upload.size - checked > MIN_FREE_BYTES / 4) {
+      for await (const piece of upload.isLinked ? bytes : largePieces(bytes, WRITE_BYTES)) {
+        if (!upload.isLinked && upload.size - checked > MIN_FREE_BYTES / 4) {
           checked = upload.size;
           this.#checkSpace();
         }
-        for (let done = 0; done < piece.length;) {
-          done += await upload.file.write(piece.subarray(done));
-        }
+        // Hash the piece while another thread writes it.
+        const writing = upload.isLinked ? undefined : writeAll(upload.file, piece);
         upload.hash.update(piece);
+        await writing;
         upload.size += piece.length;
         upload.touchedMs = this.#now();
         wake(upload);
@@ -219,6 +224,8 @@ export class BlobStore {
       // Let the readers in {@link follow} finish before the sync, so that other nodes can write
       // their copies to disk in parallel.
       end(upload, "whole");
+      // A hard link has the age of its source, and the next sweep would delete it.
+      if (upload.isLinked) await this.#touch(upload.path);
       const ending = upload.file.syncData()
         .then(() => Deno.rename(upload.path, this.#path(found)));
       this.#ending.set(found, ending);
@@ -302,10 +309,11 @@ export class BlobStore {
       const path = `${this.#folder}/sha256/${name}`;
       if (keep.has(`sha256:${name}`)) continue;
       try {
-        const { size, mtime } = await Deno.stat(path);
+        const { size, mtime, nlink } = await Deno.stat(path);
         if ((mtime?.getTime() ?? 0) > oldMs) continue;
         await Deno.remove(path);
-        freed += size;
+        // A file that the engine also has keeps its space.
+        if (nlink === 1) freed += size;
       } catch {
         // The file is gone already, or the next sweep tries again.
       }
@@ -330,6 +338,11 @@ export class BlobStore {
     if (oldest && this.#now() - oldest[1].touchedMs > IDLE_MS) await this.abandon(oldest[0]);
   }
 
+  async #touch(path: string): Promise<void> {
+    const now = new Date(this.#now());
+    await Deno.utime(path, now, now);
+  }
+
   #checkSpace(): void {
     if (this.#freeBytes(this.#folder) < MIN_FREE_BYTES) throw new DiskFullError();
   }
@@ -343,6 +356,10 @@ export class BlobStore {
   #path(digest: string): string {
     return `${this.#folder}/sha256/${digest.slice("sha256:".length)}`;
   }
+}
+
+async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
+  for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
 }
 
 /** Syncs the file through a separate handle, because Deno serializes all calls on one handle. */

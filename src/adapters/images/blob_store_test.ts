@@ -30,6 +30,7 @@ async function world(free = Infinity) {
   return {
     store,
     disk,
+    folder,
     files: () => [...Deno.readDirSync(`${folder}/images/sha256`)].map(({ name }) => name),
     uploads: () => [...Deno.readDirSync(`${folder}/images/uploads`)].length,
     textOf: async (digest: string, offset = 0, end = Infinity) => {
@@ -182,4 +183,34 @@ Deno.test("a sweep deletes old files that nothing needs, and forgotten uploads",
   disk.nowMs += 2 * 3_600_000;
   assert.equal(await store.sweep(new Set([kept]), 3_600_000), 5);
   assert.deepEqual([given.files(), given.uploads()], [[kept.slice(7)], 0]);
+});
+
+Deno.test("a linked file needs no space, is checked, and counts as new", async () => {
+  await using node = await world(0);
+  const { store, folder } = node;
+  const source = `${folder}/layer`;
+  await Deno.writeTextFile(source, "a layer");
+  await Deno.utime(source, 0, 0);
+  const link = async (digest: string) => {
+    const id = await store.begin(source);
+    await store.append(id, pieces("a ", "layer"));
+    return await store.finish(id, digest);
+  };
+  await assert.rejects(link(digestOf("another")), /digest mismatch/);
+  assert.deepEqual([node.files(), node.uploads()], [[], 0]);
+  await link(digestOf("a layer"));
+  assert.equal((await Deno.stat(source)).nlink, 2);
+  await store.sweep(new Set(), 60_000);
+  assert.equal(await node.textOf(digestOf("a layer")), "a layer");
+  node.disk.nowMs += 120_000;
+  assert.equal(await store.sweep(new Set(), 60_000), 0, "the source still takes the space");
+  assert.deepEqual([node.files(), await Deno.readTextFile(source)], [[], "a layer"]);
+});
+
+Deno.test("an upload is written as usual if its source cannot be linked", async () => {
+  await using node = await world();
+  // /proc is always another mount.
+  const id = await node.store.begin("/proc/version");
+  await node.store.append(id, pieces("a layer"));
+  assert.equal(await node.textOf(await node.store.finish(id)), "a layer");
 });

@@ -4,58 +4,39 @@
  * compresses each layer slowly. The files' layout has not changed since Docker 1.12. Nothing is
  * written there, and all bytes are checked against their digests.
  */
-import { createHash } from "node:crypto";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { digestOf } from "../../base/digest.ts";
+import { messageOf } from "../../base/errors.ts";
 import { IMAGE_REGISTRY, isDigest } from "../../model/image.ts";
+import { unreadableImage } from "../../model/local_image.ts";
 import type { LocalImage, LocalLayer } from "../../model/local_image.ts";
-import { engineJson } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
 import type { StoredLayer } from "./layer_archive.ts";
 import { SavedMap } from "./saved_map.ts";
 
-const DRIVER = "overlay2";
+export const CLASSIC_DRIVER = "overlay2";
 
 /** Yields a layer as a compressed archive. @throws if the layer cannot be read */
 export type Pack = (layer: StoredLayer, signal: AbortSignal) => AsyncIterable<Uint8Array>;
 
 export class ClassicStore {
-  readonly #engine: EngineApi;
   readonly #pack: Pack;
   /** Maps each layer id to the digest of that layer's compressed archive in the cluster. */
   readonly #digests: SavedMap<string>;
 
   /** `digestsFile` records which layers this node has uploaded to the cluster. */
-  constructor(engine: EngineApi, digestsFile: string, pack: Pack) {
-    this.#engine = engine;
+  constructor(digestsFile: string, pack: Pack) {
     this.#pack = pack;
     this.#digests = new SavedMap(digestsFile);
-  }
-
-  /**
-   * Finds an image by its name in the engine.
-   * @throws FleetError unimplemented if the image cannot be read from the engine's files
-   */
-  async open(reference: string, signal: AbortSignal): Promise<LocalImage> {
-    const get = <T>(path: string) => engineJson<T>(this.#engine, "GET", path, { signal });
-    try {
-      const info = await get<{ Driver: string; DockerRootDir: string }>("/info");
-      if (info.Driver !== DRIVER) throw new Error(`its storage driver is ${info.Driver}`);
-      const { Id } = await get<{ Id: string }>(`/images/${reference}/json`);
-      return await this.#read(info.DockerRootDir, Id);
-    } catch (error) {
-      signal.throwIfAborted();
-      throw unreadable(error);
-    }
   }
 
   close(): Promise<void> {
     return this.#digests.close();
   }
 
-  async #read(root: string, imageId: string): Promise<LocalImage> {
-    const database = `${root}/image/${DRIVER}`;
+  /** `root` is the engine's data folder. @throws Error if the files are not as expected */
+  async open(root: string, imageId: string): Promise<LocalImage> {
+    const database = `${root}/image/${CLASSIC_DRIVER}`;
     const config = await Deno.readFile(`${database}/imagedb/content/${pathOf(imageId)}`);
-    if (digestOf(config) !== imageId) throw new Error(`the config of ${imageId} is damaged`);
+    if (await digestOf(config) !== imageId) throw new Error(`the config of ${imageId} is damaged`);
     const { rootfs } = JSON.parse(new TextDecoder().decode(config)) as {
       rootfs: { diff_ids?: readonly string[] | null };
     };
@@ -64,9 +45,11 @@ export class ClassicStore {
     // the ids of all layers below it.
     let chainId: string | undefined;
     for (const id of rootfs.diff_ids ?? []) {
-      chainId = chainId === undefined ? id : digestOf(`${chainId} ${id}`);
+      chainId = chainId === undefined ? id : await digestOf(`${chainId} ${id}`);
       const entry = `${database}/layerdb/${pathOf(chainId)}`;
-      const folder = `${root}/${DRIVER}/${await Deno.readTextFile(`${entry}/cache-id`)}/diff`;
+      const folder = `${root}/${CLASSIC_DRIVER}/${await Deno.readTextFile(
+        `${entry}/cache-id`,
+      )}/diff`;
       const layer = { id, outline: `${entry}/tar-split.json.gz`, folder };
       const own = this.#digests.all.get(id);
       layers.push({
@@ -84,7 +67,7 @@ export class ClassicStore {
       yield* this.#pack(layer, signal);
     } catch (error) {
       signal.throwIfAborted();
-      throw unreadable(error);
+      throw unreadableImage(messageOf(error));
     }
   }
 }
@@ -111,12 +94,4 @@ async function engineDigests(database: string, layerId: string): Promise<string[
 function pathOf(digest: string): string {
   if (!isDigest(digest)) throw new Error(`"${digest}" is not a digest`);
   return digest.replace(":", "/");
-}
-
-function digestOf(bytes: Uint8Array | string): string {
-  return `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
-}
-
-function unreadable(cause: unknown): FleetError {
-  return new FleetError("unimplemented", `the engine's files cannot be read: ${messageOf(cause)}`);
 }

@@ -15,6 +15,9 @@ const SYSTEM_FOLDERS = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
  * cgroups, so they are remounted too. `/etc` is an overlay, because each host needs its own name,
  * resolver and engine identity (in `/etc/docker`). The resolver points to an address that refuses
  * queries at once; otherwise every image look-up would wait for DNS.
+ *
+ * Mounts are made shared, as systemd does. Otherwise the engine puts its data folder on a mount of
+ * its own, and the agent cannot make hard links to the engine's layers.
  */
 export const BOOT_SCRIPT = `set -e
 mount -t tmpfs -o mode=0755 run /run
@@ -24,6 +27,7 @@ mount -t sysfs sysfs /sys
 mount --rbind /run/lab/cgroup /sys/fs/cgroup
 umount -l /run/lab/cgroup
 mount -t overlay -o lowerdir=/etc,upperdir=/run/lab/etc,workdir=/run/lab/work etc /etc
+mount --make-rshared /
 rm -rf /etc/docker /etc/resolv.conf
 mkdir -m 0755 /etc/docker
 printf 'nameserver 127.0.0.1\\noptions timeout:1 attempts:1\\n' >/etc/resolv.conf

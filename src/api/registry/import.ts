@@ -1,27 +1,8 @@
 import { resultLines } from "../../base/http/result_lines.ts";
-import { inOnePiece } from "../../base/one_piece.ts";
-import { MAX_MANIFEST_BYTES, readManifest } from "../../core/images/manifest.ts";
 import { IMAGE_REGISTRY } from "../../model/image.ts";
-import type { Blob } from "../../model/image.ts";
-import type { ImportedLayers, LocalImage, LocalLayer } from "../../model/local_image.ts";
-import { whole } from "./bytes.ts";
-import { storeManifest } from "./manifests.ts";
-import type { RegistryParts } from "./ports.ts";
-import { append } from "./uploads.ts";
-
-/**
- * Maximum number of an image's layers to pack concurrently. Each layer needs its own process, which
- * uses about 125 MiB of memory for a layer of 5 GB, and 200 MiB for a layer of 100,000 files.
- */
-const MAX_PACKING = 3;
-const MANIFEST_TYPE = "application/vnd.docker.distribution.manifest.v2+json";
-const CONFIG_TYPE = "application/vnd.docker.container.image.v1+json";
-const LAYER_TYPE = "application/vnd.docker.image.rootfs.diff.tar.gzip";
-
-interface Target {
-  readonly name: string;
-  readonly tag: string;
-}
+import { importClassic } from "./import_classic.ts";
+import { importPacked } from "./import_packed.ts";
+import type { ImportTarget, RegistryParts } from "./ports.ts";
 
 /**
  * Answers `POST /v2/NAME/import/TAG`, fleet's addition to the registry protocol. It has the same
@@ -31,116 +12,14 @@ interface Target {
  */
 export function importImage(
   parts: RegistryParts,
-  target: Target,
+  target: ImportTarget,
   signal: AbortSignal,
 ): Response {
   const { body, contentType } = resultLines(async () => {
     const image = await parts.local.open(`${IMAGE_REGISTRY}/${target.name}:${target.tag}`, signal);
-    return await store(parts, image, target, signal);
+    return "layers" in image
+      ? await importClassic(parts, image, target, signal)
+      : await importPacked(parts, image, target, signal);
   });
   return new Response(ReadableStream.from(body), { headers: { "content-type": contentType } });
-}
-
-async function store(
-  parts: RegistryParts,
-  image: LocalImage,
-  { name, tag }: Target,
-  signal: AbortSignal,
-): Promise<ImportedLayers> {
-  // An image can contain the same layer twice.
-  const waiting = [...new Map(image.layers.map((layer) => [layer.id, layer])).values()];
-  const blobs = new Map<string, Blob>();
-  const current = await currentFiles(parts, { name, tag }, signal);
-  const failed = new AbortController();
-  const stopped = AbortSignal.any([signal, failed.signal]);
-  let sent = 0;
-  await Promise.all(Array.from({ length: MAX_PACKING }, async () => {
-    try {
-      for (let layer; !stopped.aborted && (layer = waiting.shift());) {
-        const kept = layer.knownAs.filter((digest) => current.has(digest));
-        const known = await findStored(parts, [...kept, ...layer.knownAs], stopped);
-        const blob = known ?? await upload(parts, name, layer, stopped);
-        if (!known) sent++;
-        // Other images may use the layer's first version, so a kept version must not replace it.
-        layer.remember(kept.includes(blob.Digest) ? layer.knownAs[0]! : blob.Digest);
-        blobs.set(layer.id, blob);
-      }
-    } catch (error) {
-      failed.abort(error);
-    }
-  }));
-  stopped.throwIfAborted();
-  await parts.files.put(image.id, inOnePiece(image.config));
-  const manifest = manifestOf(image, image.layers.map(({ id }) => blobs.get(id)!));
-  await storeManifest(parts, { name, reference: tag }, manifest, MANIFEST_TYPE, signal);
-  return { Sent: sent, Known: blobs.size - sent };
-}
-
-/**
- * Returns the digests of the files of the image that has the tag now. The cluster can have a layer
- * in two versions, compressed by fleet and by the engine. Switching to the other version would give
- * an unchanged image a new digest, and its tasks would be replaced.
- */
-async function currentFiles(
-  { files, cluster }: RegistryParts,
-  { name, tag }: Target,
-  signal: AbortSignal,
-): Promise<ReadonlySet<string>> {
-  try {
-    const found = await cluster.find(name, tag, signal);
-    if (!found) return new Set();
-    const isHere = await files.size(found.Digest) !== undefined;
-    const bytes = isHere ? files.read(found.Digest) : cluster.read(found.Digest, 0, signal);
-    const { blobs } = readManifest(await whole(bytes, MAX_MANIFEST_BYTES), found.MediaType);
-    return new Set(blobs.map(({ Digest }) => Digest));
-  } catch {
-    // An import must be able to replace an image that is lost, or that this node may not read.
-    return new Set();
-  }
-}
-
-async function findStored(
-  { files, cluster }: RegistryParts,
-  digests: readonly string[],
-  signal: AbortSignal,
-): Promise<Blob | undefined> {
-  for (const Digest of digests) {
-    const Size = await files.size(Digest) ?? await cluster.size(Digest, signal);
-    if (Size !== undefined) return { Digest, Size };
-  }
-  return undefined;
-}
-
-async function upload(
-  parts: RegistryParts,
-  name: string,
-  layer: LocalLayer,
-  signal: AbortSignal,
-): Promise<Blob> {
-  const id = await parts.files.begin();
-  try {
-    const Size = await append(parts, layer.pack(signal), { name, id });
-    return { Digest: await parts.files.finish(id), Size };
-  } finally {
-    await parts.files.abandon(id);
-  }
-}
-
-/**
- * Builds a manifest that is byte for byte the same as the engine's. An image that the engine pushed
- * earlier therefore keeps its digest when it is imported, and tasks that run the image are not
- * replaced.
- */
-function manifestOf({ id, config }: LocalImage, layers: readonly Blob[]): Uint8Array<ArrayBuffer> {
-  const manifest = {
-    schemaVersion: 2,
-    mediaType: MANIFEST_TYPE,
-    config: { mediaType: CONFIG_TYPE, size: config.length, digest: id },
-    layers: layers.map(({ Size, Digest }) => ({
-      mediaType: LAYER_TYPE,
-      size: Size,
-      digest: Digest,
-    })),
-  };
-  return new TextEncoder().encode(JSON.stringify(manifest, undefined, 3));
 }

@@ -2,6 +2,7 @@ import { MAX_MANIFEST_BYTES, readManifest } from "../../core/images/manifest.ts"
 import type { ManifestParts } from "../../core/images/manifest.ts";
 import { isDigest } from "../../model/image.ts";
 import type { PushedImage } from "../../model/image.ts";
+import { digestOf } from "../../base/digest.ts";
 import { FleetError } from "../../base/errors.ts";
 import { inOnePiece } from "../../base/one_piece.ts";
 import { bodyOf, whole } from "./bytes.ts";
@@ -117,9 +118,4 @@ async function collect(
     await files.put(Digest, cluster.read(Digest, 0, signal));
   }
   return { Blobs, Manifests };
-}
-
-async function digestOf(bytes: Uint8Array<ArrayBuffer>): Promise<string> {
-  const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
-  return `sha256:${[...hash].map((byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 }

@@ -1,12 +1,13 @@
-import type { FoundImage, PushedImage } from "../../model/image.ts";
-import type { LocalImage } from "../../model/local_image.ts";
+import type { EarlyUpload, FoundImage, PushedImage } from "../../model/image.ts";
+import type { LocalImage, PackedImage } from "../../model/local_image.ts";
 
 /** The image files stored on this node. */
 export interface ImageFiles {
   size(digest: string): Promise<number | undefined>;
   /** Streams a stored file. Each chunk is only valid until the next chunk is requested. */
   read(digest: string, offset?: number, end?: number): AsyncIterable<Uint8Array>;
-  begin(): Promise<string>;
+  /** Begins an upload. `source` names an unchanging file that has the bytes of the upload. */
+  begin(source?: string): Promise<string>;
   uploaded(id: string): number | undefined;
   append(id: string, bytes: AsyncIterable<Uint8Array>): Promise<number>;
   /**
@@ -37,7 +38,7 @@ export interface ClusterImages {
    * Makes another node copy an upload while this node still receives it. Never fails, because
    * {@link push} copies whatever is missing.
    */
-  copyEarly(name: string, upload: string, signal: AbortSignal): Promise<void>;
+  copyEarly(upload: EarlyUpload, signal: AbortSignal): Promise<void>;
   /**
    * Records an image that this node has stored. Resolves when the image has been copied to as many
    * other nodes as is currently possible.
@@ -49,7 +50,13 @@ export interface ClusterImages {
 /** The images of this node's engine. */
 export interface LocalImages {
   /** @throws FleetError unimplemented if only the engine can read this image */
-  open(reference: string, signal: AbortSignal): Promise<LocalImage>;
+  open(reference: string, signal: AbortSignal): Promise<LocalImage | PackedImage>;
+}
+
+/** The repository and tag of an image that is imported from this node's engine. */
+export interface ImportTarget {
+  readonly name: string;
+  readonly tag: string;
 }
 
 export interface RegistryParts {

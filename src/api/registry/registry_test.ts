@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { FleetError } from "../../base/errors.ts";
 import type { PushedImage } from "../../model/image.ts";
-import type { LocalImage, LocalLayer } from "../../model/local_image.ts";
+import type { LocalImage, LocalLayer, PackedImage } from "../../model/local_image.ts";
 import { whole } from "./bytes.ts";
 import type { ClusterImages, ImageFiles } from "./ports.ts";
 import { registryPath } from "./paths.ts";
@@ -11,10 +12,8 @@ const encoder = new TextEncoder();
 const MANIFEST = "application/vnd.docker.distribution.manifest.v2+json";
 const MAX = 20_000_000;
 
-async function digestOf(bytes: Uint8Array<ArrayBuffer>): Promise<string> {
-  const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
-  return `sha256:${[...hash].map((byte) => byte.toString(16).padStart(2, "0")).join("")}`;
-}
+const digestOf = (bytes: Uint8Array) =>
+  `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
 
 // deno-lint-ignore require-await -- a stream that is there already
 async function* stream(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
@@ -24,7 +23,7 @@ async function* stream(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 /**
  * Creates a fake node that stores its files in memory. `others` holds the files of the other nodes.
  */
-function world(image?: LocalImage) {
+function world(image?: LocalImage | PackedImage) {
   const own = new Map<string, Uint8Array<ArrayBuffer>>();
   const others = new Map<string, Uint8Array<ArrayBuffer>>();
   const uploads = new Map<string, Uint8Array<ArrayBuffer>>();
@@ -50,7 +49,7 @@ function world(image?: LocalImage) {
     finish: async (id, digest) => {
       const bytes = uploads.get(id)!;
       uploads.delete(id);
-      const found = await digestOf(bytes);
+      const found = digestOf(bytes);
       if (found !== (digest ?? found)) throw new FleetError("invalid", "digest mismatch");
       own.set(found, bytes);
       return found;
@@ -68,7 +67,8 @@ function world(image?: LocalImage) {
     tags: () => Promise.resolve(pushed.flatMap(({ Tag }) => Tag ?? [])),
     size: (digest) => Promise.resolve(others.get(digest)?.length),
     read: (digest, offset) => stream(others.get(digest)!.slice(offset)),
-    copyEarly: (name, upload) => Promise.resolve(void early.push(`${name} ${upload}`)),
+    copyEarly: ({ name, upload, isPacked }) =>
+      Promise.resolve(void early.push(`${name} ${isPacked ? "packed" : upload}`)),
     push: (image) => Promise.resolve(void pushed.push(image)),
     remove: () => Promise.resolve(),
   };
@@ -84,7 +84,7 @@ const codeOf = async (response: Response) =>
 Deno.test("a push as the classic engine does it: POST, PATCH, empty PUT", async () => {
   const { ask, own } = world();
   const layer = encoder.encode("a layer");
-  const digest = await digestOf(layer);
+  const digest = digestOf(layer);
   assert.equal((await ask("HEAD", `/v2/a/b/blobs/${digest}`)).status, 404);
   const begun = await ask("POST", "/v2/a/b/blobs/uploads/");
   const place = begun.headers.get("location")!;
@@ -108,7 +108,7 @@ Deno.test("a push as the classic engine does it: POST, PATCH, empty PUT", async 
 Deno.test("a push as the containerd store does it: POST, PUT with everything", async () => {
   const { ask, own } = world();
   const layer = encoder.encode("a layer");
-  const digest = await digestOf(layer);
+  const digest = digestOf(layer);
   const place = (await ask("POST", "/v2/a/blobs/uploads/")).headers.get("location")!;
   assert.equal((await ask("PUT", `${place}?digest=${digest}`, layer)).status, 201);
   assert.ok(own.has(digest));
@@ -121,10 +121,10 @@ Deno.test("a push as the containerd store does it: POST, PUT with everything", a
 Deno.test("an image is stored byte for byte, with the layers that only other nodes had", async () => {
   const { ask, own, others, pushed } = world();
   const [config, layer] = [encoder.encode("{}"), encoder.encode("far")];
-  const far = await digestOf(layer);
-  own.set(await digestOf(config), config);
+  const far = digestOf(layer);
+  own.set(digestOf(config), config);
   const manifest = encoder.encode(JSON.stringify({
-    config: { digest: await digestOf(config), size: 2 },
+    config: { digest: digestOf(config), size: 2 },
     layers: [{ digest: far, size: 3 }],
     unknown: [1],
   }));
@@ -149,7 +149,7 @@ Deno.test("an image is stored byte for byte, with the layers that only other nod
 Deno.test("an image whose nodes are all gone is unknown, so that engines push it again", async () => {
   const { ask, others, pushed } = world();
   const manifest = encoder.encode("{}");
-  const Digest = await digestOf(manifest);
+  const Digest = digestOf(manifest);
   const image = { Name: "web", Digest, MediaType: MANIFEST, Size: 2, Tag: "1" };
   pushed.push({ ...image, Blobs: [], Manifests: [] });
   const statuses = async () => [
@@ -170,6 +170,9 @@ Deno.test("a large layer is copied while it arrives, once", async () => {
   const part = new Uint8Array(5_000_000);
   for (const _ of [1, 2, 3]) assert.equal((await ask("PATCH", place, part)).status, 202);
   assert.deepEqual(early, [`a ${place.slice(place.lastIndexOf("/") + 1)}`]);
+  const layer = new Uint8Array(9_000_000);
+  await ask("PUT", `${await begin()}?digest=${digestOf(layer)}`, layer);
+  assert.deepEqual(early.slice(1), ["a packed"]);
 });
 
 Deno.test("an engine shows why a push failed, and why a pull did", async () => {
@@ -212,7 +215,7 @@ Deno.test("missing images and unknown paths are refused", async () => {
 /**
  * An image whose layers are plain strings. Packing the layer "broken" fails after its first bytes.
  */
-async function localImage(texts: readonly string[], knownAs: Record<string, string[]> = {}) {
+function localImage(texts: readonly string[], knownAs: Record<string, string[]> = {}) {
   const remembered: Record<string, string> = {};
   const layers = texts.map((text): LocalLayer => ({
     id: text,
@@ -224,15 +227,13 @@ async function localImage(texts: readonly string[], knownAs: Record<string, stri
     remember: (digest) => remembered[text] = digest,
   }));
   const config = encoder.encode("{}");
-  return { id: await digestOf(config), config, layers, remembered };
+  return { id: digestOf(config), config, layers, remembered };
 }
 
 Deno.test("an import sends each layer that the cluster lacks once, and keeps the layers' order", async () => {
   const base = encoder.encode("base, as another node has it");
-  const [lost, kept, top] = await Promise.all(
-    [new Uint8Array(1), base, encoder.encode("top")].map(digestOf),
-  );
-  const image = await localImage(["top", "base", "top"], { base: [lost!, kept!] });
+  const [lost, kept, top] = [new Uint8Array(1), base, encoder.encode("top")].map(digestOf);
+  const image = localImage(["top", "base", "top"], { base: [lost!, kept!] });
   const { ask, others, pushed } = world(image);
   others.set(kept!, base);
   assert.deepEqual(await (await ask("POST", "/v2/a/b/import/1")).json(), {
@@ -250,7 +251,7 @@ Deno.test("an import sends each layer that the cluster lacks once, and keeps the
 });
 
 Deno.test("an import that fails in a layer leaves no upload and no image", async () => {
-  const { ask, uploads, pushed } = world(await localImage(["base", "broken"]));
+  const { ask, uploads, pushed } = world(localImage(["base", "broken"]));
   assert.deepEqual(await (await ask("POST", "/v2/a/import/1")).json(), {
     Problem: "cannot be read",
     Kind: "unimplemented",
@@ -260,8 +261,8 @@ Deno.test("an import that fails in a layer leaves no upload and no image", async
 
 Deno.test("an import keeps the version of a layer that the tag has now", async () => {
   const [byFleet, byEngine] = [encoder.encode("packed by fleet"), encoder.encode("by the engine")];
-  const [first, second] = [await digestOf(byFleet), await digestOf(byEngine)];
-  const image = await localImage(["base"], { base: [first, second] });
+  const [first, second] = [digestOf(byFleet), digestOf(byEngine)];
+  const image = localImage(["base"], { base: [first, second] });
   const { ask, own, pushed } = world(image);
   const importAs = async (tag: string) => {
     await (await ask("POST", `/v2/a/import/${tag}`)).json();
@@ -274,4 +275,76 @@ Deno.test("an import keeps the version of a layer that the tag has now", async (
   assert.equal(await importAs("1"), before);
   // The image with the other tag still needs the first version.
   assert.deepEqual(image.remembered, { base: first });
+});
+
+const INDEX = "application/vnd.oci.image.index.v1+json";
+
+/** An index in containerd's store, with two platforms that share a layer, and an attestation. */
+function packedImage() {
+  const content = new Map<string, Uint8Array<ArrayBuffer>>();
+  const add = (value: unknown, mediaType = "layer") => {
+    const bytes = encoder.encode(JSON.stringify(value));
+    content.set(digestOf(bytes), bytes);
+    return { mediaType, digest: digestOf(bytes), size: bytes.length };
+  };
+  const manifest = (config: string, ...layers: unknown[]) =>
+    add({ mediaType: MANIFEST, config: add({ config }), layers });
+  const [base, armLayer] = [add("base"), add("arm")];
+  const amd = manifest("amd", base, add("amd"));
+  const arm = manifest("arm", base, armLayer);
+  const attestation = manifest("none", add("provenance", "application/vnd.in-toto+json"));
+  const { digest } = add({ mediaType: INDEX, manifests: [amd, arm, attestation] });
+  const image: PackedImage = {
+    digest,
+    path: (file) => `/engine/${file}`,
+    size: (file) => Promise.resolve(content.get(file)?.length),
+    read: (file) => stream(content.get(file)!),
+  };
+  const node = world(image);
+  const run = async () => await (await node.ask("POST", "/v2/a/import/1")).json();
+  return { ...node, run, content, digest, base, armLayer, amd, arm, attestation };
+}
+
+Deno.test("an import from containerd's store keeps the index, and skips stored layers", async () => {
+  const { run, own, others, pushed, content, digest, base, amd, arm, attestation } = packedImage();
+  others.set(base.digest, content.get(base.digest)!);
+  assert.deepEqual(await run(), { Result: { Sent: 3, Known: 1 } });
+  assert.deepEqual(own, content);
+  const listed = [amd.digest, arm.digest, attestation.digest];
+  assert.deepEqual(pushed.map(({ Digest }) => Digest), [...listed, digest]);
+  assert.deepEqual(pushed.map(({ Tag }) => Tag), [undefined, undefined, undefined, "1"]);
+  assert.deepEqual(pushed.at(-1)!.Manifests, listed);
+  assert.deepEqual(await run(), { Result: { Sent: 0, Known: 4 } });
+});
+
+Deno.test("if the engine has only one platform of an index, this platform gets the tag", async () => {
+  const { run, pushed, content, armLayer, amd } = packedImage();
+  content.delete(armLayer.digest);
+  assert.deepEqual(await run(), { Result: { Sent: 2, Known: 0 } });
+  assert.deepEqual(pushed.map(({ Digest, Tag }) => [Digest, Tag]), [[amd.digest, "1"]]);
+});
+
+Deno.test("an import leaves an incomplete or damaged index to the engine", async () => {
+  const faults: Record<string, (node: ReturnType<typeof packedImage>) => unknown> = {
+    "no platform is complete": ({ content, base }) => content.delete(base.digest),
+    "a layer is cut off": ({ content, base }) => content.set(base.digest, new Uint8Array(0)),
+    "a manifest is damaged": ({ content, amd, arm }) =>
+      content.set(amd.digest, content.get(arm.digest)!),
+    "the cluster has more platforms": ({ content, others, digest, arm }) => {
+      content.delete(arm.digest);
+      others.set(digest, content.get(digest)!);
+    },
+  };
+  for (const [fault, cause] of Object.entries(faults)) {
+    const node = packedImage();
+    cause(node);
+    assert.deepEqual([(await node.run()).Kind, node.pushed], ["unimplemented", []], fault);
+  }
+});
+
+Deno.test("an import refuses a layer of containerd that does not match its digest", async () => {
+  const { run, content, base, pushed, uploads, own } = packedImage();
+  content.set(base.digest, encoder.encode('"vase"'));
+  assert.match((await run()).Problem, /digest mismatch/);
+  assert.deepEqual([pushed, uploads.size, own.has(base.digest)], [[], 0, false]);
 });

@@ -1,4 +1,5 @@
 import { isDigest } from "../../model/image.ts";
+import type { Blob } from "../../model/image.ts";
 import { bodyOf } from "./bytes.ts";
 import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";
@@ -77,20 +78,42 @@ async function endUpload(
   if (!isDigest(digest)) {
     return refusal(400, "DIGEST_INVALID", `"${digest}" is not a SHA-256 digest`);
   }
-  await append(parts, bodyOf(request), path);
+  await append(parts, bodyOf(request), path, digest);
   await parts.files.finish(path.id, digest);
   return stored(path.name, digest);
 }
 
 /**
- * Adds bytes to an upload, and returns its new size. A large upload is copied to other nodes while
- * it is still arriving.
+ * Stores a file of repository `name` in the same way as an upload by the engine.
+ * `source` is given if the bytes come from a file of the engine.
+ * @throws FleetError invalid if the bytes do not match the source's digest
  */
-export async function append(
+export async function storeFile(
+  parts: RegistryParts,
+  name: string,
+  bytes: AsyncIterable<Uint8Array>,
+  source?: { readonly path: string; readonly digest: string },
+): Promise<Blob> {
+  const id = await parts.files.begin(source?.path);
+  try {
+    const Size = await append(parts, bytes, { name, id }, source?.digest);
+    return { Digest: await parts.files.finish(id, source?.digest), Size };
+  } finally {
+    await parts.files.abandon(id);
+  }
+}
+
+/**
+ * Adds bytes to an upload, and returns its new size. A large upload is copied to other nodes while
+ * it is still arriving. A sender that already knows the `digest` has finished compressing.
+ */
+async function append(
   { files, cluster }: RegistryParts,
   bytes: AsyncIterable<Uint8Array>,
   { name, id }: UploadPath,
+  digest?: string,
 ): Promise<number> {
+  const early = { name, upload: id, isPacked: digest !== undefined };
   const before = files.uploaded(id) ?? 0;
   async function* counted(): AsyncGenerator<Uint8Array> {
     let size = before;
@@ -98,7 +121,7 @@ export async function append(
       yield piece;
       const isLarge = size < EARLY_BYTES && size + piece.length >= EARLY_BYTES;
       size += piece.length;
-      if (isLarge) void cluster.copyEarly(name, id, AbortSignal.timeout(MAX_EARLY_MS));
+      if (isLarge) void cluster.copyEarly(early, AbortSignal.timeout(MAX_EARLY_MS));
     }
   }
   return await files.append(id, counted());

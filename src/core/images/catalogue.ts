@@ -1,6 +1,6 @@
 import { fnv32 } from "../../base/fnv.ts";
 import { storedAs } from "../../model/image.ts";
-import type { Image } from "../../model/image.ts";
+import type { EarlyUpload, Image } from "../../model/image.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/node.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
@@ -181,20 +181,20 @@ const SMALL_CLUSTER = 3;
 
 /**
  * Returns the nodes that receive an image's layers while the push is still in progress, in order of
- * preference. In a small cluster, these are all nodes that can store images, except `pusher`. In a
- * larger cluster, only the node that will store the image receives them. A node deletes layers that
- * it does not need after a few hours.
+ * preference. If the layer is still being compressed, the network has time to spare, so a small
+ * cluster copies it to all nodes that can store images. Otherwise, only the node that will store
+ * the image receives it. A node deletes layers that it does not need after a few hours.
  */
 export function earlyPlaces(
   view: View,
-  name: string,
+  { name, isPacked }: Omit<EarlyUpload, "upload">,
   pusher: string,
   leaderId: string,
 ): string[] {
   const nodes = [...view.all("node")];
   const free = nodes.filter((node) => canStore(node) && node.ID !== pusher);
   const places = byFitness(view, { Name: name }, free, leaderId).map(({ ID }) => ID);
-  return nodes.length <= SMALL_CLUSTER ? places : places.slice(0, 1);
+  return nodes.length <= SMALL_CLUSTER && !isPacked ? places : places.slice(0, 1);
 }
 
 const canStore = ({ Status, Description }: Node) =>

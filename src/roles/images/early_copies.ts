@@ -3,6 +3,7 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import type { HttpAnswer } from "../../base/http/answer.ts";
 import { resultOf } from "../../base/http/result_lines.ts";
 import type { Logger } from "../../base/log.ts";
+import type { EarlyUpload } from "../../model/image.ts";
 import type { StoredFiles } from "./calls.ts";
 
 /**
@@ -21,9 +22,9 @@ export interface EarlyCopiesOptions {
   readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
   /**
    * Returns the ids of the nodes that should copy layers while the layers are still being pushed.
-   * `name` is the repository, and `pusher` is the id of the node that receives the push.
+   * `pusher` is the id of the node that receives the push.
    */
-  readonly placesFor: (name: string, pusher: string) => readonly string[];
+  readonly placesFor: (upload: EarlyUpload, pusher: string) => readonly string[];
 }
 
 interface EarlyCopy {
@@ -59,11 +60,14 @@ export class EarlyCopies {
    * upload is already being copied, or if the limit of {@link MAX_EARLY} concurrent uploads is
    * reached. Resolves when each copy has succeeded or failed.
    */
-  async begin(from: string, name: string, upload: string, signal: AbortSignal): Promise<void> {
+  async begin(from: string, early: EarlyUpload, signal: AbortSignal): Promise<void> {
+    const { name, upload } = early;
     const { ask, placesFor, logger } = this.#options;
     if (this.#running.size >= MAX_EARLY || this.#running.has(upload)) return;
     const to = new Map<string, Transfer>(
-      placesFor(name, from).map((node) => [node, { bytes: 0, end: Promise.withResolvers<void>() }]),
+      placesFor(early, from).map((
+        node,
+      ) => [node, { bytes: 0, end: Promise.withResolvers<void>() }]),
     );
     this.#running.set(upload, { from, name, to });
     await Promise.all([...to].map(async ([node, { end }]) => {

@@ -110,7 +110,7 @@ export class LeaderImages {
     });
     this.#early = new EarlyCopies({
       ...options,
-      placesFor: (name, pusher) => earlyPlaces(options.store, name, pusher, options.nodeId),
+      placesFor: (upload, pusher) => earlyPlaces(options.store, upload, pusher, options.nodeId),
     });
   }
 
@@ -130,9 +130,12 @@ export class LeaderImages {
       ? this.read(peer.nodeId, digest, offset, stream.signal)
       : this.follow(peer.nodeId, upload, stream.signal);
     for await (const piece of bytes) {
+      // Queue all messages of a piece at once, so that the connection sends them in few writes.
+      const sends: Promise<void>[] = [];
       for (let at = 0; at < piece.length; at += MESSAGE_BYTES) {
-        await stream.send(piece.subarray(at, at + MESSAGE_BYTES));
+        sends.push(stream.send(piece.subarray(at, at + MESSAGE_BYTES)));
       }
+      await Promise.all(sends);
     }
   }
 
@@ -170,9 +173,11 @@ export class LeaderImages {
       case "lost":
         await this.#lost(nodeId, new Set(call.digests ?? []));
         return undefined;
-      case "early":
-        await this.#early.begin(nodeId, call.name ?? "", call.upload ?? "", signal);
+      case "early": {
+        const { name = "", upload = "", isPacked = false } = call;
+        await this.#early.begin(nodeId, { name, upload, isPacked }, signal);
         return undefined;
+      }
       case "put":
         if (!call.image) throw new FleetError("invalid", "no image was given");
         await this.#put(nodeId, call.image, signal);

@@ -1,7 +1,7 @@
 import { sleep } from "../../base/clock.ts";
 import type { Clock } from "../../base/clock.ts";
 import { FleetError, kindOf } from "../../base/errors.ts";
-import type { FoundImage, PushedImage } from "../../model/image.ts";
+import type { EarlyUpload, FoundImage, PushedImage } from "../../model/image.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import type { ImageCall, NeededImages } from "./calls.ts";
 import type { LeaderImages } from "./leader_images.ts";
@@ -88,9 +88,9 @@ export class NodeImages {
    * Makes other nodes copy an upload that this node is still receiving. Resolves when each copy has
    * succeeded or failed.
    */
-  async copyEarly(name: string, upload: string, signal: AbortSignal): Promise<void> {
+  async copyEarly(upload: EarlyUpload, signal: AbortSignal): Promise<void> {
     // A failure is harmless: the other nodes then copy the file after the push has finished.
-    await this.#ask({ ask: "early", name, upload }, signal).catch(() => {});
+    await this.#ask({ ask: "early", ...upload }, signal).catch(() => {});
   }
 
   /**
