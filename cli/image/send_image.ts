@@ -23,10 +23,12 @@ export async function pushImage(
   say: (line: string) => void,
 ): Promise<void> {
   const [, name = "", tag = "latest"] = /^(.*?)(?::([^:/]+))?$/.exec(reference) ?? [];
-  const { Sent, Known } = await importByAgent(client, name, tag) ??
-    await pushByEngine(client, name, tag);
-  say(`Stored ${reference} (layers sent: ${Sent}, in the cluster already: ${Known})`);
+  const layers = await importByAgent(client, name, tag) ?? await pushByEngine(client, name, tag);
+  say(storedLine(reference, layers));
 }
+
+export const storedLine = (reference: string, { Sent, Known }: ImportedLayers): string =>
+  `Stored ${reference} (layers sent: ${Sent}, in the cluster already: ${Known})`;
 
 /**
  * Asks the agent to read the image directly from the Docker Engine's files, which is faster than a

@@ -7,9 +7,10 @@ import type { Distribution } from "../../src/model/pinned_image.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
 import { chooseBuilder } from "../image/engines.ts";
 import type { Builder } from "../image/engines.ts";
-import { pushImage } from "../image/send_image.ts";
+import { pushImage, storedLine } from "../image/send_image.ts";
 import type { VerbContext } from "../verb.ts";
 import { platformsToBuild } from "./build_platforms.ts";
+import { cacheArguments, canReuseBuilds, earlierBuild, isUnchanged } from "./earlier_build.ts";
 
 /**
  * Removes `build:` from services whose image must be pulled instead. With `--build=false`, that
@@ -68,24 +69,23 @@ export async function buildImages(
   const hasBuildx = await context.env.runHelper("docker", ["buildx", "version"], "") !== undefined;
   const hasBuildKit = await buildsWithBuildKit(context, hasBuildx);
   const builder = await chooseBuilder(context, flags.buildOn);
+  const say = flags.quiet ? () => {} : context.print;
   try {
+    const reuses = hasBuildKit && await canReuseBuilds(builder.client);
     for (const [name, entry] of services) {
       const image = taggedImage(builtImage(stack, name, entry));
-      if (!flags.quiet) context.print(`Building ${name}`);
+      say(`Building ${name}`);
       const tools = { client: builder.client, hasBuildx };
       const platforms = await platformsToBuild(context, tools, name, entry.build!.platforms ?? []);
+      const earlier = reuses ? await earlierBuild(context.client, image) : undefined;
       await build(context, builder, {
-        ...{
-          name,
-          image,
-          build: { ...entry.build!, platforms: [...platforms] },
-          file,
-          lookup,
-          flags,
-        },
-        hasBuildKit,
+        ...{ name, image, file, lookup, flags, hasBuildKit },
+        build: { ...entry.build!, platforms: [...platforms] },
+        cache: reuses ? cacheArguments(image, earlier) : [],
       });
-      await pushImage(builder, image, flags.quiet ? () => {} : context.print);
+      if (earlier && platforms.length <= 1 && await isUnchanged(builder.client, image, earlier)) {
+        say(storedLine(image, { Sent: 0, Known: new Set(earlier.content?.layers).size }));
+      } else await pushImage(builder, image, say);
       found.set(image, await context.client.get<Distribution>(`/distribution/${image}/json`));
     }
   } finally {
@@ -101,6 +101,8 @@ interface Job {
   readonly file: StackFile;
   readonly lookup: Lookup;
   readonly flags: BuildFlags;
+  /** Arguments of `docker build` about the build cache. */
+  readonly cache?: readonly string[];
 }
 
 /**
@@ -150,7 +152,7 @@ async function build(
 }
 
 /** The command line of `docker build`. */
-export function buildArguments({ image, build, file, lookup, flags }: Job): string[] {
+export function buildArguments({ image, build, file, lookup, flags, cache = [] }: Job): string[] {
   const each = <T>(flag: string, values: readonly T[] | undefined, text: (value: T) => string) =>
     (values ?? []).flatMap((value) => [flag, text(value)]);
   const pairs = (flag: string, values: Readonly<Record<string, string>> | undefined) =>
@@ -175,6 +177,7 @@ export function buildArguments({ image, build, file, lookup, flags }: Job): stri
     ...one("--platform", build.platforms?.join(",") || undefined),
     ...one("--network", build.network),
     ...one("--shm-size", build.shm_size),
+    ...cache,
     ...each("--build-arg", args, ([name, value]) => `${name}=${value}`),
     ...pairs("--label", build.labels),
     ...pairs("--build-context", build.additional_contexts),

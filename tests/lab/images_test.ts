@@ -5,7 +5,11 @@ import { engineFolder, fetchEngine } from "../../scripts/fetch_engine.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { until } from "../support/until.ts";
-import { buildsWithOptions, keepsAttestations } from "./support/image_builds.ts";
+import {
+  buildsWithOptions,
+  keepsAttestations,
+  reusesEarlierBuild,
+} from "./support/image_builds.ts";
 import { LabRegistry, PASSWORD, REGISTRY_SETTINGS, USER } from "./support/registry.ts";
 import { withSshd } from "./support/sshd.ts";
 import { ownClient } from "./support/own_client.ts";
@@ -156,6 +160,11 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
     await t.step(
       "target, secrets and platforms are built, here and on another node",
       () => buildsWithOptions(lab, `${folder}/options`),
+    );
+
+    await t.step(
+      "an engine without a build cache replaces no task either",
+      () => reusesEarlierBuild(lab, `${folder}/again`),
     );
 
     await t.step(

@@ -89,6 +89,25 @@ export async function buildsWithOptions(lab: FleetLab, folder: string): Promise<
   await lab.fleet("h1", "service", "rm", "options_both", "options_staged", "far_web");
 }
 
+/** An engine without the image and without a build cache stands for another machine. */
+export async function reusesEarlierBuild(lab: FleetLab, folder: string): Promise<void> {
+  const host = lab.host("h1");
+  await prepare(host, folder);
+  const version = await ownClient(host, folder, "version", "--format", "{{.Server.Version}}");
+  if (parseInt(version) < 25) return;
+  const deploy = async (lastLine: string) => {
+    const noise = "RUN head -c 100 /dev/urandom >/noise";
+    await Deno.writeTextFile(`${folder}/Dockerfile`, `FROM busybox:latest\n${noise}\n${lastLine}`);
+    await ownClient(host, folder, "rmi", "--force", `${REGISTRY}/again/web`);
+    await ownClient(host, folder, "builder", "prune", "--all", "--force");
+    return await shell(host, folder, "fleet stack deploy -d -c far.yaml again");
+  };
+  await deploy("");
+  assert.match(await deploy(""), /layers sent: 0,.*\nService again_web is unchanged/);
+  assert.match(await deploy("HEALTHCHECK CMD true"), /layers sent: 0,.*\nUpdating service/);
+  await lab.fleet("h1", "service", "rm", "again_web");
+}
+
 interface Descriptor {
   readonly digest: string;
   readonly platform?: { readonly architecture: string };

@@ -1,0 +1,104 @@
+/**
+ * Lets a build reuse the image that the cluster has under the same name. Without this, another
+ * engine, or one that has lost its build cache, would run each step again. It would get a new image
+ * from unchanged sources, and the service's tasks would be replaced.
+ */
+import { isOlder } from "../../src/base/versions.ts";
+import { clusterImage } from "../../src/model/image.ts";
+import type { ApiClient } from "../client.ts";
+
+/**
+ * Older engines only use their own cache. Some of them build wrong images from another image's
+ * cache, and some leave settings out when they describe an image.
+ */
+const FIRST_ENGINE = "25.0.0";
+
+type Settings = Readonly<Record<string, unknown>> | null | undefined;
+
+/** The parts of an image that affect its containers. */
+interface Content {
+  readonly platform: readonly (string | undefined)[];
+  readonly layers: readonly string[] | null | undefined;
+  readonly settings: Settings;
+}
+
+/** Whether an engine can reuse the builds of other engines. */
+export async function canReuseBuilds(engine: ApiClient): Promise<boolean> {
+  const { Version } = await engine.get<{ readonly Version: string }>("/version");
+  return !isOlder(Version, FIRST_ENGINE);
+}
+
+/** The image that the cluster has under a name. */
+export interface EarlierBuild {
+  readonly digest: string;
+  /** Undefined for an image with several platforms. */
+  readonly content: Content | undefined;
+}
+
+/** Returns undefined if the cluster lacks the image or cannot read it. */
+export async function earlierBuild(
+  client: ApiClient,
+  image: string,
+): Promise<EarlierBuild | undefined> {
+  const { name, reference } = clusterImage(image)!;
+  try {
+    const response = await client.request("GET", `/v2/${name}/manifests/${reference}`);
+    const manifest = await response.json() as { readonly config?: { readonly digest: string } };
+    const digest = response.headers.get("docker-content-digest")!;
+    if (!manifest.config) return { digest, content: undefined };
+    const { os, architecture, variant, rootfs, config } = await client.get<{
+      readonly os?: string;
+      readonly architecture?: string;
+      readonly variant?: string;
+      readonly rootfs: { readonly diff_ids?: readonly string[] | null };
+      readonly config?: Settings;
+    }>(`/v2/${name}/blobs/${manifest.config.digest}`);
+    const platform = [os, architecture, variant];
+    return { digest, content: { platform, layers: rootfs.diff_ids, settings: config } };
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * The arguments of `docker build` that store BuildKit's cache in the new image, and that use the
+ * cache in the earlier one.
+ */
+export function cacheArguments(image: string, earlier: EarlierBuild | undefined): string[] {
+  // With only a tag, the engine would use its own image of that name, which can be outdated.
+  const from = earlier ? ["--cache-from", `${image}@${earlier.digest}`] : [];
+  return ["--build-arg", "BUILDKIT_INLINE_CACHE=1", ...from];
+}
+
+/**
+ * Whether the engine's single-platform `image` has the same layers and settings as the earlier
+ * build. Their digests cannot be compared: the cache that BuildKit stores in an image varies from
+ * build to build, and the two image stores use different formats.
+ */
+export async function isUnchanged(
+  engine: ApiClient,
+  image: string,
+  { content }: EarlierBuild,
+): Promise<boolean> {
+  if (!content) return false;
+  const { Os, Architecture, Variant, RootFS, Config } = await engine.get<{
+    readonly Os?: string;
+    readonly Architecture?: string;
+    readonly Variant?: string;
+    readonly RootFS?: { readonly Layers?: readonly string[] | null };
+    readonly Config?: Settings;
+  }>(`/images/${image}/json`);
+  const built = { platform: [Os, Architecture, Variant], layers: RootFS?.Layers, settings: Config };
+  return comparable(built) === comparable(content);
+}
+
+function comparable({ platform, layers, settings }: Content): string {
+  // An engine's description also lists unused settings, with "", false or null as their values.
+  const used = Object.entries(settings ?? {}).filter(([, value]) => value);
+  return JSON.stringify([platform.join("/"), layers ?? [], Object.fromEntries(used)], sortedKeys);
+}
+
+function sortedKeys(_key: string, value: unknown): unknown {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => a < b ? -1 : 1));
+}
