@@ -335,7 +335,10 @@ export class Images {
       // Newer engines may omit `error`, and give the reason only in `errorDetail`.
       const { error, errorDetail, id, status, progressDetail } = line as PullLine;
       const { current = 0, total = 0 } = progressDetail ?? {};
-      if (id && status === "Downloading") layers.set(id, { current, total });
+      // A layer of unknown size has no `total`. It must not raise the sum above 100%.
+      if (id && status === "Downloading") {
+        layers.set(id, { current: Math.min(current, total), total });
+      }
       if (this.#now() >= dueMs) {
         dueMs = this.#now() + REPORT_MS;
         const sum = (key: "current" | "total") =>

@@ -172,3 +172,20 @@ Deno.test("a missing image is reported with the login that was used", async () =
     /does not have it \(asked with the login that came with the service\): manifest/,
   );
 });
+
+Deno.test("a layer of unknown size does not count in the progress of a pull", async () => {
+  const engine = new FakeEngine();
+  const request = engine.request.bind(engine);
+  const lines = [{ current: 50, total: 100 }, { current: 90 }].map((progressDetail, at) =>
+    JSON.stringify({ id: `layer${at}`, status: "Downloading", progressDetail })
+  );
+  engine.request = (method, path, call) =>
+    path.startsWith("/images/create")
+      ? Promise.resolve(new Response(lines.join("\n")))
+      : request(method, path, call);
+  const reports: string[] = [];
+  let nowMs = 0;
+  await new Images(engine, () => nowMs += 60_000)
+    .ensure("busybox", undefined, never, (sentence) => void reports.push(sentence));
+  assert.match(reports.at(-1)!, /: 50%$/);
+});
