@@ -230,6 +230,8 @@ export class BlobStore {
         .then(() => Deno.rename(upload.path, this.#path(found)));
       this.#ending.set(found, ending);
       await ending.finally(() => this.#ending.delete(found));
+      // The rename does nothing if both names are already links to the same file.
+      if (upload.isLinked) await Deno.remove(upload.path).catch(() => {});
       return found;
     } catch (error) {
       await Deno.remove(upload.path).catch(() => {});

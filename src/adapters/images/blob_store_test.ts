@@ -199,7 +199,8 @@ Deno.test("a linked file needs no space, is checked, and counts as new", async (
   await assert.rejects(link(digestOf("another")), /digest mismatch/);
   assert.deepEqual([node.files(), node.uploads()], [[], 0]);
   await link(digestOf("a layer"));
-  assert.equal((await Deno.stat(source)).nlink, 2);
+  await link(digestOf("a layer"));
+  assert.deepEqual([(await Deno.stat(source)).nlink, node.uploads()], [2, 0]);
   await store.sweep(new Set(), 60_000);
   assert.equal(await node.textOf(digestOf("a layer")), "a layer");
   node.disk.nowMs += 120_000;

@@ -1,7 +1,7 @@
 /**
  * Reads images straight from the files of containerd's image store. It keeps each manifest and each
  * compressed layer in a file that is named after its digest, which is the form that the cluster
- * needs. Nothing is written there.
+ * needs. The content of these files is never changed.
  */
 import { isDigest } from "../../model/image.ts";
 import type { PackedImage } from "../../model/local_image.ts";
