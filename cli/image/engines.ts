@@ -15,6 +15,8 @@ export interface Builder {
   /** The address at which the docker client reaches the engine. */
   readonly host: string;
   readonly client: ApiClient;
+  /** The agent whose registry the engine uses. */
+  readonly agent: ApiClient;
   close(): void;
 }
 
@@ -40,6 +42,7 @@ export async function chooseBuilder(
     return {
       host,
       client: other,
+      agent: other,
       close: () => {
         other.close();
         tunnel.close();
@@ -51,9 +54,11 @@ export async function chooseBuilder(
     const own = await ownEngine(context);
     if (own) return own;
   }
-  if (client.host.startsWith("unix://")) return { host: client.host, client, close: () => {} };
+  if (client.host.startsWith("unix://")) {
+    return { host: client.host, client, agent: client, close: () => {} };
+  }
   const bridge = await bridgeFolder(client);
-  return { host: bridge.host, client, close: bridge.close };
+  return { host: bridge.host, client, agent: client, close: bridge.close };
 }
 
 /** Whether `reference` names the node that the client is connected to. */
@@ -87,6 +92,7 @@ async function ownEngine({ client, env }: VerbContext): Promise<Builder | undefi
     return {
       host,
       client: engine,
+      agent: client,
       close: () => {
         engine.close();
         bridge();

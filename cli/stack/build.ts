@@ -10,7 +10,7 @@ import type { Builder } from "../image/engines.ts";
 import { pushImage, storedLine } from "../image/send_image.ts";
 import type { VerbContext } from "../verb.ts";
 import { platformsToBuild } from "./build_platforms.ts";
-import { cacheArguments, canReuseBuilds, earlierBuild, isUnchanged } from "./earlier_build.ts";
+import { cacheArguments, canReuseBuilds, sameInCluster } from "./earlier_build.ts";
 
 /**
  * Removes `build:` from services whose image must be pulled instead. With `--build=false`, that
@@ -71,22 +71,25 @@ export async function buildImages(
   const builder = await chooseBuilder(context, flags.buildOn);
   const say = flags.quiet ? () => {} : context.print;
   try {
-    const reuses = hasBuildKit && await canReuseBuilds(builder.client);
+    const canReuse = hasBuildKit && await canReuseBuilds(builder.client);
     for (const [name, entry] of services) {
       const image = taggedImage(builtImage(stack, name, entry));
       say(`Building ${name}`);
       const tools = { client: builder.client, hasBuildx };
       const platforms = await platformsToBuild(context, tools, name, entry.build!.platforms ?? []);
-      const earlier = reuses ? await earlierBuild(context.client, image) : undefined;
+      // A multi-platform build cannot be compared with the earlier one. If it stored its cache, it
+      // could get a new digest although nothing has changed.
+      const reuses = canReuse && platforms.length <= 1;
       await build(context, builder, {
         ...{ name, image, file, lookup, flags, hasBuildKit },
         build: { ...entry.build!, platforms: [...platforms] },
-        cache: reuses ? cacheArguments(image, earlier) : [],
+        cache: reuses ? await cacheArguments(builder.agent, image) : [],
       });
-      if (earlier && platforms.length <= 1 && await isUnchanged(builder.client, image, earlier)) {
-        say(storedLine(image, { Sent: 0, Known: new Set(earlier.content?.layers).size }));
-      } else await pushImage(builder, image, say);
-      found.set(image, await context.client.get<Distribution>(`/distribution/${image}/json`));
+      const same = reuses ? await sameInCluster(builder, image) : undefined;
+      if (same) say(storedLine(image, { Sent: 0, Known: same.layerCount }));
+      else await pushImage(builder, image, say);
+      const stored = same ? `${image}@${same.digest}` : image;
+      found.set(image, await context.client.get<Distribution>(`/distribution/${stored}/json`));
     }
   } finally {
     builder.close();

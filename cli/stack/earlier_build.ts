@@ -6,6 +6,7 @@
 import { isOlder } from "../../src/base/versions.ts";
 import { clusterImage } from "../../src/model/image.ts";
 import type { ApiClient } from "../client.ts";
+import type { Builder } from "../image/engines.ts";
 
 /**
  * Older engines only use their own cache. Some of them build wrong images from another image's
@@ -29,14 +30,14 @@ export async function canReuseBuilds(engine: ApiClient): Promise<boolean> {
 }
 
 /** The image that the cluster has under a name. */
-export interface EarlierBuild {
+interface EarlierBuild {
   readonly digest: string;
   /** Undefined for an image with several platforms. */
   readonly content: Content | undefined;
 }
 
-/** Returns undefined if the cluster lacks the image or cannot read it. */
-export async function earlierBuild(
+/** Returns undefined if the cluster lacks the image, or if this agent may not read it. */
+async function earlierBuild(
   client: ApiClient,
   image: string,
 ): Promise<EarlierBuild | undefined> {
@@ -64,23 +65,24 @@ export async function earlierBuild(
  * The arguments of `docker build` that store BuildKit's cache in the new image, and that use the
  * cache in the earlier one.
  */
-export function cacheArguments(image: string, earlier: EarlierBuild | undefined): string[] {
+export async function cacheArguments(agent: ApiClient, image: string): Promise<string[]> {
+  const earlier = await earlierBuild(agent, image);
   // With only a tag, the engine would use its own image of that name, which can be outdated.
   const from = earlier ? ["--cache-from", `${image}@${earlier.digest}`] : [];
   return ["--build-arg", "BUILDKIT_INLINE_CACHE=1", ...from];
 }
 
 /**
- * Whether the engine's single-platform `image` has the same layers and settings as the earlier
- * build. Their digests cannot be compared: the cache that BuildKit stores in an image varies from
- * build to build, and the two image stores use different formats.
+ * Returns the image that has the name in the cluster now, if it has the same layers and settings as
+ * the engine's single-platform `image`. Their digests cannot be compared: the cache that BuildKit
+ * stores in an image varies from build to build, and the two image stores use different formats.
  */
-export async function isUnchanged(
-  engine: ApiClient,
+export async function sameInCluster(
+  { client: engine, agent }: Pick<Builder, "client" | "agent">,
   image: string,
-  { content }: EarlierBuild,
-): Promise<boolean> {
-  if (!content) return false;
+): Promise<{ readonly digest: string; readonly layerCount: number } | undefined> {
+  const earlier = await earlierBuild(agent, image);
+  if (!earlier?.content) return undefined;
   const { Os, Architecture, Variant, RootFS, Config } = await engine.get<{
     readonly Os?: string;
     readonly Architecture?: string;
@@ -89,7 +91,8 @@ export async function isUnchanged(
     readonly Config?: Settings;
   }>(`/images/${image}/json`);
   const built = { platform: [Os, Architecture, Variant], layers: RootFS?.Layers, settings: Config };
-  return comparable(built) === comparable(content);
+  if (comparable(built) !== comparable(earlier.content)) return undefined;
+  return { digest: earlier.digest, layerCount: new Set(built.layers).size };
 }
 
 function comparable({ platform, layers, settings }: Content): string {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { connect } from "../client.ts";
-import { cacheArguments, canReuseBuilds, earlierBuild, isUnchanged } from "./earlier_build.ts";
+import { cacheArguments, canReuseBuilds, sameInCluster } from "./earlier_build.ts";
 
 const IMAGE = "127.0.0.1:2378/shop/web:latest";
 const STORED = {
@@ -29,10 +29,11 @@ const serving = (answers: Record<string, unknown>) =>
   });
 
 Deno.test("a build is unchanged only with the same platform, layers and settings", async () => {
-  const earlier = (await earlierBuild(serving(STORED), IMAGE))!;
-  const isSame = (change: object) =>
-    isUnchanged(serving({ [`/images/${IMAGE}/json`]: { ...BUILT, ...change } }), IMAGE, earlier);
-  assert.equal(await isSame({}), true);
+  const sameAs = (change: object) => {
+    const client = serving({ [`/images/${IMAGE}/json`]: { ...BUILT, ...change } });
+    return sameInCluster({ client, agent: serving(STORED) }, IMAGE);
+  };
+  assert.deepEqual(await sameAs({}), { digest: "sha256:m", layerCount: 2 });
   const settings = [
     { Env: ["A=2"] },
     { Env: null },
@@ -46,19 +47,23 @@ Deno.test("a build is unchanged only with the same platform, layers and settings
     { RootFS: { Layers: ["sha256:2", "sha256:1"] } },
     ...settings.map((setting) => ({ Config: { ...BUILT.Config, ...setting } })),
   ];
-  for (const change of changes) assert.equal(await isSame(change), false, JSON.stringify(change));
+  for (const change of changes) {
+    assert.equal(await sameAs(change), undefined, JSON.stringify(change));
+  }
 });
 
 Deno.test("an image with several platforms serves as a cache, but is not compared", async () => {
   const client = serving({ "/v2/shop/web/manifests/latest": { manifests: [] } });
-  const earlier = (await earlierBuild(client, IMAGE))!;
-  assert.deepEqual(cacheArguments(IMAGE, earlier).slice(2), ["--cache-from", `${IMAGE}@sha256:m`]);
-  assert.equal(await isUnchanged(client, IMAGE, earlier), false);
+  const from = (await cacheArguments(client, IMAGE)).slice(2);
+  assert.deepEqual(from, ["--cache-from", `${IMAGE}@sha256:m`]);
+  assert.equal(await sameInCluster({ client, agent: client }, IMAGE), undefined);
 });
 
 Deno.test("a first build stores its cache, and reads none", async () => {
-  const earlier = await earlierBuild(serving({}), IMAGE);
-  assert.deepEqual(cacheArguments(IMAGE, earlier), ["--build-arg", "BUILDKIT_INLINE_CACHE=1"]);
+  assert.deepEqual(await cacheArguments(serving({}), IMAGE), [
+    "--build-arg",
+    "BUILDKIT_INLINE_CACHE=1",
+  ]);
 });
 
 Deno.test("engines before 25 do not reuse the builds of others", async () => {

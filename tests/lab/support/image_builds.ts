@@ -105,6 +105,18 @@ export async function reusesEarlierBuild(lab: FleetLab, folder: string): Promise
   await deploy("");
   assert.match(await deploy(""), /layers sent: 0,.*\nService again_web is unchanged/);
   assert.match(await deploy("HEALTHCHECK CMD true"), /layers sent: 0,.*\nUpdating service/);
+
+  // This docker client moves the tag during the build, as another deployment could.
+  const docker = `${host.layout.engine}/bin/docker`;
+  const moveTag = `[ "$1" != build ] || fleet image push busybox:latest again/web`;
+  await Deno.mkdir(`${folder}/bin`);
+  await Deno.writeTextFile(`${folder}/bin/docker`, `#!/bin/sh\n${moveTag}\nexec ${docker} "$@"\n`, {
+    mode: 0o755,
+  });
+  await shell(host, folder, "PATH=$PWD/bin:$PATH fleet stack deploy -d -c far.yaml again");
+  const format = "{{.Spec.TaskTemplate.ContainerSpec.Image}}";
+  const pinned = await lab.docker("h1", "service", "inspect", "-f", format, "again_web");
+  await ownClient(host, folder, "run", "--rm", pinned.trim(), "test", "-e", "/noise");
   await lab.fleet("h1", "service", "rm", "again_web");
 }
 
