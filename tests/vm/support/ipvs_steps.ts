@@ -358,7 +358,11 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
   await step("the removal of the service leaves nothing in the kernel", async () => {
     await vm1.must(`${CLIENT} service rm web`, patient);
     for (const machine of lab.machines) await machine.until(reals(0), PATIENCE_MS);
-    assert.notEqual((await lab.network.run(`curl -s -m 2 http://${vm1.address}:8080/`)).code, 0);
+    // vm1 uses nftables by now, so its empty IPVS table does not show that it has made the change.
+    const deadline = performance.now() + PATIENCE_MS;
+    while ((await lab.network.run(`curl -s -m 2 http://${vm1.address}:8080/`)).code === 0) {
+      assert.ok(performance.now() < deadline, "port 8080 still answers");
+    }
   });
 }
 
