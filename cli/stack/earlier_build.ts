@@ -73,9 +73,9 @@ export async function cacheArguments(agent: ApiClient, image: string): Promise<s
 }
 
 /**
- * Returns the image that has the name in the cluster now, if it has the same layers and settings as
- * the engine's single-platform `image`. Their digests cannot be compared: the cache that BuildKit
- * stores in an image varies from build to build, and the two image stores use different formats.
+ * Compares the engine's single-platform `image` with the cluster's image of the same name. Returns
+ * the cluster's image if both have the same layers and settings. Their digests cannot be compared:
+ * BuildKit's cache in an image varies between builds, and the two image stores differ in format.
  */
 export async function sameInCluster(
   { client: engine, agent }: Pick<Builder, "client" | "agent">,

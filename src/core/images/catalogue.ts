@@ -173,10 +173,7 @@ export function awaitsNode(view: View, { Nodes }: Image): boolean {
     );
 }
 
-/**
- * In clusters up to this size, every node receives an image during the push, because every node
- * will probably run it.
- */
+/** In a cluster up to this size, every node will probably run a pushed image. */
 const SMALL_CLUSTER = 3;
 
 /**

@@ -42,10 +42,8 @@ interface Transfer {
 }
 
 /**
- * Copies a layer to other nodes while an engine is still pushing it to the first node. An engine
- * compresses a layer as it pushes, and compression is slower than the network. So the copies keep
- * up, and are complete when the push ends. If an early copy fails, the layer is copied after the
- * push.
+ * Copies a layer to other nodes while the first node is still receiving it, so that the push ends
+ * sooner. If an early copy fails, the layer is copied after the push.
  */
 export class EarlyCopies {
   readonly #options: EarlyCopiesOptions;
