@@ -1,3 +1,5 @@
+import { readLines } from "../src/base/lines.ts";
+import type { LineLimit } from "../src/base/lines.ts";
 import { jsonText } from "../src/base/printable.ts";
 import { FleetError } from "../src/base/errors.ts";
 import { filtersText } from "./query.ts";
@@ -21,8 +23,10 @@ interface Message {
   readonly timeNano?: number;
 }
 
-/** Limit for the length of an event's line, in characters. */
-const MAX_LINE = 1024 * 1024;
+const LINE_LIMIT: LineLimit = {
+  maxChars: 1024 * 1024,
+  tooLong: () => new Error("an event of more than 1 MiB"),
+};
 
 /**
  * The filters that Docker's API knows. The CLI refuses any other filter, because the API would
@@ -80,8 +84,8 @@ export const verb: Verb<Flags> = {
         signal: controller.signal,
       });
       if (!response.body) return;
-      for await (const line of lines(response.body)) {
-        env.stdout.write(`${show(JSON.parse(line))}\n`);
+      for await (const line of readLines(response.body, LINE_LIMIT)) {
+        if (line.trim() !== "") env.stdout.write(`${show(JSON.parse(line))}\n`);
       }
     } catch (error) {
       if (!controller.signal.aborted) throw error;
@@ -99,19 +103,4 @@ export function eventText(message: Message): string {
   const tail = attributes.length > 0 ? ` (${attributes.join(", ")})` : "";
   const time = new Date(ms).toISOString();
   return `${time} ${message.Type} ${message.Action} ${message.Actor?.ID ?? ""}${tail}`;
-}
-
-async function* lines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  const decoder = new TextDecoder();
-  let rest = "";
-  for await (const chunk of chunks) {
-    rest += decoder.decode(chunk, { stream: true });
-    for (let at = rest.indexOf("\n"); at >= 0; at = rest.indexOf("\n")) {
-      const line = rest.slice(0, at).trim();
-      rest = rest.slice(at + 1);
-      if (line !== "") yield line;
-    }
-    if (rest.length > MAX_LINE) throw new Error("an event of more than 1 MiB");
-  }
-  if (rest.trim() !== "") yield rest;
 }

@@ -1,3 +1,4 @@
+import { LineSplitter } from "../src/base/lines.ts";
 import { decoded } from "./decoded.ts";
 
 /** One line of a task's output. */
@@ -36,21 +37,19 @@ export async function* readLogLines(response: Response): AsyncGenerator<LogLine[
 }
 
 async function* plainLines(body: ReadableStream<Uint8Array>): AsyncGenerator<LogLine[]> {
-  let rest = "";
+  const splitter = new LineSplitter({
+    maxChars: MAX_FRAME_BYTES,
+    tooLong: () => new Error("the log cannot be read"),
+  });
   let key = 0;
-  const line = (text: string) => lineOf(key++, "stdout", text);
-  const text = body.pipeThrough(new TextDecoderStream() as TransformStream<Uint8Array, string>);
-  const reader = text.getReader();
+  const reader = body.getReader();
   try {
     for (;;) {
       const { value, done } = await reader.read();
-      if (done) break;
-      const lines = (rest + value).split("\n");
-      rest = lines.pop()!;
-      if (rest.length > MAX_FRAME_BYTES) throw new Error("the log cannot be read");
-      if (lines.length > 0) yield lines.map(line);
+      const lines = done ? splitter.end() : splitter.take(value);
+      if (lines.length > 0) yield lines.map((text) => lineOf(key++, "stdout", text));
+      if (done) return;
     }
-    if (rest !== "") yield [line(rest)];
   } finally {
     await reader.cancel().catch(() => {});
   }

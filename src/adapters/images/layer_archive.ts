@@ -5,6 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import { FleetError } from "../../base/errors.ts";
+import { LineSplitter } from "../../base/lines.ts";
 
 /** A layer in the engine's data folder. */
 export interface StoredLayer {
@@ -61,14 +62,12 @@ export async function* layerArchive(layer: StoredLayer): AsyncGenerator<Uint8Arr
 
 async function* partsOf(outline: string): AsyncGenerator<readonly Part[]> {
   const { readable } = await Deno.open(outline);
-  const texts = readable.pipeThrough(new DecompressionStream("gzip"))
-    .pipeThrough(new TextDecoderStream());
-  let rest = "";
-  for await (const text of texts) {
-    const lines = (rest + text).split("\n");
-    rest = lines.pop()!;
-    if (rest.length > MAX_LINE) throw new FleetError("corrupt", `${outline} has too long a line`);
-    yield lines.map((line) => JSON.parse(line) as Part);
+  const lines = new LineSplitter({
+    maxChars: MAX_LINE,
+    tooLong: () => new FleetError("corrupt", `${outline} has too long a line`),
+  });
+  for await (const bytes of readable.pipeThrough(new DecompressionStream("gzip"))) {
+    yield lines.take(bytes).map((line) => JSON.parse(line) as Part);
   }
 }
 

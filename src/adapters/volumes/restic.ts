@@ -1,11 +1,14 @@
 import { FleetError } from "../../base/errors.ts";
+import { readLines } from "../../base/lines.ts";
+import type { LineLimit } from "../../base/lines.ts";
 import { LOCKED_WORDS, shownUrl } from "../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../../model/volume_backup.ts";
 
 /** restic's exit code when some files could not be read. */
 const INCOMPLETE = 3;
 const MAX_ERROR_CHARS = 4_000;
-const MAX_LINE = 4 * 1024 * 1024;
+/** A long line is cut, not refused, because restic blocks if its output is no longer read. */
+const LINE_LIMIT: LineLimit = { maxChars: 4 * 1024 * 1024, tooLong: "cut" };
 /** Grace period in which restic can remove its lock after being told to exit. */
 const END_MS = 10_000;
 /**
@@ -77,8 +80,11 @@ export class Restic {
     }).spawn();
     const ended = stopWith(signal, child);
     const wrong = lastText(child.stderr);
-    if (onBytes) { for await (const bytes of child.stdout) onBytes(bytes.length); }
-    else await eachLine(child.stdout, onLine ?? (() => {}));
+    if (onBytes) {
+      for await (const bytes of child.stdout) onBytes(bytes.length);
+    } else {
+      for await (const line of readLines(child.stdout, LINE_LIMIT)) onLine?.(line);
+    }
     const { code } = await child.status;
     ended();
     const text = await wrong;
@@ -169,20 +175,6 @@ function unreadable(text: string): string[] {
       return line;
     }
   });
-}
-
-async function eachLine(
-  stream: ReadableStream<Uint8Array>,
-  act: (line: string) => void,
-): Promise<void> {
-  let rest = "";
-  const decoder = new TextDecoder();
-  for await (const bytes of stream) {
-    const lines = (rest + decoder.decode(bytes, { stream: true })).split("\n");
-    rest = lines.pop()!.slice(0, MAX_LINE);
-    for (const line of lines) act(line);
-  }
-  if (rest !== "") act(rest);
 }
 
 async function lastText(stream: ReadableStream<Uint8Array>): Promise<string> {

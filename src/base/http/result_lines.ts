@@ -1,5 +1,6 @@
 import { FleetError, kindOf, messageOf } from "../errors.ts";
 import type { ErrorKind } from "../errors.ts";
+import { LineSplitter } from "../lines.ts";
 import type { HttpAnswer } from "./answer.ts";
 
 /** The maximum number of characters to buffer while waiting for the end of a line. */
@@ -52,13 +53,12 @@ export async function resultOf<T>(
   { body }: Pick<HttpAnswer, "body">,
   onProgress: (progress: unknown) => void = () => {},
 ): Promise<T> {
-  let text = "";
-  const decoder = new TextDecoder();
+  const lines = new LineSplitter({
+    maxChars: MAX_LINE,
+    tooLong: () => new FleetError("invalid", "the node's answer is too long"),
+  });
   for await (const bytes of body) {
-    const lines = (text + decoder.decode(bytes, { stream: true })).split("\n");
-    text = lines.pop()!;
-    if (text.length > MAX_LINE) throw new FleetError("invalid", "the node's answer is too long");
-    for (const line of lines) {
+    for (const line of lines.take(bytes)) {
       const { Progress, Problem, Kind, Result } = JSON.parse(line) as Line;
       if (Progress !== undefined) onProgress(Progress);
       else if (Problem === undefined) return Result as T;
