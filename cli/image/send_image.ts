@@ -1,10 +1,17 @@
 import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
 import { resultOf } from "../../src/base/http/result_lines.ts";
+import { readLines } from "../../src/base/lines.ts";
+import type { LineLimit } from "../../src/base/lines.ts";
 import { IMAGE_REGISTRY } from "../../src/model/image.ts";
 import type { ImportedLayers } from "../../src/model/local_image.ts";
 import { ApiError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
 import type { Builder } from "./engines.ts";
+
+const LINE_LIMIT: LineLimit = {
+  maxChars: 1024 * 1024,
+  tooLong: () => new FleetError("unavailable", "the engine's answer has too long a line"),
+};
 
 interface PushLine {
   readonly status?: string;
@@ -61,7 +68,9 @@ async function pushByEngine(client: ApiClient, name: string, tag: string): Promi
     headers: { "X-Registry-Auth": btoa("{}") },
   });
   let [sent, known] = [0, 0];
-  for await (const line of jsonLines(response.body)) {
+  for await (const text of readLines(response.body ?? [], LINE_LIMIT)) {
+    if (text.trim() === "") continue;
+    const line = parsed(text);
     const failure = line.errorDetail?.message || line.error;
     if (failure) {
       throw new FleetError("unavailable", `${name}:${tag} was not stored: ${withReason(failure)}`);
@@ -80,19 +89,6 @@ const withReason = (failure: string): string =>
   failure.endsWith("403 Forbidden")
     ? `${failure} (a worker cannot replace an image that was pushed on another node: use a manager)`
     : failure;
-
-async function* jsonLines(
-  body: ReadableStream<Uint8Array> | null,
-): AsyncGenerator<PushLine> {
-  let rest = "";
-  const decoder = new TextDecoder();
-  for await (const bytes of body ?? []) {
-    const lines = (rest + decoder.decode(bytes, { stream: true })).split("\n");
-    rest = lines.pop()!;
-    for (const line of lines) if (line.trim() !== "") yield parsed(line);
-  }
-  if (rest.trim() !== "") yield parsed(rest);
-}
 
 function parsed(line: string): PushLine {
   try {

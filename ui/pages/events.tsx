@@ -1,4 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
+import { LineSplitter } from "../../src/base/lines.ts";
 import { getJson } from "../api.ts";
 import { clockTime, dateTime } from "../format.ts";
 import { useLoaded, useParameter } from "../hooks.ts";
@@ -17,6 +18,8 @@ interface Message {
 }
 
 const MAX_EVENTS = 500;
+/** Maximum characters in one event. */
+const MAX_LINE = 16 * 1024 * 1024;
 /** How far back events are requested. */
 const SINCE_MS = 3_600_000;
 const DRAW_MS = 150;
@@ -124,17 +127,15 @@ function onlyNew(known: readonly Message[], fresh: readonly Message[]): readonly
 }
 
 async function* linesOf(body: ReadableStream<Uint8Array>): AsyncGenerator<string> {
-  const reader = body.pipeThrough(
-    new TextDecoderStream() as unknown as ReadableWritablePair<string, Uint8Array>,
-  )
-    .getReader();
-  let rest = "";
+  const lines = new LineSplitter({
+    maxChars: MAX_LINE,
+    tooLong: () => new Error("an event is too long"),
+  });
+  const reader = body.getReader();
   for (;;) {
     const { value, done } = await reader.read();
     if (done) return;
-    const lines = (rest + value).split("\n");
-    rest = lines.pop() ?? "";
-    for (const line of lines) if (line.trim() !== "") yield line;
+    for (const line of lines.take(value)) if (line.trim() !== "") yield line;
   }
 }
 

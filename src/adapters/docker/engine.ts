@@ -1,4 +1,5 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { LineSplitter } from "../../base/lines.ts";
 import { isPlainPath } from "../../base/plain_path.ts";
 import { abortable } from "./abortable.ts";
 
@@ -23,6 +24,8 @@ const NEGOTIATION_TIMEOUT_MS = 10_000;
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 /** How many nested causes of an error are included in its message. */
 const MAX_CAUSES = 5;
+/** Maximum characters in a line of JSON. An event has all labels of its container. */
+const MAX_LINE = 16 * 1024 * 1024;
 
 /** An error response of the engine, with the engine's own message. */
 export class EngineError extends Error {
@@ -271,23 +274,25 @@ export async function engineCall(
 
 /**
  * Yields the values of a newline-delimited JSON stream.
- * @throws FleetError unavailable when the stream breaks
+ * @throws FleetError unavailable when the stream breaks or a line is too long
  */
 export async function* jsonLines(response: Response, socket: string): AsyncGenerator<unknown> {
   if (!response.body) return;
-  let rest = "";
-  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  const splitter = new LineSplitter({
+    maxChars: MAX_LINE,
+    tooLong: () => new FleetError("unavailable", `the engine at ${socket} sent too long a line`),
+  });
+  const reader = response.body.getReader();
   try {
     for (;;) {
-      let part: ReadableStreamReadResult<string>;
+      let part: ReadableStreamReadResult<Uint8Array>;
       try {
         part = await reader.read();
       } catch (error) {
         if (error instanceof DOMException && error.name === "AbortError") throw error;
         throw noAnswer(socket, error);
       }
-      const lines = (rest + (part.value ?? "")).split("\n");
-      rest = part.done ? "" : lines.pop() ?? "";
+      const lines = part.done ? splitter.end() : splitter.take(part.value);
       for (const line of lines) if (line.trim() !== "") yield JSON.parse(line);
       if (part.done) return;
     }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
-import { Engine } from "./engine.ts";
+import { Engine, jsonLines } from "./engine.ts";
 
 /** Target of the test engine's redirects. */
 const ELSEWHERE = "/v1.41/containers/json";
@@ -100,4 +100,18 @@ Deno.test("an unreachable engine is named by its socket, not by the platform's U
     return true;
   });
   engine.close();
+});
+
+Deno.test("jsonLines skips blank lines, and reads CRLF and a last line without a newline", async () => {
+  const values = jsonLines(new Response('{"a":1}\r\n\r\n{"b":2}'), "engine.sock");
+  assert.deepEqual(await Array.fromAsync(values), [{ a: 1 }, { b: 2 }]);
+});
+
+Deno.test("jsonLines refuses a line that never ends", async () => {
+  const piece = new Uint8Array(1024 * 1024).fill(32);
+  const endless = new ReadableStream<Uint8Array>({ pull: (out) => out.enqueue(piece) });
+  await assert.rejects(Array.fromAsync(jsonLines(new Response(endless), "engine.sock")), {
+    kind: "unavailable",
+    message: "the engine at engine.sock sent too long a line",
+  });
 });

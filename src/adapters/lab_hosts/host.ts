@@ -1,4 +1,5 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { readLines } from "../../base/lines.ts";
 import { BOOT_SCRIPT, bootArgv, engineConfig, hostEnvironment, ownExecutable } from "./boot.ts";
 import { nameFlag } from "./layout.ts";
 import type { HostLayout, LabLayout } from "./layout.ts";
@@ -367,17 +368,12 @@ function isRole(pid: number, daemon: Daemon): boolean {
   return hasInEnvironment(pid, `${ROLE_VARIABLE}=${daemon}`);
 }
 
+/** Maximum characters kept of the line that a starting host prints. */
+const MAX_LINE = 1024;
+
 async function firstLine(stream: ReadableStream<Uint8Array>): Promise<string> {
-  const reader = stream.getReader();
-  const decoder = new TextDecoder();
-  let text = "";
-  while (!text.includes("\n")) {
-    const { value, done } = await reader.read();
-    if (done) break;
-    text += decoder.decode(value, { stream: true });
-  }
-  await reader.cancel();
-  return text.split("\n")[0]!;
+  for await (const line of readLines(stream, { maxChars: MAX_LINE, tooLong: "cut" })) return line;
+  return "";
 }
 
 /** Whether a server answers a ping on the socket. */

@@ -148,6 +148,20 @@ Deno.test("past events of engine and cluster are sorted by time, and new ones fo
   assert.equal(await next(), undefined);
 });
 
+Deno.test("an engine event that never ends closes the merged stream, and is not passed on", async () => {
+  const piece = new Uint8Array(1024 * 1024).fill(32);
+  const merged = mergeEvents({
+    engine: new ReadableStream<Uint8Array>({
+      start: (out) => out.enqueue(new TextEncoder().encode("{}\n")),
+      pull: (out) => out.enqueue(piece),
+    }),
+    past: [],
+    follow: () => () => {},
+    abort: () => {},
+  });
+  assert.equal(await new Response(merged).text(), "{}\n");
+});
+
 Deno.test("results of scheduled runs are events of their own, once each", () => {
   const service = (Runs: readonly object[]) => ({
     ID: "s1",

@@ -1,3 +1,4 @@
+import { LineSplitter } from "../../base/lines.ts";
 import type { ClusterEvent } from "./cluster_event.ts";
 
 /**
@@ -10,6 +11,8 @@ const MAX_WAITING = 50_000;
  * the engine's past events. The engine sends its past events in one burst at the start.
  */
 const PAST_MS = 150;
+/** Maximum characters in an engine event, which has all labels of its container. */
+const MAX_LINE = 16 * 1024 * 1024;
 const encoder = new TextEncoder();
 
 export interface MergeOptions {
@@ -135,18 +138,19 @@ async function forward(
   engine: ReadableStream<Uint8Array>,
   onLine: (line: string) => Promise<void>,
 ): Promise<void> {
-  let rest = "";
-  const decoder = new TextDecoder();
+  const lines = new LineSplitter({
+    maxChars: MAX_LINE,
+    tooLong: () => new Error("the engine's event is too long"),
+  });
   try {
     for await (const chunk of engine) {
-      const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
-      rest = lines.pop() ?? "";
-      for (const line of lines) await onLine(`${line}\n`);
+      for (const line of lines.take(chunk)) await onLine(`${line}\n`);
     }
   } catch {
-    // The client left, or the engine closed the stream: the merged stream ends in both cases.
+    // The client left, the engine closed the stream, or a line was too long. The merged stream ends
+    // in all cases.
   }
-  if (rest !== "") await onLine(rest);
+  for (const line of lines.end()) await onLine(line);
 }
 
 /** The time of an engine event in ns; Infinity when it has none. */
