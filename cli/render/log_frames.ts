@@ -1,3 +1,4 @@
+import { concatBytes } from "../../src/base/concat_bytes.ts";
 import { FleetError } from "../../src/base/errors.ts";
 
 /** A frame of Docker's multiplexed stream. */
@@ -25,7 +26,7 @@ export async function* readLogBatches(
 ): AsyncGenerator<readonly LogFrame[]> {
   let rest: Uint8Array = new Uint8Array();
   for await (const chunk of chunks) {
-    rest = rest.length === 0 ? chunk : concat(rest, chunk);
+    rest = rest.length === 0 ? chunk : concatBytes([rest, chunk]);
     const frames: LogFrame[] = [];
     for (;;) {
       if (rest.length < HEADER) break;
@@ -41,11 +42,4 @@ export async function* readLogBatches(
     }
     if (frames.length > 0) yield frames;
   }
-}
-
-function concat(a: Uint8Array, b: Uint8Array): Uint8Array {
-  const out = new Uint8Array(a.length + b.length);
-  out.set(a);
-  out.set(b, a.length);
-  return out;
 }

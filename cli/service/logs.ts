@@ -1,3 +1,4 @@
+import { concatBytes } from "../../src/base/concat_bytes.ts";
 import { printable, printableLine } from "../../src/base/printable.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiService, ApiTask } from "../api_types.ts";
@@ -209,7 +210,7 @@ function joinedOutput() {
   let parts: Uint8Array[] = [];
   const flush = () => {
     if (text !== "") parts.push(encoder.encode(text));
-    if (parts.length > 0) to?.writeBytes(joined(parts));
+    if (parts.length > 0) to?.writeBytes(parts.length === 1 ? parts[0]! : concatBytes(parts));
     text = "";
     parts = [];
   };
@@ -223,15 +224,4 @@ function joinedOutput() {
     }
   };
   return { write, flush };
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  if (parts.length === 1) return parts[0]!;
-  const all = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    all.set(part, at);
-    at += part.length;
-  }
-  return all;
 }

@@ -1,6 +1,7 @@
 import dgram from "node:dgram";
 import net from "node:net";
 import type { Clock } from "../../base/clock.ts";
+import { concatBytes } from "../../base/concat_bytes.ts";
 import type { Random } from "../../base/random.ts";
 import { randomInt } from "../../base/random.ts";
 import { MAX_NAMESERVERS } from "./host_resolvers.ts";
@@ -172,14 +173,8 @@ export function framed(message: Uint8Array): Uint8Array {
 }
 
 function unframed(chunks: readonly Uint8Array[]): Uint8Array | undefined {
-  const total = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
-  if (total < 2) return undefined;
-  const whole = new Uint8Array(total);
-  let at = 0;
-  for (const chunk of chunks) {
-    whole.set(chunk, at);
-    at += chunk.length;
-  }
+  const whole = concatBytes(chunks);
+  if (whole.length < 2) return undefined;
   const length = (whole[0]! << 8) | whole[1]!;
-  return total >= length + 2 ? whole.subarray(2, length + 2) : undefined;
+  return whole.length >= length + 2 ? whole.subarray(2, length + 2) : undefined;
 }

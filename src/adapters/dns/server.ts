@@ -1,5 +1,6 @@
 import net from "node:net";
 import type { Clock } from "../../base/clock.ts";
+import { concatBytes } from "../../base/concat_bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { randomInt } from "../../base/random.ts";
 import type { Random } from "../../base/random.ts";
@@ -201,10 +202,7 @@ export class DnsServer {
       if (underWay >= MAX_PIPELINED) socket.pause();
     };
     socket.on("data", (chunk: Uint8Array) => {
-      const joined = new Uint8Array(pending.length + chunk.length);
-      joined.set(pending);
-      joined.set(chunk, pending.length);
-      pending = joined;
+      pending = concatBytes([pending, chunk]);
       takeAll();
     });
   }

@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import { concatBytes } from "../../base/concat_bytes.ts";
 
 /**
  * One entry of an archive. Owner (root) and time (1970) are fixed, so the same input gives the same
@@ -17,7 +18,7 @@ export function tar(entries: readonly TarEntry[]): Uint8Array {
   const parts = entries.flatMap((entry) =>
     "body" in entry ? [header(entry), entry.body, padding(entry.body.length)] : [header(entry)]
   );
-  return concat([...parts, new Uint8Array(2 * BLOCK)]);
+  return concatBytes([...parts, new Uint8Array(2 * BLOCK)]);
 }
 
 function header(entry: TarEntry): Uint8Array {
@@ -50,14 +51,4 @@ function header(entry: TarEntry): Uint8Array {
 
 function padding(length: number): Uint8Array {
   return new Uint8Array((BLOCK - length % BLOCK) % BLOCK);
-}
-
-function concat(parts: readonly Uint8Array[]): Uint8Array {
-  const whole = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let offset = 0;
-  for (const part of parts) {
-    whole.set(part, offset);
-    offset += part.length;
-  }
-  return whole;
 }

@@ -1,3 +1,4 @@
+import { concatBytes } from "../../base/concat_bytes.ts";
 import type { ConfState, Entry, EntryType, HardState, Snapshot } from "../../core/raft/types.ts";
 import type { SnapshotMeta } from "../../core/raft/types.ts";
 import type { RecordKeys } from "../crypto/record_keys.ts";
@@ -204,7 +205,7 @@ export class RaftRows {
     if (parts.length !== row.parts) throw new MissingParts(row.idx, parts.length, row.parts);
     return {
       meta: { index: row.idx, term: row.term, conf: JSON.parse(row.conf) as ConfState },
-      data: joined(parts),
+      data: parts.length === 1 ? parts[0]! : concatBytes(parts),
     };
   }
 
@@ -270,17 +271,6 @@ export class MissingParts extends Error {
 /** The number of parts of a snapshot. An empty snapshot has one part. */
 export function partsOf(data: Uint8Array): number {
   return Math.max(Math.ceil(data.length / PART_BYTES), 1);
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  if (parts.length === 1) return parts[0]!;
-  const out = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    out.set(part, at);
-    at += part.length;
-  }
-  return out;
 }
 
 function entryPlace(index: number, term: number, type: EntryType): string {

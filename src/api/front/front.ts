@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { errorResponse } from "../error_status.ts";
@@ -237,11 +238,7 @@ async function toEngine(
     await writeResponse(client, errorResponse(error), { keepAlive: false, head });
     return;
   }
-  const start = engineHead(head);
-  const first = new Uint8Array(start.length + after.length);
-  first.set(start);
-  first.set(after, start.length);
-  await splice(client, engine, first);
+  await splice(client, engine, concatBytes([engineHead(head), after]));
 }
 
 async function answer(
@@ -301,11 +298,7 @@ async function writeWhole(
   const connection = options.keepAlive ? "keep-alive" : "close";
   head += bodiless ? "" : `Content-Length: ${body.length}\r\n`;
   const start = encoder.encode(`${head}Connection: ${connection}\r\n\r\n`);
-  const sent = options.head.method === "HEAD" ? 0 : body.length;
-  const bytes = new Uint8Array(start.length + sent);
-  bytes.set(start);
-  if (sent > 0) bytes.set(body, start.length);
-  await writeAll(client, bytes);
+  await writeAll(client, options.head.method === "HEAD" ? start : concatBytes([start, body]));
 }
 
 function statusLine({ status, statusText }: Response): string {
@@ -380,11 +373,7 @@ const LINE_END = encoder.encode("\r\n");
  */
 function asChunk(bytes: Uint8Array): Uint8Array {
   const size = encoder.encode(`${bytes.length.toString(16)}\r\n`);
-  const chunk = new Uint8Array(size.length + bytes.length + LINE_END.length);
-  chunk.set(size);
-  chunk.set(bytes, size.length);
-  chunk.set(LINE_END, size.length + bytes.length);
-  return chunk;
+  return concatBytes([size, bytes, LINE_END]);
 }
 
 const REASONS: Readonly<Record<number, string>> = {

@@ -1,3 +1,4 @@
+import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 
 /**
@@ -85,10 +86,7 @@ function frameEnd(bytes: Uint8Array, at: number): number | undefined {
 }
 
 export function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(a.length + b.length);
-  bytes.set(a);
-  bytes.set(b, a.length);
-  return bytes;
+  return concatBytes([a, b]);
 }
 
 export function frame(stream: number, payload: Uint8Array): Uint8Array {

@@ -1,3 +1,4 @@
+import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError } from "../../base/errors.ts";
 import { canonicalObject, TABLES } from "../../model/objects.ts";
 import type { Objects, TableName } from "../../model/objects.ts";
@@ -61,13 +62,7 @@ export async function encodeSnapshot(
       await pause();
     }
   }
-  const out = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let offset = 0;
-  for (const part of parts) {
-    out.set(part, offset);
-    offset += part.length;
-  }
-  return out;
+  return concatBytes(parts);
 }
 
 /** @throws FleetError corrupt for a format or a table that this program does not know */

@@ -1,4 +1,5 @@
 import type { RestoreRequest } from "../../api/backend.ts";
+import { concatBytes } from "../../base/concat_bytes.ts";
 import type { BackupFacts } from "../../model/backup.ts";
 import { FleetError } from "../../base/errors.ts";
 import { certificateFields } from "../../core/control/admission.ts";
@@ -61,10 +62,7 @@ export async function backupContent(
     term: manager.runner.node.status().term,
   };
   const line = new TextEncoder().encode(`${JSON.stringify(head)}\n`);
-  const content = new Uint8Array(line.length + snapshot.length);
-  content.set(line);
-  content.set(snapshot, line.length);
-  return content;
+  return concatBytes([line, snapshot]);
 }
 
 /** @throws FleetError invalid for an unsupported format, corrupt for damaged content */
