@@ -1,4 +1,5 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { readText } from "../../base/read_text.ts";
 import { unpemAll } from "../crypto/pem.ts";
 
 /** One signing server, as given by `--external-ca`. */
@@ -101,7 +102,10 @@ async function post(
   });
   const init = { method: "POST", body, headers: { "content-type": "application/json" } };
   return await call(ca, trustPem, credentials, init, async (response) => {
-    const text = await boundedText(response);
+    const text = await readText(response.body ?? [], {
+      maxBytes: MAX_ANSWER_BYTES,
+      tooLong: () => new Error(`its answer is longer than ${MAX_ANSWER_BYTES}`),
+    });
     const answer = parsed(text);
     if (response.status !== 200 || answer?.success !== true) {
       const reason = answer?.errors?.map(({ message }) => message).join(", ");
@@ -151,17 +155,6 @@ async function call<T>(
 function reasonOf(error: unknown): string {
   const cause = error instanceof Error ? error.cause : undefined;
   return messageOf(cause ?? error);
-}
-
-async function boundedText(response: Response): Promise<string> {
-  const parts: Uint8Array[] = [];
-  let size = 0;
-  for await (const part of response.body ?? []) {
-    size += part.length;
-    if (size > MAX_ANSWER_BYTES) throw new Error(`its answer is longer than ${MAX_ANSWER_BYTES}`);
-    parts.push(part);
-  }
-  return await new Blob(parts as BlobPart[]).text();
 }
 
 interface Answer {

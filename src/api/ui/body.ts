@@ -1,4 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
+import { readText } from "../../base/read_text.ts";
 
 /**
  * Maximum size of a request body that the dashboard sends to the agent's API. A body can be a
@@ -11,16 +12,8 @@ export async function bodyText(
   request: Pick<Request, "body">,
   maxBytes = MAX_BODY_BYTES,
 ): Promise<string> {
-  const decoder = new TextDecoder();
-  let text = "";
-  let length = 0;
-  for await (const chunk of request.body ?? []) {
-    length += chunk.length;
-    // Leaving the loop cancels the stream, so the rest is not read.
-    if (length > maxBytes) {
-      throw new FleetError("invalid", `the request is longer than ${maxBytes} bytes`);
-    }
-    text += decoder.decode(chunk, { stream: true });
-  }
-  return text + decoder.decode();
+  return await readText(request.body ?? [], {
+    maxBytes,
+    tooLong: () => new FleetError("invalid", `the request is longer than ${maxBytes} bytes`),
+  });
 }

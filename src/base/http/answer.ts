@@ -1,6 +1,7 @@
 import { close } from "../duplex.ts";
 import type { Duplex } from "../duplex.ts";
 import { FleetError } from "../errors.ts";
+import { readText } from "../read_text.ts";
 import { Dechunker } from "./chunks.ts";
 
 export interface HttpAnswer {
@@ -111,15 +112,10 @@ function cut(): FleetError {
 
 /** The whole body as text. @throws FleetError invalid when the body exceeds `maxBytes` */
 export async function textOf({ body }: HttpAnswer, maxBytes: number): Promise<string> {
-  const decoder = new TextDecoder();
-  let text = "";
-  let size = 0;
-  for await (const bytes of body) {
-    size += bytes.length;
-    if (size > maxBytes) throw new FleetError("invalid", "the node's answer is too long");
-    text += decoder.decode(bytes, { stream: true });
-  }
-  return text + decoder.decode();
+  return await readText(body, {
+    maxBytes,
+    tooLong: () => new FleetError("invalid", "the node's answer is too long"),
+  });
 }
 
 /**
