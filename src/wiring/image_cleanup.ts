@@ -1,10 +1,10 @@
-import { pause } from "../adapters/docker/abortable.ts";
 import type { EngineApi } from "../adapters/docker/engine.ts";
 import { cleanImages, followPulls } from "../adapters/docker/image_cleanup.ts";
 import { disk } from "../adapters/health/machine.ts";
 import { realClock } from "../adapters/host/real_clock.ts";
 import type { BlobStore } from "../adapters/images/blob_store.ts";
 import { SavedMap } from "../adapters/images/saved_map.ts";
+import { pause } from "../base/abortable.ts";
 import { messageOf } from "../base/errors.ts";
 import { Group } from "../base/group.ts";
 import type { Logger } from "../base/log.ts";

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
+import { pause } from "../../base/abortable.ts";
 import { FleetError } from "../../base/errors.ts";
 import { newKey } from "../crypto/x509.ts";
 import { checkChain, renewalId, requestHost } from "../crypto/domain_certificate.ts";
-import { pause } from "../docker/abortable.ts";
 import type { Account, Authority, Order, Ordered } from "../../model/certificate_order.ts";
 import {
   AcmeError,

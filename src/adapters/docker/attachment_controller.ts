@@ -1,9 +1,9 @@
+import { pause } from "../../base/abortable.ts";
 import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import { FleetError } from "../../base/errors.ts";
 import { ATTACHMENT_LABEL } from "../../model/network.ts";
 import type { Task } from "../../model/task.ts";
-import { pause } from "./abortable.ts";
 import type { ContainerParts } from "./container_controller.ts";
 import { EngineError, engineJson, filtersQuery } from "./engine.ts";
 

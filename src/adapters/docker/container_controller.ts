@@ -1,10 +1,10 @@
+import { pause } from "../../base/abortable.ts";
 import { exitSentence, TemporaryError } from "../../core/task/controller.ts";
 import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
 import { taskName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
-import { pause } from "./abortable.ts";
 import { endpointSettings } from "./container_networks.ts";
 import type { ContainerEndpoint, ContainerNetworks } from "./container_networks.ts";
 import { containerRequest } from "./container_request.ts";

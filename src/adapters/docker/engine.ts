@@ -1,7 +1,7 @@
+import { abortable } from "../../base/abortable.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { LineSplitter } from "../../base/lines.ts";
 import { isPlainPath } from "../../base/plain_path.ts";
-import { abortable } from "./abortable.ts";
 
 /**
  * The oldest supported API version, that of Engine 20.10. Older engines lack calls that fleet

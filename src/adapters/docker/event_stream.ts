@@ -1,4 +1,4 @@
-import { pause } from "./abortable.ts";
+import { pause } from "../../base/abortable.ts";
 import { filtersQuery, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 

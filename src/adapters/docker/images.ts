@@ -1,3 +1,4 @@
+import { abortable } from "../../base/abortable.ts";
 import { NO_VARIANT, usualArchitecture } from "../../model/architecture.ts";
 import { messageOf } from "../../base/errors.ts";
 import { clusterImage, IMAGE_REGISTRY, storedAs } from "../../model/image.ts";
@@ -5,7 +6,6 @@ import { pullSentence } from "../../model/pull_progress.ts";
 import { registryOf } from "../../model/registry_login.ts";
 import { taggedImage } from "../../model/tagged_image.ts";
 import { limiter } from "./limiter.ts";
-import { abortable } from "./abortable.ts";
 import { runsHere } from "./emulation.ts";
 import { engineCall, EngineError, engineJson, isDiskFull, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";

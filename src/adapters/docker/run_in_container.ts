@@ -1,5 +1,5 @@
+import { pause } from "../../base/abortable.ts";
 import { FleetError } from "../../base/errors.ts";
-import { pause } from "./abortable.ts";
 import { engineJson } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 

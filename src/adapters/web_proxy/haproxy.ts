@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
+import { pause } from "../../base/abortable.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { proxyFiles, STRUCTURE } from "../../core/web/haproxy_config.ts";
 import type { ProxyFiles } from "../../core/web/haproxy_config.ts";
 import { requestsByService, serverCommands } from "../../core/web/running.ts";
 import { PROXY_FOLDER, PROXY_SOCKETS } from "../../model/proxy_folder.ts";
 import type { ProxyTask, WebState } from "../../core/web/state.ts";
-import { pause } from "../docker/abortable.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { runInContainer } from "../docker/run_in_container.ts";
 import { ask } from "./runtime_socket.ts";

@@ -1,5 +1,5 @@
 import { lookup } from "node:dns/promises";
-import { abortable } from "../docker/abortable.ts";
+import { abortable } from "../../base/abortable.ts";
 import type { NameLook } from "../../model/certificate_order.ts";
 
 const HTTP_PORT = 80;

@@ -1,3 +1,4 @@
+import { pause } from "../../base/abortable.ts";
 import type { Applied } from "../../model/view.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
@@ -134,16 +135,4 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
     controller.abort();
     for (const each of waiting.splice(0)) each.taken();
   }
-}
-
-/** Waits `ms`, or until the signal is aborted. */
-async function pause(ms: number, signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return;
-  const { promise, resolve } = Promise.withResolvers<void>();
-  const end = () => resolve();
-  const timer = setTimeout(end, ms);
-  signal.addEventListener("abort", end, { once: true });
-  await promise;
-  clearTimeout(timer);
-  signal.removeEventListener("abort", end);
 }

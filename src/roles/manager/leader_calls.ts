@@ -1,3 +1,4 @@
+import { abortable } from "../../base/abortable.ts";
 import type { Clock } from "../../base/clock.ts";
 import { FleetError, kindOf } from "../../base/errors.ts";
 import type { RpcCaller, RpcDialer } from "../../model/rpc.ts";
@@ -107,7 +108,7 @@ export class LeaderCalls {
     const kept = this.#connection;
     if (kept?.nodeId === leader.nodeId && !kept.caller.closed.aborted) return kept;
     if (this.#dialling?.nodeId !== leader.nodeId) this.#dial(leader);
-    return await orAborted(this.#dialling!.connected, signal);
+    return await abortable(this.#dialling!.connected, signal);
   }
 
   #dial({ nodeId, addr }: { nodeId: string; addr: string }): void {
@@ -139,15 +140,4 @@ export class LeaderCalls {
       signal?.throwIfAborted();
     }
   }
-}
-
-/** Settles with `promise`, or rejects with the signal's reason if that comes first. */
-function orAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  if (!signal) return promise;
-  if (signal.aborted) return Promise.reject(signal.reason);
-  return new Promise((resolve, reject) => {
-    const onAbort = () => reject(signal.reason);
-    signal.addEventListener("abort", onAbort, { once: true });
-    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", onAbort));
-  });
 }
