@@ -1,6 +1,7 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { formatDataKey, newDataKey, parseDataKey } from "../crypto/data_key.ts";
 import { RecordKeys } from "../crypto/record_keys.ts";
+import { syncDirectory } from "./replace_file.ts";
 
 /** Permission bits for the group and for others. */
 const OTHERS = 0o077;
@@ -151,11 +152,6 @@ function writeDurably(path: string, text: string): void {
   const bytes = new TextEncoder().encode(text);
   for (let done = 0; done < bytes.length;) done += file.writeSync(bytes.subarray(done));
   file.syncSync();
-}
-
-function syncDirectory(path: string): void {
-  using directory = Deno.openSync(path, { read: true });
-  directory.syncSync();
 }
 
 /** The file with the key that encrypts the databases. */

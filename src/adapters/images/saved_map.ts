@@ -1,3 +1,5 @@
+import { replaceFile } from "../host/replace_file.ts";
+
 const MAX_ENTRIES = 2_000;
 
 /**
@@ -38,7 +40,6 @@ export class SavedMap<Value> {
 
   async #write(): Promise<void> {
     const text = JSON.stringify(Object.fromEntries(this.#entries));
-    await Deno.writeTextFile(`${this.#path}.new`, text, { mode: 0o600 });
-    await Deno.rename(`${this.#path}.new`, this.#path);
+    await replaceFile(this.#path, text);
   }
 }

@@ -4,6 +4,7 @@ import type { StatementSync } from "node:sqlite";
 import { Kysely } from "kysely";
 import type { Compilable } from "kysely";
 import { FleetError } from "../../base/errors.ts";
+import { syncDirectory } from "../host/replace_file.ts";
 import { nodeSqliteDialect } from "./dialect.ts";
 import type { FileFormat } from "./schema.ts";
 import { damaged, guarded, untrusted } from "./sqlite_error.ts";
@@ -169,10 +170,4 @@ function sizeOf(path: string): number | undefined {
     if (error instanceof Deno.errors.NotFound) return undefined;
     throw error;
   }
-}
-
-/** Makes a rename in this directory durable. */
-function syncDirectory(path: string): void {
-  using directory = Deno.openSync(path, { read: true });
-  directory.syncSync();
 }

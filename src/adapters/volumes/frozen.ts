@@ -1,5 +1,6 @@
 import type { Logger } from "../../base/log.ts";
 import { messageOf } from "../../base/errors.ts";
+import { replaceFile } from "../host/replace_file.ts";
 import type { EngineVolumes } from "./engine_volumes.ts";
 import { stirProcesses, thawProcesses } from "./thaw.ts";
 
@@ -128,7 +129,6 @@ export class FrozenContainers {
 
   async #save(): Promise<void> {
     const text = JSON.stringify([...this.#frozen]);
-    await Deno.writeTextFile(`${this.#path}.new`, text, { mode: 0o600 });
-    await Deno.rename(`${this.#path}.new`, this.#path);
+    await replaceFile(this.#path, text);
   }
 }

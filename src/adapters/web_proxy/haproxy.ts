@@ -8,6 +8,7 @@ import { PROXY_FOLDER, PROXY_SOCKETS } from "../../model/proxy_folder.ts";
 import type { ProxyTask, WebState } from "../../core/web/state.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { runInContainer } from "../docker/run_in_container.ts";
+import { replaceFile } from "../host/replace_file.ts";
 import { ask } from "./runtime_socket.ts";
 
 /**
@@ -266,8 +267,7 @@ async function write(folder: string, files: Named, config: string): Promise<void
 
 async function writeIfNew(path: string, text: string): Promise<void> {
   if (await Deno.readTextFile(path).catch(() => undefined) === text) return;
-  await Deno.writeTextFile(`${path}.new`, text, { mode: 0o600 });
-  await Deno.rename(`${path}.new`, path);
+  await replaceFile(path, text);
 }
 
 /** Removes the files of earlier configurations and of removed certificates. */
