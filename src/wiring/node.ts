@@ -1,4 +1,5 @@
 import { setImmediate } from "node:timers";
+import { exists } from "../adapters/host/maybe_file.ts";
 import type { Logger } from "../base/log.ts";
 import { domainTools } from "./domains.ts";
 import { issuerOf } from "../core/pki/roots.ts";
@@ -164,14 +165,4 @@ function nodeNetwork(logger: Logger): NodeNetwork {
       rpcDialer({ credentials, clusterId, refuse, clock: realClock }),
     dialAnonymously: (address, caPem) => connectAnonymously(address, { clock: realClock, caPem }),
   };
-}
-
-function exists(path: string): boolean {
-  try {
-    Deno.statSync(path);
-    return true;
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return false;
-    throw error;
-  }
 }

@@ -5,6 +5,7 @@ import type { DayKind } from "../../model/day_steps.ts";
 import { engineJson } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { LABEL } from "../docker/labels.ts";
+import { textOrEmpty } from "../host/maybe_file.ts";
 import { disk } from "./machine.ts";
 
 /** The figures of one service take 11.5 KB of memory, so this limit caps the total at 2.3 MB. */
@@ -246,10 +247,12 @@ const cardWith = (address: string): string | undefined =>
     .find(([, addresses]) => addresses?.some((found) => found.address === address))?.[0];
 
 function machineCounters(atMs: number, card: string | undefined): Counters {
-  const [, user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = read("/proc/stat")
+  const [, user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = textOrEmpty("/proc/stat")
     .split("\n", 1)[0]!.split(/\s+/).map(Number);
   const bytes = (which: string) =>
-    card === undefined ? 0 : Number(read(`/sys/class/net/${card}/statistics/${which}_bytes`));
+    card === undefined
+      ? 0
+      : Number(textOrEmpty(`/sys/class/net/${card}/statistics/${which}_bytes`));
   return {
     atMs,
     cpuNs: (user + nice + system + irq + softirq) * TICK_NS,
@@ -260,15 +263,7 @@ function machineCounters(atMs: number, card: string | undefined): Counters {
 }
 
 function usedMemory(): number {
-  const text = read("/proc/meminfo");
+  const text = textOrEmpty("/proc/meminfo");
   const kib = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+)`, "m").exec(text)?.[1] ?? 0);
   return (kib("MemTotal") - kib("MemAvailable")) * 1024;
-}
-
-function read(path: string): string {
-  try {
-    return Deno.readTextFileSync(path);
-  } catch {
-    return "";
-  }
 }

@@ -1,5 +1,6 @@
 import { networkInterfaces } from "node:os";
 import { statfsSync } from "node:fs";
+import { textOrEmpty } from "../host/maybe_file.ts";
 
 /** Free and total bytes of the file system that contains `path`. */
 export function disk(
@@ -39,22 +40,14 @@ export function kernelFeatures(): Readonly<Record<string, boolean>> {
     }
   };
   return {
-    ipForwarding: read("/proc/sys/net/ipv4/ip_forward") === "1",
+    ipForwarding: textOrEmpty("/proc/sys/net/ipv4/ip_forward").trim() === "1",
     ipvs: has("/proc/net/ip_vs"),
-    overlayfs: /\boverlay\b/.test(read("/proc/filesystems")),
+    overlayfs: /\boverlay\b/.test(textOrEmpty("/proc/filesystems")),
     bridge: has("/sys/module/bridge") || has("/proc/sys/net/bridge") || has("/sys/class/net"),
   };
 }
 
 /** The version as `uname -r` prints it. */
 export function kernelVersion(): string {
-  return read("/proc/sys/kernel/osrelease");
-}
-
-function read(path: string): string {
-  try {
-    return Deno.readTextFileSync(path).trim();
-  } catch {
-    return "";
-  }
+  return textOrEmpty("/proc/sys/kernel/osrelease").trim();
 }

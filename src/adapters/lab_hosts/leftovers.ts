@@ -1,4 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
+import { textOrEmpty } from "../host/maybe_file.ts";
 import { labCgroup, labFolder, labId, namespacePrefix, uplinkName } from "./layout.ts";
 import { capture, isAlive, signalPid, until } from "./process.ts";
 
@@ -51,7 +52,8 @@ export function findInner(namespace: string, inner: number): number | undefined 
  * namespace.
  */
 function innerPid(pid: number): number | undefined {
-  const numbers = /^NSpid:\s+(.+)$/m.exec(read(`/proc/${pid}/status`))?.[1]?.split(/\s+/) ?? [];
+  const status = textOrEmpty(`/proc/${pid}/status`);
+  const numbers = /^NSpid:\s+(.+)$/m.exec(status)?.[1]?.split(/\s+/) ?? [];
   return numbers.length > 1 ? Number(numbers.at(-1)) : undefined;
 }
 
@@ -69,14 +71,15 @@ function processesOf(name: string): number[] {
   const cgroup = `${labCgroup(id)}/`;
   return pids().filter((pid) =>
     pid !== Deno.pid &&
-    (links.has(link(pid, "net")) || read(`/proc/${pid}/cgroup`).includes(cgroup) ||
-      read(`/proc/${pid}/environ`).split("\0").includes(mark))
+    (links.has(link(pid, "net")) || textOrEmpty(`/proc/${pid}/cgroup`).includes(cgroup) ||
+      textOrEmpty(`/proc/${pid}/environ`).split("\0").includes(mark))
   ).filter(isAlive);
 }
 
 /** Processes in the cgroups below `cgroup`. */
 export function processesInCgroup(cgroup: string): number[] {
-  return pids().filter((pid) => read(`/proc/${pid}/cgroup`).includes(`${cgroup}/`)).filter(isAlive);
+  return pids().filter((pid) => textOrEmpty(`/proc/${pid}/cgroup`).includes(`${cgroup}/`))
+    .filter(isAlive);
 }
 
 /**
@@ -165,7 +168,8 @@ function removeFolder(path: string): void {
 }
 
 async function unmountUnder(folder: string): Promise<void> {
-  const targets = read("/proc/self/mountinfo").split("\n").map((line) => line.split(" ")[4] ?? "")
+  const mounts = textOrEmpty("/proc/self/mountinfo").split("\n");
+  const targets = mounts.map((line) => line.split(" ")[4] ?? "")
     .filter((target) => target.startsWith(`${folder}/`));
   for (const target of targets.reverse()) await capture(["umount", "-l", target]);
 }
@@ -178,14 +182,6 @@ function pids(): number[] {
 function link(pid: number, namespace: string): string {
   try {
     return Deno.readLinkSync(`/proc/${pid}/ns/${namespace}`);
-  } catch {
-    return "";
-  }
-}
-
-function read(path: string): string {
-  try {
-    return Deno.readTextFileSync(path);
   } catch {
     return "";
   }

@@ -1,6 +1,7 @@
 import type { Task, TaskStatus } from "../../model/task.ts";
 import { recordKeys } from "../crypto/record_keys.ts";
 import type { RecordKeys } from "../crypto/record_keys.ts";
+import { exists } from "../host/maybe_file.ts";
 import { Database, removeDatabase } from "./database.ts";
 import { WORKER_FORMAT } from "./schema.ts";
 import type { WorkerSchema } from "./schema.ts";
@@ -143,16 +144,6 @@ export class WorkerTaskStore {
   close(): void {
     this.#closed = true;
     this.#database.close();
-  }
-}
-
-function exists(path: string): boolean {
-  try {
-    Deno.statSync(path);
-    return true;
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return false;
-    throw error;
   }
 }
 
