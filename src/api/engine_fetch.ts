@@ -25,6 +25,11 @@ export function targetOf(context: Context): string {
   return pathname + search;
 }
 
+/** The API version at the start of a request's path, such as `/v1.47`; "" if there is none. */
+export function versionPrefix(context: Context): string {
+  return /^\/v\d+\.\d+/.exec(targetOf(context))?.[0] ?? "";
+}
+
 /** Forwards a request to the engine; `body` replaces the request's own body. */
 export async function passOn(
   context: Context,

@@ -3,7 +3,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { parseJson } from "../../../base/parse_json.ts";
 import { ATTACHMENT_LABEL, attachmentIds, NETWORK_LABEL } from "../../../model/network.ts";
 import type { AttachedPlace, Backend } from "../../backend.ts";
-import { passOn, targetOf } from "../../engine_fetch.ts";
+import { passOn, versionPrefix } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 
 /** Maximum number of cluster networks that a container can be attached to at creation. */
@@ -203,7 +203,7 @@ export async function whoseNetwork(
   engine: EngineFetch,
   reference: string,
 ): Promise<"the engine's" | "the cluster's" | "nobody's"> {
-  const version = /^\/v\d+\.\d+/.exec(targetOf(context))?.[0] ?? "";
+  const version = versionPrefix(context);
   const path = `${version}/networks/${encodeURIComponent(reference)}`;
   const response = await engine(path, { method: "GET" });
   if (!response.ok) {
@@ -310,7 +310,7 @@ async function inspect(
   engine: EngineFetch,
   reference: string,
 ): Promise<InspectedContainer> {
-  const version = /^\/v\d+\.\d+/.exec(targetOf(context))?.[0] ?? "";
+  const version = versionPrefix(context);
   const path = `${version}/containers/${encodeURIComponent(reference)}/json`;
   const response = await engine(path, { method: "GET" });
   if (response.ok) return await response.json();

@@ -1,7 +1,7 @@
 import type { Context, Hono } from "hono";
 import { kindOf, messageOf } from "../../../base/errors.ts";
 import type { AttachedPlace, Backend } from "../../backend.ts";
-import { passOn, targetOf } from "../../engine_fetch.ts";
+import { passOn, versionPrefix } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { attachmentsOf, whoseNetwork } from "./attachments.ts";
 
@@ -51,7 +51,7 @@ async function find(
   engine: EngineFetch,
   reference: string,
 ): Promise<Container | undefined> {
-  const path = `${version(context)}/containers/${encodeURIComponent(reference)}/json`;
+  const path = `${versionPrefix(context)}/containers/${encodeURIComponent(reference)}/json`;
   const response = await engine(path, { method: "GET" });
   const text = await response.text();
   // On an error, the start request is still forwarded, and the engine reports the error itself.
@@ -115,7 +115,7 @@ async function move(
   container: string,
   { network, address, mac, endpoint }: AttachedPlace & { network: string; endpoint: Endpoint },
 ): Promise<void> {
-  const path = `${version(context)}/networks/${encodeURIComponent(network)}`;
+  const path = `${versionPrefix(context)}/networks/${encodeURIComponent(network)}`;
   const { Aliases, Links, DriverOpts, GwPriority } = endpoint;
   const EndpointConfig = {
     Aliases: Aliases ?? [],
@@ -137,8 +137,4 @@ async function must(engine: EngineFetch, path: string, body: unknown): Promise<v
   });
   const text = await response.text();
   if (!response.ok) throw new Error(`${path}: ${text}`);
-}
-
-function version(context: Context): string {
-  return /^\/v\d+\.\d+/.exec(targetOf(context))?.[0] ?? "";
 }

@@ -11,7 +11,7 @@ import type { Infer } from "../../../model/json.ts";
 import type { Network, NetworkSpec } from "../../../model/network.ts";
 import { IPAMConfig, NETWORK_LABEL } from "../../../model/network.ts";
 import type { Backend } from "../../backend.ts";
-import { passOn, targetOf } from "../../engine_fetch.ts";
+import { passOn, versionPrefix } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { networkDetails, networkResource } from "../../projection/network.ts";
 import { NETWORK_FILTERS, passesFilters } from "./filters.ts";
@@ -177,7 +177,7 @@ async function localPart(
   engine: EngineFetch,
   id: string,
 ): Promise<EngineNetwork | undefined> {
-  const version = /^\/v\d+\.\d+/.exec(targetOf(context))?.[0] ?? "";
+  const version = versionPrefix(context);
   const filters = encodeURIComponent(JSON.stringify({ label: [`${NETWORK_LABEL}=${id}`] }));
   const listed = await engine(`${version}/networks?filters=${filters}`, { method: "GET" });
   const [first] = listed.ok ? await listed.json() as EngineNetwork[] : [];
@@ -189,7 +189,7 @@ async function localPart(
 /** True if the engine has a network with this name that does not back a cluster network. */
 async function isEngines(context: Context, engine: EngineFetch, name: string): Promise<boolean> {
   if (name === "") return false;
-  const version = /^\/v\d+\.\d+/.exec(targetOf(context))?.[0] ?? "";
+  const version = versionPrefix(context);
   const path = `${version}/networks/${encodeURIComponent(name)}`;
   const response = await engine(path, { method: "GET" });
   const { Name, Labels } = await response.json() as Partial<EngineNetwork>;
@@ -202,7 +202,7 @@ async function isLeftover(
   engine: EngineFetch,
   reference: string,
 ): Promise<boolean> {
-  const version = /^\/v\d+\.\d+/.exec(targetOf(context))?.[0] ?? "";
+  const version = versionPrefix(context);
   const path = `${version}/networks/${encodeURIComponent(reference)}`;
   const response = await engine(path, { method: "GET" });
   const { Labels } = await response.json() as Partial<EngineNetwork>;

@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { OPTION } from "../../../model/network.ts";
 import type { Network } from "../../../model/network.ts";
-import { targetOf } from "../../engine_fetch.ts";
+import { versionPrefix } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { networkResource } from "../../projection/network.ts";
 import { passesFilters } from "./filters.ts";
@@ -58,14 +58,16 @@ export class WorkerNetworks {
     const part = parts.find((one) => idOf(one) === reference || one.Name === reference) ??
       parts.find((one) => idOf(one).startsWith(reference));
     if (!part) return undefined;
-    const full = await this.#engine(`${versionOf(context)}/networks/${part.Id}`, { method: "GET" });
+    const full = await this.#engine(`${versionPrefix(context)}/networks/${part.Id}`, {
+      method: "GET",
+    });
     const { Containers } = full.ok ? await full.json() as LocalPart : part;
     return { ...networkResource(this.#network(part)), Containers: Containers ?? {} };
   }
 
   async #parts(context: Context): Promise<LocalPart[]> {
     const filters = encodeURIComponent(JSON.stringify({ label: [this.#label] }));
-    const target = `${versionOf(context)}/networks?filters=${filters}`;
+    const target = `${versionPrefix(context)}/networks?filters=${filters}`;
     const response = await this.#engine(target, { method: "GET" });
     if (response.ok) {
       return (await response.json() as LocalPart[]).filter(({ Labels }) => Labels?.[this.#label]);
@@ -101,8 +103,4 @@ export class WorkerNetworks {
       },
     };
   }
-}
-
-function versionOf(context: Context): string {
-  return /^\/v\d+\.\d+/.exec(targetOf(context))?.[0] ?? "";
 }
