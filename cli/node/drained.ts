@@ -1,3 +1,4 @@
+import { compareText } from "../../src/base/compare_text.ts";
 import { readsProxyFolder } from "../../src/model/proxy_folder.ts";
 import type { ApiNode, ApiTask } from "../api_types.ts";
 import { ApiError, ConnectError } from "../client.ts";
@@ -124,7 +125,7 @@ async function leftOn(client: ApiClient, nodeId: string): Promise<Left[] | "down
     const why = next?.Status?.Err ??
       (next ? `its replacement is ${next.Status?.State}` : "waiting for its turn");
     return { name: slot, why };
-  }).sort((a, b) => a.name < b.name ? -1 : a.name > b.name ? 1 : 0);
+  }).sort((a, b) => compareText(a.name, b.name));
 }
 
 function describe(left: readonly Left[]): string {

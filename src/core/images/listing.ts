@@ -1,3 +1,4 @@
+import { compareText } from "../../base/compare_text.ts";
 import { FleetError } from "../../base/errors.ts";
 import { IMAGE_REGISTRY } from "../../model/image.ts";
 import type { Image, ListedImage } from "../../model/image.ts";
@@ -16,7 +17,8 @@ export function listImages(view: View): ListedImage[] {
   return [...view.all("image")]
     .filter((image) => image.Tags.length > 0 || !parts.has(`${image.Name}@${image.Digest}`))
     .sort((a, b) =>
-      compare(a.Name, b.Name) || compare(b.CreatedAt, a.CreatedAt) || compare(a.ID, b.ID)
+      compareText(a.Name, b.Name) || compareText(b.CreatedAt, a.CreatedAt) ||
+      compareText(a.ID, b.ID)
     )
     .map((image) => listed(view, image, users.get(image.ID) ?? []));
 }
@@ -28,8 +30,6 @@ const partNames = (view: View): Set<string> =>
       Manifests.map((digest) => `${Name}@${digest}`)
     ),
   );
-
-const compare = (a: string, b: string) => a < b ? -1 : a > b ? 1 : 0;
 
 function listed(view: View, image: Image, services: readonly string[]): ListedImage {
   const parts = partsOf(view, image);
@@ -100,7 +100,7 @@ export function supersededImages(view: View, nodeId: string, beforeMs: number): 
     if (parts.has(`${stored.Name}@${stored.Digest}`)) continue;
     if (image.Tags.length > 0 && timeMs(image.CreatedAt) <= beforeMs) found.push(image);
   }
-  return found.sort((a, b) => compare(a.CreatedAt, b.CreatedAt) || compare(a.ID, b.ID));
+  return found.sort((a, b) => compareText(a.CreatedAt, b.CreatedAt) || compareText(a.ID, b.ID));
 }
 
 /**

@@ -1,4 +1,5 @@
 import { isMachineIPv4 } from "../../base/cidr.ts";
+import { compareText } from "../../base/compare_text.ts";
 import { macOf } from "../../model/network.ts";
 import type { NetworkAssignment } from "../../model/session.ts";
 import { desiredBalancers, desiredPublished } from "./balancing/balancer.ts";
@@ -159,5 +160,5 @@ function vipsByNetwork({ services }: Picture): Map<string, Set<string>> {
 }
 
 function byAddress(a: Remote, b: Remote): number {
-  return a.address < b.address ? -1 : a.address > b.address ? 1 : 0;
+  return compareText(a.address, b.address);
 }

@@ -1,3 +1,4 @@
+import { compareText } from "../../base/compare_text.ts";
 import { fnv32 } from "../../base/fnv.ts";
 import { ipv4ToInt } from "../../base/cidr.ts";
 import type { NetworkKey } from "../../model/session.ts";
@@ -143,7 +144,7 @@ export function parseAssociations(text: string): Association[] {
     if (!ends || !esp || Number(esp[2]) !== REQID) return [];
     const [, src = "", dst = ""] = ends;
     return [{ src, dst, spi: parseInt(esp[1]!, 16), key: aead?.[1] ?? "" }];
-  }).sort((a, b) => compare(idOf(a), idOf(b)));
+  }).sort((a, b) => compareText(idOf(a), idOf(b)));
 }
 
 /** Parses fleet's policies from the output of `ip xfrm policy`. */
@@ -155,7 +156,7 @@ export function parsePolicies(text: string): EspPolicy[] {
     if (!ends || !dir || !esp || Number(esp[2]) !== REQID) return [];
     const [, src = "", dst = "", port] = ends;
     return [{ src, dst, port: Number(port), dir, spi: parseInt(esp[1] ?? "0", 16) }];
-  }).sort((a, b) => compare(selectorOf(a), selectorOf(b)));
+  }).sort((a, b) => compareText(selectorOf(a), selectorOf(b)));
 }
 
 /** Splits the output into entries: each starts with an unindented line. */
@@ -168,8 +169,7 @@ const number = (address: string) => String(ipv4ToInt(address) ?? 0).padStart(10,
 const idOf = ({ src, dst, spi }: Association) => `${number(src)} ${number(dst)} ${spi}`;
 const selectorOf = ({ src, dst, port, dir }: EspPolicy) =>
   `${dir} ${number(src)} ${number(dst)} ${port}`;
-const compare = (a: string, b: string) => a < b ? -1 : a > b ? 1 : 0;
 
 function sorted<T>(map: ReadonlyMap<string, T>): T[] {
-  return [...map].sort(([a], [b]) => compare(a, b)).map(([, value]) => value);
+  return [...map].sort(([a], [b]) => compareText(a, b)).map(([, value]) => value);
 }

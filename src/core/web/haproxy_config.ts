@@ -1,3 +1,4 @@
+import { compareText } from "../../base/compare_text.ts";
 import { domainName } from "../../model/domain.ts";
 import { PROXY_SOCKETS } from "../../model/proxy_folder.ts";
 import type { WebAssignment, WebSite } from "../../model/session.ts";
@@ -60,7 +61,7 @@ export function proxyFiles(state: ProxyState): ProxyFiles {
    */
   const own = `${folder}/${STRUCTURE}`;
   const sorted = [...sites].sort((a, b) =>
-    (b.Path ?? "").length - (a.Path ?? "").length || compare(domainName(a), domainName(b))
+    (b.Path ?? "").length - (a.Path ?? "").length || compareText(domainName(a), domainName(b))
   );
   const backends = sorted.map((site) => ({
     name: backendName(site),
@@ -275,7 +276,7 @@ function serversOf(site: WebSite, { servers }: ProxyState): BackendServer[] {
     : site.Scheme === "h2c"
     ? " proto h2"
     : "";
-  return [...servers.get(site.serviceId) ?? []].sort((a, b) => compare(a.name, b.name))
+  return [...servers.get(site.serviceId) ?? []].sort((a, b) => compareText(a.name, b.name))
     .map((server) => ({ ...server, line: `${server.address}:${site.Port}${options}` }));
 }
 
@@ -315,5 +316,3 @@ const backendName = (site: WebSite): string =>
 const quoted = (text: string): string => `'${text.replace(/'/g, "'\\''")}'`;
 
 const literal = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
-
-const compare = (a: string, b: string) => a < b ? -1 : a > b ? 1 : 0;

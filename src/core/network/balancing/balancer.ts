@@ -1,3 +1,4 @@
+import { compareText } from "../../../base/compare_text.ts";
 import type { DesiredNetwork } from "../desired_network.ts";
 import type { Picture } from "../picture.ts";
 
@@ -113,7 +114,7 @@ export function portOwners({ services }: Picture): PortOwners {
   const owners = new Map<string, string>();
   const clashes = new Map<string, string>();
   const byAge = [...services].filter(([, { ports = [] }]) => ports.length > 0).sort((a, b) =>
-    compare(a[1].since ?? "", b[1].since ?? "") || compare(a[0], b[0])
+    compareText(a[1].since ?? "", b[1].since ?? "") || compareText(a[0], b[0])
   );
   for (const [id, { name, ports = [] }] of byAge) {
     for (const { protocol, published } of ports) {
@@ -134,7 +135,6 @@ export function portOwners({ services }: Picture): PortOwners {
 }
 
 const portKey = (protocol: string, published: number) => `${protocol}/${published}`;
-const compare = (a: string, b: string) => a < b ? -1 : a > b ? 1 : 0;
 
 /**
  * One server for each published port, sorted by port. Empty while this node is not on the routing

@@ -1,4 +1,5 @@
 import { ipv4ToInt } from "../../../base/cidr.ts";
+import { compareText } from "../../../base/compare_text.ts";
 import type { PublishedServer, VirtualServer } from "./balancer.ts";
 import type { DesiredState } from "../desired.ts";
 
@@ -183,5 +184,5 @@ export function parseIpvs(text: string): IpvsService[] {
 const keyOf = ({ address, port }: IpvsReal) => `${address}:${port}`;
 
 function byAddress(a: IpvsReal, b: IpvsReal): number {
-  return a.address < b.address ? -1 : a.address > b.address ? 1 : a.port - b.port;
+  return compareText(a.address, b.address) || a.port - b.port;
 }
