@@ -125,9 +125,7 @@ async function install(
   warn(`Installing this fleet on ${machine} …`);
   const executable = await env.readFile(own);
   const digest = await crypto.subtle.digest("SHA-256", executable as Uint8Array<ArrayBuffer>);
-  const sum = [...new Uint8Array(digest)].map((byte) => byte.toString(16).padStart(2, "0")).join(
-    "",
-  );
+  const sum = new Uint8Array(digest).toHex();
   const script = new TextDecoder().decode(await env.installScript());
   await onMachine(
     env,

@@ -1,3 +1,4 @@
+import { digestOf } from "../../src/base/digest.ts";
 import type { ApiNode, ApiSwarm } from "../api_types.ts";
 import type { ProgressLine } from "../render/progress_state.ts";
 
@@ -26,7 +27,7 @@ export async function rotationLines(
     steps: nodes.length,
   });
   return [
-    { id: "desired root digest", text: `sha256:${await sha256(root)}` },
+    { id: "desired root digest", text: await digestOf(root) },
     line("rotated TLS certificates", nodes.length - behind.length),
     line("rotated CA certificates", trusted),
     // Always include this line: the display is redrawn in place, so its height must not change.
@@ -45,9 +46,4 @@ function namesOf(nodes: readonly ApiNode[]): string {
   ).sort();
   const more = names.length - MAX_NAMES;
   return names.slice(0, MAX_NAMES).join(", ") + (more > 0 ? ` and ${more} more` : "");
-}
-
-async function sha256(text: string): Promise<string> {
-  const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text));
-  return [...new Uint8Array(digest)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 }
