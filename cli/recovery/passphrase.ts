@@ -1,6 +1,7 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { FleetError } from "../../src/base/errors.ts";
 import { checkPassphrase } from "../../src/model/passphrase.ts";
 import type { CliEnvironment } from "../environment.ts";
+import { firstLine } from "../first_line.ts";
 import type { FleetCommand } from "../fleet_command.ts";
 
 export interface PassphraseFlags {
@@ -27,7 +28,7 @@ export async function passphrase(
   kind: "new" | "known",
 ): Promise<string> {
   const text = passphraseFile !== undefined
-    ? await firstLine(env, passphraseFile)
+    ? await firstLine(env, "--passphrase-file", passphraseFile)
     : env.variable(VARIABLE) || await asked(env, kind);
   checkPassphrase(text, kind);
   return text;
@@ -35,14 +36,6 @@ export async function passphrase(
 
 export function passphraseHeader(text: string): Record<string, string> {
   return { "fleet-passphrase": new TextEncoder().encode(text).toBase64() };
-}
-
-async function firstLine(env: CliEnvironment, path: string): Promise<string> {
-  try {
-    return new TextDecoder().decode(await env.readFile(path)).split(/\r?\n/, 1)[0] ?? "";
-  } catch (error) {
-    throw new FleetError("invalid", `--passphrase-file: cannot read ${path}: ${messageOf(error)}`);
-  }
 }
 
 async function asked(env: CliEnvironment, kind: "new" | "known"): Promise<string> {

@@ -1,4 +1,5 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { FleetError } from "../../src/base/errors.ts";
+import { firstLine } from "../first_line.ts";
 import { toRecord } from "../spec/pairs.ts";
 import type { Verb } from "../verb.ts";
 
@@ -55,7 +56,9 @@ export const verb: Verb<Flags> = {
       if (value) return `${pair}=${value}`;
       throw new FleetError("invalid", `--env ${pair}: this shell has no such variable`);
     });
-    const password = passwordFile === undefined ? undefined : await firstLine(env, passwordFile);
+    const password = passwordFile === undefined
+      ? undefined
+      : await firstLine(env, "--password-file", passwordFile);
     const { Created, Password, Problems } = await client.post<Answer>("/fleet/repository", {
       body: {
         URL: url,
@@ -70,14 +73,3 @@ export const verb: Verb<Flags> = {
     for (const problem of Problems) warn(`warning: ${problem}`);
   },
 };
-
-async function firstLine(
-  env: { readFile(path: string): Promise<Uint8Array> },
-  path: string,
-): Promise<string> {
-  try {
-    return new TextDecoder().decode(await env.readFile(path)).split(/\r?\n/, 1)[0] ?? "";
-  } catch (error) {
-    throw new FleetError("invalid", `--password-file: cannot read ${path}: ${messageOf(error)}`);
-  }
-}
