@@ -25,6 +25,7 @@ import type {
   RepositoryAccess,
   VolumeJob,
 } from "../../model/volume_backup.ts";
+import { patiently } from "./patiently.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
@@ -373,27 +374,19 @@ export class VolumeBackups {
     );
   }
 
-  /**
-   * Runs `act`, and retries it after a temporary connection or storage failure. Calls `onFailure`
-   * before each retry.
-   */
-  async #patiently<T>(
+  #patiently<T>(
     signal: AbortSignal,
     act: () => Promise<T>,
-    onFailure: (error: unknown) => Promise<void> = () => Promise.resolve(),
+    onFailure?: (error: unknown) => Promise<void>,
   ): Promise<T> {
-    for (let attempt = 1;; attempt++) {
-      try {
-        return await act();
-      } catch (error) {
-        signal.throwIfAborted();
-        if (attempt >= MAX_ATTEMPTS || !["unavailable", "timeout"].includes(kindOf(error))) {
-          throw error;
-        }
-        await onFailure(error);
-        await sleep(this.#work.options.clock, RETRY_MS, signal);
-      }
-    }
+    const { clock } = this.#work.options;
+    return patiently(act, {
+      clock,
+      maxAttempts: MAX_ATTEMPTS,
+      retryMs: RETRY_MS,
+      signal,
+      onFailure,
+    });
   }
 
   /**

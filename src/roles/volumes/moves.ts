@@ -4,6 +4,7 @@ import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import type { Task } from "../../model/task.ts";
 import { localVolumes } from "../../model/volume.ts";
 import type { Volume, VolumeMove } from "../../model/volume.ts";
+import { patiently } from "./patiently.ts";
 import { noteFailure } from "./work.ts";
 import type { Transferred, VolumeWork } from "./work.ts";
 
@@ -277,17 +278,8 @@ export class VolumeMoves {
     }
   }
 
-  async #patiently<T>(signal: AbortSignal, act: () => Promise<T>): Promise<T> {
-    for (let attempt = 1;; attempt++) {
-      try {
-        return await act();
-      } catch (error) {
-        signal.throwIfAborted();
-        if (attempt >= MAX_ATTEMPTS || !["unavailable", "timeout"].includes(kindOf(error))) {
-          throw error;
-        }
-        await sleep(this.#work.options.clock, RETRY_MS, signal);
-      }
-    }
+  #patiently<T>(signal: AbortSignal, act: () => Promise<T>): Promise<T> {
+    const { clock } = this.#work.options;
+    return patiently(act, { clock, maxAttempts: MAX_ATTEMPTS, retryMs: RETRY_MS, signal });
   }
 }
