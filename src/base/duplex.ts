@@ -9,7 +9,7 @@ export interface Duplex {
 
 const BUFFER = 64 * 1024;
 
-export async function writeAll(to: Duplex, bytes: Uint8Array): Promise<void> {
+export async function writeAll(to: Pick<Duplex, "write">, bytes: Uint8Array): Promise<void> {
   for (let done = 0; done < bytes.length;) done += await to.write(bytes.subarray(done));
 }
 

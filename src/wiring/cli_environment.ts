@@ -1,3 +1,4 @@
+import { writeAll } from "../base/duplex.ts";
 import { printable } from "../base/printable.ts";
 import { outputStream } from "../../cli/output_stream.ts";
 import type {
@@ -107,7 +108,7 @@ async function replaceFile(path: string, bytes: Uint8Array, mode = 0o600): Promi
   const part = `${path}.new`;
   {
     using file = await Deno.open(part, { write: true, create: true, truncate: true, mode });
-    for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
+    await writeAll(file, bytes);
     await file.sync();
   }
   await Deno.rename(part, path);

@@ -1,4 +1,5 @@
 import { closeSync, openSync } from "node:fs";
+import { close, writeAll } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
 import { PROXY_SOCKETS } from "../../model/proxy_folder.ts";
 
@@ -21,8 +22,7 @@ export async function ask(
     connection.close();
   }, TIMEOUT_MS);
   try {
-    let rest = new TextEncoder().encode(`${commands}\n`);
-    while (rest.length > 0) rest = rest.subarray(await connection.write(rest));
+    await writeAll(connection, new TextEncoder().encode(`${commands}\n`));
     const decoder = new TextDecoder();
     let text = "";
     for await (const part of connection.readable) {
@@ -36,11 +36,7 @@ export async function ask(
     throw error;
   } finally {
     clearTimeout(timer);
-    try {
-      connection.close();
-    } catch {
-      // Reading to the end has closed the connection already.
-    }
+    close(connection);
   }
 }
 
