@@ -1,5 +1,6 @@
 import { parseDuration } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
+import { safeInteger } from "../../src/base/quantities.ts";
 
 export { parseBytes, parseCpus } from "../../src/base/quantities.ts";
 
@@ -10,12 +11,12 @@ export function parseUint(text: string): number {
   if (!/^\d+$/.test(text)) {
     throw new FleetError("invalid", `"${text}" is not a whole number, 0 or more`);
   }
-  return safe(Number(text), text);
+  return safeInteger(Number(text), text);
 }
 
 export function parseInteger(text: string): number {
   if (!/^[+-]?\d+$/.test(text)) throw new FleetError("invalid", `"${text}" is not a whole number`);
-  return safe(Number(text), text);
+  return safeInteger(Number(text), text);
 }
 
 /** A number between 0 and 1. */
@@ -31,7 +32,7 @@ export function parseRatio(text: string): number {
 export function parseNonNegativeDuration(text: string): number {
   const ns = parseDuration(text);
   if (ns < 0) throw new FleetError("invalid", `"${text}" is negative`);
-  return safe(ns, text);
+  return safeInteger(ns, text);
 }
 
 /** A parser that accepts one of `words`, which it also exposes for shell completion. */
@@ -54,9 +55,4 @@ export function parseFlagValue(key: string, value: string | undefined): boolean 
   if (/^(1|t|true)$/i.test(value)) return true;
   if (/^(0|f|false)$/i.test(value)) return false;
   throw new FleetError("invalid", `${key} must be true or false, not "${value}"`);
-}
-
-function safe(value: number, text: string): number {
-  if (!Number.isSafeInteger(value)) throw new FleetError("invalid", `"${text}" is too large`);
-  return value;
 }

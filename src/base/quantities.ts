@@ -8,7 +8,7 @@ export function parseBytes(text: string): number {
   if (!match) throw new FleetError("invalid", `"${text}" is not a size: write it like 64m or 1.5g`);
   const unit = (match[2] ?? "").toLowerCase();
   const bytes = Number(match[1]) * (unit === "" ? 1 : 1024 ** (UNITS[unit] ?? 0));
-  return safe(Math.floor(bytes), text);
+  return safeInteger(Math.floor(bytes), text);
 }
 
 /** Parses a decimal number of CPUs; the result is in 10⁻⁹ CPUs, as in Docker's API. */
@@ -16,10 +16,11 @@ export function parseCpus(text: string): number {
   if (!/^\d*\.?\d{0,9}$/.test(text) || !/\d/.test(text)) {
     throw new FleetError("invalid", `"${text}" is not a number of CPUs: write it like 0.5 or 2`);
   }
-  return safe(Math.round(Number(text) * 1e9), text);
+  return safeInteger(Math.round(Number(text) * 1e9), text);
 }
 
-function safe(value: number, text: string): number {
+/** Returns `value`, which was parsed from `text`. @throws FleetError invalid if it is too large */
+export function safeInteger(value: number, text: string): number {
   if (!Number.isSafeInteger(value)) throw new FleetError("invalid", `"${text}" is too large`);
   return value;
 }
