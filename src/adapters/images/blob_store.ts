@@ -1,21 +1,8 @@
-import { createHash } from "node:crypto";
-import type { Hash } from "node:crypto";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/image.ts";
-import { largePieces } from "./large_pieces.ts";
-import { READ_BYTES, readPieces } from "./read_pieces.ts";
+import { readPieces } from "./read_pieces.ts";
+import { Upload } from "./upload.ts";
 
-/**
- * Size in bytes of each write to an upload's file. Engines send chunks of only 32 KiB. The chunks
- * are batched because every write wakes an I/O thread and the readers that stream the upload to
- * other nodes.
- */
-const WRITE_BYTES = 1024 * 1024;
-/**
- * An upload is synced to disk in the background each time it has grown by this many bytes.
- * Otherwise a push would have to wait at the end while every node syncs the whole layer.
- */
-const SYNC_BYTES = 16 * 1024 * 1024;
 /** Maximum number of open uploads, including interrupted ones. */
 const MAX_UPLOADS = 64;
 /** An interrupted upload can be continued for this long. */
@@ -24,22 +11,6 @@ const KEEP_UPLOAD_MS = 60 * 60_000;
 const IDLE_MS = 60_000;
 /** Disk space that is reserved for the node's other programs; images must not use it. */
 const MIN_FREE_BYTES = 256 * 1024 * 1024;
-
-interface Upload {
-  readonly path: string;
-  readonly file: Deno.FsFile;
-  /** True if the file is a hard link to a complete file, which must not be written to. */
-  readonly isLinked: boolean;
-  readonly hash: Hash;
-  size: number;
-  touchedMs: number;
-  /** True while a request writes to the upload. */
-  isBusy: boolean;
-  /** How the upload ended; undefined while more bytes can arrive. */
-  end?: "whole" | "abandoned";
-  /** Wakes the readers that follow the upload. */
-  readonly followers: Set<() => void>;
-}
 
 /**
  * Stores image blobs on this node's disk. Each blob is stored once, in a file named after its
@@ -92,7 +63,8 @@ export class BlobStore {
     await this.#ending.get(digest)?.catch(() => {});
     try {
       const { size } = await Deno.stat(this.#path(digest));
-      await this.#touch(this.#path(digest));
+      const now = new Date(this.#now());
+      await Deno.utime(this.#path(digest), now, now);
       return size;
     } catch {
       return undefined;
@@ -138,20 +110,12 @@ export class BlobStore {
       throw new FleetError("unavailable", `${MAX_UPLOADS} uploads run already; try again`);
     }
     const id = crypto.randomUUID();
-    const path = `${this.#folder}/uploads/${id}`;
-    // A hard link fails if the source is on another mount.
-    const isLinked = source !== undefined &&
-      await Deno.link(source, path).then(() => true, () => false);
-    const file = await Deno.open(
-      path,
-      isLinked ? { read: true } : { createNew: true, write: true, mode: 0o600 },
-    );
-    if (this.#uploads.size === 0) this.#busySinceMs = this.#now();
-    this.#uploads.set(id, {
-      ...{ path, file, isLinked, hash: createHash("sha256"), size: 0, isBusy: false },
-      touchedMs: this.#now(),
-      followers: new Set(),
+    const upload = await Upload.begin(`${this.#folder}/uploads/${id}`, source, {
+      now: this.#now,
+      checkSpace: () => this.#checkSpace(),
     });
+    if (this.#uploads.size === 0) this.#busySinceMs = this.#now();
+    this.#uploads.set(id, upload);
     return id;
   }
 
@@ -168,31 +132,10 @@ export class BlobStore {
   async append(id: string, bytes: AsyncIterable<Uint8Array>): Promise<number> {
     const upload = this.#find(id);
     if (upload.isBusy) throw new FleetError("conflict", "another request writes to this upload");
-    upload.isBusy = true;
-    let syncing: Promise<void> | undefined;
     try {
-      let checked = -Infinity;
-      let synced = upload.size;
-      for await (const piece of upload.isLinked ? bytes : largePieces(bytes, WRITE_BYTES)) {
-        if (!upload.isLinked && upload.size - checked > MIN_FREE_BYTES / 4) {
-          checked = upload.size;
-          this.#checkSpace();
-        }
-        // Hash the piece while another thread writes it.
-        const writing = upload.isLinked ? undefined : writeAll(upload.file, piece);
-        upload.hash.update(piece);
-        await writing;
-        upload.size += piece.length;
-        upload.touchedMs = this.#now();
-        wake(upload);
-        if (syncing || upload.size - synced < SYNC_BYTES) continue;
-        synced = upload.size;
-        syncing = syncEarly(upload.path).then(() => syncing = undefined);
-      }
+      await upload.append(bytes);
       return upload.size;
     } catch (error) {
-      // Make the readers in {@link follow} fail, because the engine may never resume this upload.
-      end(upload, "abandoned");
       const isFull = error instanceof DiskFullError || /os error 28/.test(messageOf(error));
       if (!isFull) throw error;
       // Remove the upload to free its disk space for other programs. The upload could not be
@@ -200,9 +143,6 @@ export class BlobStore {
       await this.abandon(id);
       this.#onFull();
       throw new DiskFullError();
-    } finally {
-      await syncing;
-      upload.isBusy = false;
     }
   }
 
@@ -214,42 +154,27 @@ export class BlobStore {
     const upload = this.#find(id);
     this.#uploads.delete(id);
     try {
-      const found = `sha256:${upload.hash.digest("hex")}`;
+      const found = upload.digest();
       if (digest !== undefined && found !== digest) {
         throw new FleetError(
           "invalid",
           `digest mismatch: ${digest} was announced, but the ${upload.size} bytes have ${found}`,
         );
       }
-      // Let the readers in {@link follow} finish before the sync, so that other nodes can write
-      // their copies to disk in parallel.
-      end(upload, "whole");
-      // A hard link has the age of its source, and the next sweep would delete it.
-      if (upload.isLinked) await this.#touch(upload.path);
-      const ending = upload.file.syncData()
-        .then(() => Deno.rename(upload.path, this.#path(found)));
+      const ending = upload.storeAs(this.#path(found));
       this.#ending.set(found, ending);
       await ending.finally(() => this.#ending.delete(found));
-      // The rename does nothing if both names are already links to the same file.
-      if (upload.isLinked) await Deno.remove(upload.path).catch(() => {});
       return found;
-    } catch (error) {
-      await Deno.remove(upload.path).catch(() => {});
-      throw error;
     } finally {
-      end(upload, "abandoned");
-      upload.file.close();
+      await upload.discard();
     }
   }
 
   /** Ends an upload without storing anything. */
   async abandon(id: string): Promise<void> {
     const upload = this.#uploads.get(id);
-    if (!upload) return;
     this.#uploads.delete(id);
-    end(upload, "abandoned");
-    upload.file.close();
-    await Deno.remove(upload.path).catch(() => {});
+    await upload?.discard();
   }
 
   /**
@@ -258,27 +183,7 @@ export class BlobStore {
    * @throws FleetError not-found; unavailable if the upload fails or is abandoned
    */
   async *follow(id: string): AsyncGenerator<Uint8Array> {
-    const upload = this.#find(id);
-    const file = await Deno.open(upload.path);
-    try {
-      const buffer = new Uint8Array(READ_BYTES);
-      for (let at = 0;;) {
-        if (at < upload.size) {
-          const count = await file.read(buffer.subarray(0, upload.size - at));
-          if (count === null) throw new FleetError("unavailable", "a part of the upload is lost");
-          at += count;
-          yield buffer.subarray(0, count);
-        } else if (upload.end === "whole") return;
-        else if (upload.end) throw new FleetError("unavailable", "the upload was given up");
-        else {
-          const { promise, resolve } = Promise.withResolvers<void>();
-          upload.followers.add(resolve);
-          await promise;
-        }
-      }
-    } finally {
-      file.close();
-    }
+    yield* this.#find(id).follow();
   }
 
   /**
@@ -340,11 +245,6 @@ export class BlobStore {
     if (oldest && this.#now() - oldest[1].touchedMs > IDLE_MS) await this.abandon(oldest[0]);
   }
 
-  async #touch(path: string): Promise<void> {
-    const now = new Date(this.#now());
-    await Deno.utime(path, now, now);
-  }
-
   #checkSpace(): void {
     if (this.#freeBytes(this.#folder) < MIN_FREE_BYTES) throw new DiskFullError();
   }
@@ -358,30 +258,6 @@ export class BlobStore {
   #path(digest: string): string {
     return `${this.#folder}/sha256/${digest.slice("sha256:".length)}`;
   }
-}
-
-async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
-  for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
-}
-
-/** Syncs the file through a separate handle, because Deno serializes all calls on one handle. */
-async function syncEarly(path: string): Promise<void> {
-  try {
-    using file = await Deno.open(path);
-    await file.syncData();
-  } catch {
-    // Ignore the error. If the disk is failing, the final sync of the upload will report it.
-  }
-}
-
-function wake({ followers }: Upload): void {
-  for (const follower of followers) follower();
-  followers.clear();
-}
-
-function end(upload: Upload, how: NonNullable<Upload["end"]>): void {
-  upload.end ??= how;
-  wake(upload);
 }
 
 class DiskFullError extends FleetError {
