@@ -3,6 +3,7 @@
  * receiver reads them. The receiver confirms the complete snapshot.
  */
 import type { Clock } from "../../base/clock.ts";
+import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { InstallSnapshot } from "../../core/raft/message.ts";
 import { readSnapshotHead, snapshotHead, snapshotMessage } from "../../core/raft/message_codec.ts";
@@ -68,13 +69,7 @@ export async function receiveSnapshot(
   if (received !== head.bytes) {
     throw new FleetError("invalid", `snapshot of ${received} bytes, ${head.bytes} were announced`);
   }
-  const data = new Uint8Array(received);
-  let at = 0;
-  for (const chunk of chunks) {
-    data.set(chunk, at);
-    at += chunk.length;
-  }
-  return snapshotMessage(head, data);
+  return snapshotMessage(head, concatBytes(chunks));
 }
 
 function stallWatch(stream: RpcStream, clock: Clock) {

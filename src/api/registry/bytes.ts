@@ -1,3 +1,4 @@
+import { concatBytes } from "../../base/concat_bytes.ts";
 import { inOnePiece } from "../../base/one_piece.ts";
 import { FleetError } from "../../base/errors.ts";
 
@@ -70,11 +71,5 @@ export async function whole(
     }
     pieces.push(piece.slice());
   }
-  const all = new Uint8Array(size);
-  let offset = 0;
-  for (const piece of pieces) {
-    all.set(piece, offset);
-    offset += piece.length;
-  }
-  return all;
+  return concatBytes(pieces);
 }
