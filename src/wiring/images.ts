@@ -37,6 +37,7 @@ export class OwnImages {
       (path) => disk(path).free,
       Date.now,
       () => this.#cleanup.noSpace(),
+      (digest) => this.#cleanup.damaged(digest),
     );
     this.#cleanup = new ImageCleanup(dataDir, engine, this.files, logger);
     const pack = packInProcess(ownCommand());

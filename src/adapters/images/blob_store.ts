@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/image.ts";
 import { readPieces } from "./read_pieces.ts";
@@ -11,6 +12,11 @@ const KEEP_UPLOAD_MS = 60 * 60_000;
 const IDLE_MS = 60_000;
 /** Disk space that is reserved for the node's other programs; images must not use it. */
 const MIN_FREE_BYTES = 256 * 1024 * 1024;
+/**
+ * After a file has matched its digest, it is not checked again for this long. Many nodes often read
+ * the same file right after a push.
+ */
+const TRUST_MS = 60_000;
 
 /**
  * Stores image blobs on this node's disk. Each blob is stored once, in a file named after its
@@ -22,6 +28,9 @@ export class BlobStore {
   readonly #freeBytes: (path: string) => number;
   readonly #now: () => number;
   readonly #onFull: () => void;
+  readonly #onDamaged: (digest: string) => void;
+  /** When each file last matched its digest. Entries older than {@link TRUST_MS} are dropped. */
+  readonly #checkedMs = new Map<string, number>();
   readonly #uploads = new Map<string, Upload>();
   /**
    * The time when the number of open uploads last rose from zero to one. Meaningless while no
@@ -33,15 +42,17 @@ export class BlobStore {
 
   /**
    * `freeBytes` returns the free space on the disk that contains `path`. `onFull` is called when an
-   * upload fails for lack of space.
+   * upload fails for lack of space, and `onDamaged` after a damaged file has been deleted.
    */
   constructor(
     folder: string,
     freeBytes: (path: string) => number,
     now: () => number = Date.now,
     onFull: () => void = () => {},
+    onDamaged: (digest: string) => void = () => {},
   ) {
     this.#onFull = onFull;
+    this.#onDamaged = onDamaged;
     this.#folder = folder;
     this.#freeBytes = freeBytes;
     this.#now = now;
@@ -78,8 +89,9 @@ export class BlobStore {
 
   /**
    * The file's bytes from `offset` up to, but not including, `end`. The pieces share one buffer, so
-   * each is only valid until the next one is requested.
-   * @throws FleetError not-found; invalid if `digest` is not a digest
+   * each is only valid until the next one is requested. If the whole file is read, it is checked
+   * against its digest before the last piece is yielded, and deleted if it does not match.
+   * @throws FleetError not-found; unavailable if the file is damaged; invalid if `digest` is not a digest
    */
   async *read(digest: string, offset = 0, end = Infinity): AsyncGenerator<Uint8Array> {
     if (!isDigest(digest)) throw new FleetError("invalid", `"${digest}" is not a digest`);
@@ -90,8 +102,11 @@ export class BlobStore {
       throw new FleetError("not-found", `${digest} is not on this node`);
     }
     try {
+      const { size } = await file.stat();
       if (offset > 0) await file.seek(offset, Deno.SeekMode.Start);
-      yield* readPieces(file, end - offset);
+      const pieces = readPieces(file, end - offset);
+      const mustCheck = offset === 0 && end >= size && !this.#isTrusted(digest);
+      yield* mustCheck ? this.#checked(pieces, digest, size) : pieces;
     } finally {
       file.close();
     }
@@ -164,6 +179,7 @@ export class BlobStore {
       const ending = upload.storeAs(this.#path(found));
       this.#ending.set(found, ending);
       await ending.finally(() => this.#ending.delete(found));
+      this.#trust(found);
       return found;
     } finally {
       await upload.discard();
@@ -230,6 +246,44 @@ export class BlobStore {
 
   async close(): Promise<void> {
     for (const id of [...this.#uploads.keys()]) await this.abandon(id);
+  }
+
+  /** Passes on the pieces of a whole file. @throws FleetError unavailable if it is damaged */
+  async *#checked(
+    pieces: AsyncIterable<Uint8Array>,
+    digest: string,
+    size: number,
+  ): AsyncGenerator<Uint8Array> {
+    const hash = createHash("sha256");
+    let left = size;
+    let last: Uint8Array | undefined;
+    for await (const piece of pieces) {
+      hash.update(piece);
+      left -= piece.length;
+      if (left > 0) yield piece;
+      else last = piece;
+    }
+    if (`sha256:${hash.digest("hex")}` !== digest) {
+      await Deno.remove(this.#path(digest)).catch(() => {});
+      this.#onDamaged(digest);
+      const problem = `${digest} was damaged on the disk of ${Deno.hostname()}, and is deleted`;
+      throw new FleetError("unavailable", `${problem}: try again to get it from another node`);
+    }
+    this.#trust(digest);
+    if (last) yield last;
+  }
+
+  #trust(digest: string): void {
+    this.#checkedMs.delete(digest);
+    this.#checkedMs.set(digest, this.#now());
+    for (const oldest of this.#checkedMs.keys()) {
+      if (this.#isTrusted(oldest)) break;
+      this.#checkedMs.delete(oldest);
+    }
+  }
+
+  #isTrusted(digest: string): boolean {
+    return this.#now() - (this.#checkedMs.get(digest) ?? -Infinity) < TRUST_MS;
   }
 
   async #dropOld(): Promise<void> {

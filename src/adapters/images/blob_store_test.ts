@@ -25,11 +25,19 @@ function following(store: BlobStore, id: string) {
 async function world(free = Infinity) {
   const folder = await Deno.makeTempDir();
   const disk = { free, nowMs: Date.now() };
-  const store = new BlobStore(`${folder}/images`, () => disk.free, () => disk.nowMs);
+  const damaged: string[] = [];
+  const store = new BlobStore(
+    `${folder}/images`,
+    () => disk.free,
+    () => disk.nowMs,
+    () => {},
+    (digest) => damaged.push(digest),
+  );
   await store.open();
   return {
     store,
     disk,
+    damaged,
     folder,
     files: () => [...Deno.readDirSync(`${folder}/images/sha256`)].map(({ name }) => name),
     uploads: () => [...Deno.readDirSync(`${folder}/images/uploads`)].length,
@@ -214,4 +222,28 @@ Deno.test("an upload is written as usual if its source cannot be linked", async 
   const id = await node.store.begin("/proc/version");
   await node.store.append(id, pieces("a layer"));
   assert.equal(await node.textOf(await node.store.finish(id)), "a layer");
+});
+
+Deno.test("a damaged file is not read to its end, but deleted and reported", async () => {
+  for (const damaged of ["a lazer", "a lay", ""]) {
+    await using node = await world();
+    const digest = digestOf("a layer");
+    await node.store.put(digest, pieces("a layer"));
+    node.disk.nowMs += 120_000;
+    assert.equal(await node.textOf(digest), "a layer");
+    await Deno.writeTextFile(`${node.folder}/images/sha256/${digest.slice(7)}`, damaged);
+    node.disk.nowMs += 120_000;
+    const reading = node.store.read(digest, 0, damaged.length).next();
+    await assert.rejects(reading, /sha256:\w+ was damaged on the disk of \S+, and is deleted/);
+    assert.deepEqual([node.files(), node.damaged], [[], [digest]]);
+  }
+});
+
+Deno.test("a part of a file is not mistaken for a damaged file", async () => {
+  await using node = await world();
+  const digest = digestOf("a layer");
+  await node.store.put(digest, pieces("a layer"));
+  node.disk.nowMs += 120_000;
+  assert.deepEqual([await node.textOf(digest, 2), await node.textOf(digest, 0, 1)], ["layer", "a"]);
+  assert.deepEqual(node.damaged, []);
 });
