@@ -116,6 +116,49 @@ Deno.test("images are imported without a push by the engine", async (t) => {
         await assertSameOnBoth(image);
       },
     );
+
+    await t.step("containerd pulls the layers of its own node as hard links", async () => {
+      if (!(await docker("h2", "info", "-f", "{{.DriverStatus}}")).includes("containerd")) return;
+      const image = await build("lent:1", DOCKERFILE.replace("9000000", "21000000"));
+      await push(image);
+      const stored = async (links: string) => {
+        const where = `${lab.host("h2").layout.dataDir}/images`;
+        return (await lab.host("h2").exec(["find", where, "-size", "+20M", "-links", links]))
+          .stdout;
+      };
+      const layer = await stored("1");
+      assert.notEqual(layer, "");
+      await assertSameOnBoth(image);
+      assert.equal(await stored("2"), layer);
+      // The link belongs to the engine now, which deletes it like any other layer.
+      await docker("h2", "rmi", image);
+      await until("the engine has deleted its link", async () => await stored("1") === layer);
+    });
+
+    await t.step(
+      "a layer that is damaged on one node comes from the other, and is replaced",
+      async () => {
+        const image = await build("worn:1", DOCKERFILE.replace("9000000", "31000000"));
+        await push(image);
+        const h2 = lab.host("h2");
+        const found = await h2.exec([
+          "find",
+          `${h2.layout.dataDir}/images/sha256`,
+          "-size",
+          "+30M",
+        ]);
+        const layer = found.stdout.trim();
+        await h2.stop("agent");
+        await h2.exec(["dd", "if=/dev/zero", `of=${layer}`, "seek=9", "count=1", "conv=notrunc"]);
+        await h2.startAgent();
+        await until("the pull succeeds", async () => (await h2.docker(["pull", image])).code === 0);
+        await assertSameOnBoth(image);
+        await until(
+          "the layer is whole again",
+          async () => (await h2.exec(["sha256sum", layer])).stdout.startsWith(layer.slice(-64)),
+        );
+      },
+    );
   }, mixed);
   await Deno.remove(folder, { recursive: true });
 });

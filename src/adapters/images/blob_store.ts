@@ -1,6 +1,8 @@
 import { createHash } from "node:crypto";
+import { dirname } from "node:path";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/image.ts";
+import { exists } from "../host/maybe_file.ts";
 import { readPieces } from "./read_pieces.ts";
 import { Upload } from "./upload.ts";
 
@@ -110,6 +112,20 @@ export class BlobStore {
     } finally {
       file.close();
     }
+  }
+
+  /**
+   * Checks a file against its digest, and creates a hard link to it at `path`. Does nothing if
+   * `path` exists or is on another file system.
+   * @throws Error if the file is missing or damaged, or if the link cannot be created
+   */
+  async link(digest: string, path: string, signal: AbortSignal): Promise<void> {
+    const [here, there] = await Promise.all([Deno.stat(this.#folder), Deno.stat(dirname(path))]);
+    if (here.dev !== there.dev || exists(path)) return;
+    if (!this.#isTrusted(digest)) {
+      for await (const _ of this.read(digest)) signal.throwIfAborted();
+    }
+    await Deno.link(this.#path(digest), path);
   }
 
   /**

@@ -247,3 +247,21 @@ Deno.test("a part of a file is not mistaken for a damaged file", async () => {
   assert.deepEqual([await node.textOf(digest, 2), await node.textOf(digest, 0, 1)], ["layer", "a"]);
   assert.deepEqual(node.damaged, []);
 });
+
+Deno.test("a file is linked only if it is whole, and never over another file", async () => {
+  await using node = await world();
+  const { store, folder } = node;
+  const { signal } = new AbortController();
+  const digest = digestOf("a layer");
+  await store.put(digest, pieces("a layer"));
+  await Deno.writeTextFile(`${folder}/taken`, "the engine's");
+  await store.link(digest, `${folder}/taken`, signal);
+  await store.link(digest, "/proc/elsewhere", signal);
+  await store.link(digest, `${folder}/linked`, signal);
+  assert.equal(await Deno.readTextFile(`${folder}/taken`), "the engine's");
+  assert.equal((await Deno.stat(`${folder}/linked`)).nlink, 2);
+  await Deno.writeTextFile(`${folder}/linked`, "a lazer");
+  node.disk.nowMs += 120_000;
+  await assert.rejects(store.link(digest, `${folder}/again`, signal), /was damaged/);
+  await assert.rejects(Deno.stat(`${folder}/again`), Deno.errors.NotFound);
+});

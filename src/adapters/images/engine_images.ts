@@ -3,9 +3,16 @@ import { unreadableImage, usesContainerd } from "../../model/local_image.ts";
 import type { LocalImage, PackedImage } from "../../model/local_image.ts";
 import { engineJson } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
+import type { BlobStore } from "./blob_store.ts";
 import { CLASSIC_DRIVER } from "./classic_store.ts";
 import type { ClassicStore } from "./classic_store.ts";
-import { openPackedImage } from "./containerd_store.ts";
+import { blobPath, openPackedImage, storeDownloading } from "./containerd_store.ts";
+
+/**
+ * Time for checking and linking the layers of one image. The engine's request for the manifest
+ * waits meanwhile, and containerd gives up after 30 seconds.
+ */
+const LINK_MS = 10_000;
 
 interface EngineInfo {
   readonly Driver: string;
@@ -33,5 +40,27 @@ export async function openEngineImage(
   } catch (error) {
     signal.throwIfAborted();
     throw unreadableImage(messageOf(error));
+  }
+}
+
+/**
+ * If containerd is pulling `manifest`, gives it hard links to those of the `layers` that this node
+ * has. containerd does not download a file that it finds in its store. Never fails.
+ */
+export async function linkIntoEngine(
+  engine: EngineApi,
+  files: BlobStore,
+  manifest: string,
+  layers: readonly string[],
+  canceled: AbortSignal,
+): Promise<void> {
+  const signal = AbortSignal.any([canceled, AbortSignal.timeout(LINK_MS)]);
+  try {
+    const { DockerRootDir } = await engineJson<EngineInfo>(engine, "GET", "/info", { signal });
+    const store = await storeDownloading(DockerRootDir, manifest);
+    if (store === undefined) return;
+    for (const layer of layers) await files.link(layer, blobPath(store, layer), signal);
+  } catch {
+    // The engine downloads the remaining layers.
   }
 }

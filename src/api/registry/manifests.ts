@@ -9,6 +9,9 @@ import { bodyOf, whole } from "./bytes.ts";
 import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";
 
+/** Downloading a smaller file takes less time than offering it. */
+const MIN_OFFER_BYTES = 1024 * 1024;
+
 interface ManifestPath {
   readonly name: string;
   /** A tag or a digest. */
@@ -16,10 +19,11 @@ interface ManifestPath {
 }
 
 export async function getManifest(
-  { files, cluster }: RegistryParts,
+  parts: RegistryParts,
   { method, signal }: Request,
   { name, reference }: ManifestPath,
 ): Promise<Response> {
+  const { files, cluster } = parts;
   const image = `${name}${isDigest(reference) ? "@" : ":"}${reference}`;
   const found = await cluster.find(name, reference, signal);
   const isHere = found !== undefined && await files.size(found.Digest) !== undefined;
@@ -32,8 +36,24 @@ export async function getManifest(
     "docker-content-digest": found.Digest,
   };
   if (method === "HEAD") return new Response(null, { headers });
-  const bytes = isHere ? files.read(found.Digest) : cluster.read(found.Digest, 0, signal);
-  return new Response(await whole(bytes, MAX_MANIFEST_BYTES), { headers });
+  const pieces = isHere ? files.read(found.Digest) : cluster.read(found.Digest, 0, signal);
+  const bytes = await whole(pieces, MAX_MANIFEST_BYTES);
+  await offerLayers(parts, found.Digest, readManifest(bytes, found.MediaType), signal);
+  return new Response(bytes, { headers });
+}
+
+/** Offers the engine the large layers of a manifest that are on this node's disk. */
+async function offerLayers(
+  { files, local }: RegistryParts,
+  digest: string,
+  { blobs }: ManifestParts,
+  signal: AbortSignal,
+): Promise<void> {
+  const layers: string[] = [];
+  for (const { Digest, Size } of blobs) {
+    if (Size >= MIN_OFFER_BYTES && await files.size(Digest) === Size) layers.push(Digest);
+  }
+  if (layers.length > 0) await local.offer(digest, layers, signal);
 }
 
 export async function putManifest(

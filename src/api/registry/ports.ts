@@ -51,6 +51,11 @@ export interface ClusterImages {
 export interface LocalImages {
   /** @throws FleetError unimplemented if only the engine can read this image */
   open(reference: string, signal: AbortSignal): Promise<LocalImage | PackedImage>;
+  /**
+   * Lets an engine that is pulling `manifest` use this node's files of the `layers` without
+   * downloading them, if its image store allows that. Never fails.
+   */
+  offer(manifest: string, layers: readonly string[], signal: AbortSignal): Promise<void>;
 }
 
 /** The repository and tag of an image that is imported from this node's engine. */
