@@ -59,8 +59,6 @@ export interface EarlyUpload {
   readonly name: string;
   /** The id of the upload. */
   readonly upload: string;
-  /** True if the layer was compressed before the upload began, so that it arrives fast. */
-  readonly isPacked: boolean;
 }
 
 /** The manifest that a tag or digest of an image stands for. */

@@ -67,8 +67,7 @@ function world(image?: LocalImage | PackedImage) {
     tags: () => Promise.resolve(pushed.flatMap(({ Tag }) => Tag ?? [])),
     size: (digest) => Promise.resolve(others.get(digest)?.length),
     read: (digest, offset) => stream(others.get(digest)!.slice(offset)),
-    copyEarly: ({ name, upload, isPacked }) =>
-      Promise.resolve(void early.push(`${name} ${isPacked ? "packed" : upload}`)),
+    copyEarly: ({ name, upload }) => Promise.resolve(void early.push(`${name} ${upload}`)),
     push: (image) => Promise.resolve(void pushed.push(image)),
     remove: () => Promise.resolve(),
   };
@@ -193,7 +192,7 @@ Deno.test("a large layer is copied while it arrives, once", async () => {
   assert.deepEqual(early, [`a ${place.slice(place.lastIndexOf("/") + 1)}`]);
   const layer = new Uint8Array(9_000_000);
   await ask("PUT", `${await begin()}?digest=${digestOf(layer)}`, layer);
-  assert.deepEqual(early.slice(1), ["a packed"]);
+  assert.equal(early.length, 2, "a layer that comes in one PUT is copied early, too");
 });
 
 Deno.test("an engine shows why a push failed, and why a pull did", async () => {

@@ -78,7 +78,7 @@ async function endUpload(
   if (!isDigest(digest)) {
     return refusal(400, "DIGEST_INVALID", `"${digest}" is not a SHA-256 digest`);
   }
-  await append(parts, bodyOf(request), path, digest);
+  await append(parts, bodyOf(request), path);
   await parts.files.finish(path.id, digest);
   return stored(path.name, digest);
 }
@@ -96,7 +96,7 @@ export async function storeFile(
 ): Promise<Blob> {
   const id = await parts.files.begin(source?.path);
   try {
-    const Size = await append(parts, bytes, { name, id }, source?.digest);
+    const Size = await append(parts, bytes, { name, id });
     return { Digest: await parts.files.finish(id, source?.digest), Size };
   } finally {
     await parts.files.abandon(id);
@@ -105,15 +105,14 @@ export async function storeFile(
 
 /**
  * Adds bytes to an upload, and returns its new size. A large upload is copied to other nodes while
- * it is still arriving. A sender that already knows the `digest` has finished compressing.
+ * it is still arriving.
  */
 async function append(
   { files, cluster }: RegistryParts,
   bytes: AsyncIterable<Uint8Array>,
   { name, id }: UploadPath,
-  digest?: string,
 ): Promise<number> {
-  const early = { name, upload: id, isPacked: digest !== undefined };
+  const early = { name, upload: id };
   const before = files.uploaded(id) ?? 0;
   async function* counted(): AsyncGenerator<Uint8Array> {
     let size = before;

@@ -178,20 +178,19 @@ const SMALL_CLUSTER = 3;
 
 /**
  * Returns the nodes that receive an image's layers while the push is still in progress, in order of
- * preference. If the layer is still being compressed, the network has time to spare, so a small
- * cluster copies it to all nodes that can store images. Otherwise, only the node that will store
- * the image receives it. A node deletes layers that it does not need after a few hours.
+ * preference. In a small cluster, these are all nodes that can store images. Otherwise, it is only
+ * the node that will keep the image. A node deletes layers that it does not need after a few hours.
  */
 export function earlyPlaces(
   view: View,
-  { name, isPacked }: Omit<EarlyUpload, "upload">,
+  { name }: Omit<EarlyUpload, "upload">,
   pusher: string,
   leaderId: string,
 ): string[] {
   const nodes = [...view.all("node")];
   const free = nodes.filter((node) => canStore(node) && node.ID !== pusher);
   const places = byFitness(view, { Name: name }, free, leaderId).map(({ ID }) => ID);
-  return nodes.length <= SMALL_CLUSTER && !isPacked ? places : places.slice(0, 1);
+  return nodes.length <= SMALL_CLUSTER ? places : places.slice(0, 1);
 }
 
 const canStore = ({ Status, Description }: Node) =>

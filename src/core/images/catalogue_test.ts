@@ -132,9 +132,7 @@ Deno.test("each image is on two nodes: managers first, then nodes with images of
 
 Deno.test("layers are copied early to the node that will store the image, in a small cluster to all nodes", () => {
   const { tx, node, push } = world();
-  const early = (pusher: string, isPacked = false) =>
-    earlyPlaces(tx, { name: "shop/web", isPacked }, pusher, "m1");
-  deepStrictEqual(early("w1", true), ["m1"], "a compressed layer arrives too fast for more");
+  const early = (pusher: string) => earlyPlaces(tx, { name: "shop/web" }, pusher, "m1");
   deepStrictEqual(early("w1"), ["m1", "w2"]);
   const places = early("m1");
   deepStrictEqual(places.toSorted(), ["w1", "w2"]);

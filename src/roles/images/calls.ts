@@ -1,5 +1,5 @@
 import { PushedImage } from "../../model/image.ts";
-import { bool, int, list, obj, oneOf, opt, str } from "../../model/json.ts";
+import { int, list, obj, oneOf, opt, str } from "../../model/json.ts";
 import type { Infer } from "../../model/json.ts";
 
 /**
@@ -35,8 +35,6 @@ export const ImageCall = obj({
   digests: opt(list(str)),
   /** For `early` and `read`: id of an upload that an engine has not finished. */
   upload: opt(str),
-  /** For `early`: true if the layer was compressed before its upload began. */
-  isPacked: opt(bool),
   /** For `read`: the position of the first byte. */
   offset: opt(int),
   /**

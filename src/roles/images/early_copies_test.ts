@@ -39,8 +39,8 @@ Deno.test("only the chosen node reads an upload, and only while it is copied", a
     placesFor: (_, pusher) => [pusher === "leader" ? "n2" : "leader"],
   });
   const copies = [
-    early.begin("leader", { name: "a", upload: "u1", isPacked: false }, signal),
-    early.begin("n3", { name: "a", upload: "u2", isPacked: false }, signal),
+    early.begin("leader", { name: "a", upload: "u1" }, signal),
+    early.begin("n3", { name: "a", upload: "u2" }, signal),
   ];
   deepStrictEqual(await textOf(early.read("n2", "u1", signal)), "own");
   deepStrictEqual(await textOf(early.read("leader", "u2", signal)), "theirs");
@@ -67,7 +67,7 @@ Deno.test("the copy of an image waits for an early copy while its bytes move", a
     } as unknown as StoredFiles,
     ask: (node) => new Promise((_, reject) => ends.set(node, reject)),
   });
-  void copies.begin("pusher", { name: "web", upload: "upload", isPacked: false }, signal);
+  void copies.begin("pusher", { name: "web", upload: "upload" }, signal);
   await copies.arrived("slow", "another", signal);
   ends.get("failing")!(new Error("the disk is full"));
   await copies.arrived("failing", "web", signal);

@@ -174,8 +174,8 @@ export class LeaderImages {
         await this.#lost(nodeId, new Set(call.digests ?? []));
         return undefined;
       case "early": {
-        const { name = "", upload = "", isPacked = false } = call;
-        await this.#early.begin(nodeId, { name, upload, isPacked }, signal);
+        const { name = "", upload = "" } = call;
+        await this.#early.begin(nodeId, { name, upload }, signal);
         return undefined;
       }
       case "put":
