@@ -63,7 +63,7 @@ export function reportVolumes(
   }
   for (const name of names) {
     const volume = tx.get("volume", name);
-    if (!volume && tx.count("volume") >= MAX_VOLUMES) break;
+    if (!volume && tx.count("volume") >= MAX_VOLUMES) continue;
     const before = volume?.Places.find(({ NodeID }) => NodeID === nodeId);
     const place = seen(context, volume, before ?? { NodeID: nodeId }, users.get(name) ?? []);
     if (volume && before && JSON.stringify(before) === JSON.stringify(place)) continue;
