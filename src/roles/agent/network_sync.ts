@@ -286,6 +286,8 @@ export class NetworkSync {
       const passes = this.#passingPorts.size > 0;
       const portsMs = passes ? PORTS_RETRY_MS * 2 ** this.#passingLooks++ : Infinity;
       const restMs = Math.min(retry ? retryMs : auditMs, portsMs);
+      // A stop during the pass found no rest to interrupt.
+      if (signal.aborted) return;
       await this.#rest(this.#isUsed() || retry ? restMs : Infinity);
       if (retry || passes) this.#changed = true;
     }

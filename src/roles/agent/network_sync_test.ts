@@ -501,3 +501,17 @@ Deno.test("network sync: if two services publish the same port, the newer one is
   strictEqual(await sync.ready("net", "back", new AbortController().signal, "s1"), "10.0.0.2");
   await end();
 });
+
+Deno.test("network sync: a stop during a pass ends the loop without waiting for the next audit", async () => {
+  const { sync, clock, host, end } = setUp();
+  const { promise: busy, resolve: go } = Promise.withResolvers<void>();
+  host.openMesh = () => busy;
+  sync.apply(ASSIGNED);
+  await clock.settle();
+  let hasEnded = false;
+  const ending = end().then(() => hasEnded = true);
+  go();
+  await clock.settle();
+  strictEqual(hasEnded, true);
+  await ending;
+});
