@@ -322,7 +322,8 @@ export class NetworkSync {
     const picture = this.#picture;
     const known = this.#observed;
     const fresh = known === undefined;
-    if (known === undefined && picture.networks.size === 0) {
+    // A node without networks and leftovers needs no pass, unless old problems must be cleared.
+    if (known === undefined && picture.networks.size === 0 && this.#problems.size === 0) {
       const found = await host.observe(signal, this.#leaving);
       if (
         found.engineNetworks.length === 0 && found.links.size === 0 && found.ruleset === "" &&

@@ -515,3 +515,16 @@ Deno.test("network sync: a stop during a pass ends the loop without waiting for 
   strictEqual(hasEnded, true);
   await ending;
 });
+
+Deno.test("network sync: the problem of the last network ends with it, also if nothing is left to remove", async () => {
+  const { sync, clock, host, end } = setUp({ foreign: true });
+  sync.apply(ASSIGNED);
+  await clock.settle();
+  deepStrictEqual(Object.keys(sync.state().problems), ["back"]);
+  // A reload of the firewall deletes the rules.
+  host.change({ ...host.state(), ruleset: "" });
+  sync.apply({ ...ASSIGNED, update: [] });
+  await clock.advance(60_000);
+  deepStrictEqual(sync.state().problems, {});
+  await end();
+});
