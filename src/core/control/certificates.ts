@@ -7,7 +7,7 @@ import { timeText } from "../../model/meta.ts";
 import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
-import { checkVolumeManagers } from "./volumes.ts";
+import { checkVolumeManagers } from "./manager_versions.ts";
 
 const MAX_SENTENCE = 500;
 const MAX_CONFIG = 64 * 1024;

@@ -7,7 +7,7 @@ import type { ControlContext } from "./context.ts";
 import { ensureIngress } from "./networks.ts";
 import { checkPublishedPorts } from "./published_ports.ts";
 import { PROXY_NAME, proxySpec } from "./proxy_service.ts";
-import { checkVolumeManagers } from "./volumes.ts";
+import { checkVolumeManagers } from "./manager_versions.ts";
 
 type Context = Pick<ControlContext, "tx" | "newId">;
 

@@ -52,18 +52,9 @@ import {
   setRepository,
   startJob,
 } from "./volume_backups.ts";
-import {
-  cancelMove,
-  endMove,
-  forgetVolume,
-  moveVolume,
-  planCopies,
-  progressMove,
-  recordCopy,
-  reportVolumes,
-  resetVolume,
-  takeOver,
-} from "./volumes.ts";
+import { planCopies, recordCopy, takeOver } from "./volume_copies.ts";
+import { cancelMove, endMove, moveVolume, progressMove } from "./volume_moves.ts";
+import { forgetVolume, reportVolumes, resetVolume } from "./volumes.ts";
 
 type Handlers = {
   [M in ControlMethod]: (context: ControlContext, args: ControlArgs<M>) => ControlResult<M>;

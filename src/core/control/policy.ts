@@ -2,7 +2,7 @@ import { FleetError } from "../../base/errors.ts";
 import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
-import { checkVolumeManagers } from "./volumes.ts";
+import { checkVolumeManagers } from "./manager_versions.ts";
 
 /** The most running tasks that may be moved in one minute. More would amount to an outage. */
 const MAX_MOVES_PER_MINUTE = 1_000;

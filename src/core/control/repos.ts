@@ -15,7 +15,7 @@ import { checkData } from "./file_objects.ts";
 import type { ControlContext } from "./context.ts";
 import { find } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
-import { checkVolumeManagers } from "./volumes.ts";
+import { checkVolumeManagers } from "./manager_versions.ts";
 
 const MAX_REPOS = 100;
 const MIN_EVERY_MS = 10_000;

@@ -3,7 +3,7 @@ import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
 import { checkRights } from "./users.ts";
-import { checkVolumeManagers } from "./volumes.ts";
+import { checkVolumeManagers } from "./manager_versions.ts";
 
 const MAX_RULES = 50;
 const MAX_NAME = 40;

@@ -8,7 +8,7 @@ import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { find } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
-import { checkVolumeManagers } from "./volumes.ts";
+import { checkVolumeManagers } from "./manager_versions.ts";
 
 const MAX_USERS = 500;
 const MAX_TOKENS = 50;

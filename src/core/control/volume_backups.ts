@@ -23,8 +23,9 @@ import { nameOfNode } from "../volumes/reasons.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControlContext } from "./context.ts";
 import { find, findCluster } from "./lookup.ts";
+import { checkVolumeManagers } from "./manager_versions.ts";
 import type { ControlArgs } from "./methods.ts";
-import { checkVolumeManagers, findVolume } from "./volumes.ts";
+import { findVolume } from "./volumes.ts";
 
 const MIN_PASSWORD = 12;
 const MAX_KEPT = 10_000;

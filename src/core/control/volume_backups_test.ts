@@ -15,7 +15,8 @@ import {
   setRepository,
   startJob,
 } from "./volume_backups.ts";
-import { endMove, reportVolumes } from "./volumes.ts";
+import { endMove } from "./volume_moves.ts";
+import { reportVolumes } from "./volumes.ts";
 
 const REPOSITORY = { url: "/backup", password: "a long password", env: {} };
 const HOUR_MS = 3_600_000;

@@ -1,0 +1,236 @@
+import { FleetError } from "../../base/errors.ts";
+import { timeText } from "../../model/meta.ts";
+import { nodeName } from "../../model/node.ts";
+import type { Node } from "../../model/node.ts";
+import { slotName } from "../../model/task.ts";
+import { isTerminal } from "../../model/task_state.ts";
+import type { View } from "../../model/view.ts";
+import { companions, forbiddenOn, homeIn } from "../volumes/home.ts";
+import { nameOfNode } from "../volumes/reasons.ts";
+import type { ControlContext } from "./context.ts";
+import { find } from "./lookup.ts";
+import type { ControlArgs } from "./methods.ts";
+import { backupsFollow, choosePlace, findVolume, runningUsers, storedSentence } from "./volumes.ts";
+
+/**
+ * Starts moving a volume's data to another node, together with the other volumes that the same
+ * tasks use. If `to` is omitted, picks the node that has the fewest volumes and can run the tasks.
+ * @throws FleetError not-found, conflict, invalid, unavailable
+ */
+export function moveVolume(
+  context: ControlContext,
+  { name, from, to }: ControlArgs<"volume.move">,
+): { id: string; to: string } {
+  const { tx, nowMs, newId } = context;
+  const volume = findVolume(tx, name);
+  if (volume.Move) {
+    if (to === undefined || volume.Move.To === to) {
+      return { id: volume.Move.ID, to: volume.Move.To };
+    }
+    throw new FleetError(
+      "conflict",
+      `volume ${name} is being moved to ${nameOfNode(tx, volume.Move.To)} already`,
+    );
+  }
+  const place = choosePlace(tx, volume, from, "--from");
+  movingNode(tx, place.NodeID);
+  const target = to === undefined ? bestTarget(tx, name, place.NodeID) : movingNode(tx, to);
+  if (place.NodeID === target.ID) {
+    throw new FleetError("conflict", `volume ${name} is on ${nodeName(target)} already`);
+  }
+  const names = companions(tx, name, place.NodeID);
+  const isChosen = from !== undefined && to !== undefined;
+  const id = newId();
+  for (const each of names) {
+    checkMove(tx, each, { from: place.NodeID, to: target, isChosen });
+    const Move = {
+      ID: id,
+      From: place.NodeID,
+      To: target.ID,
+      ...(each === name ? {} : { With: name }),
+      Phase: "copy" as const,
+      StartedAt: timeText(nowMs),
+    };
+    tx.update("volume", { ...findVolume(tx, each), Move });
+  }
+  return { id, to: target.ID };
+}
+
+/**
+ * Returns the node, after checking that it can send or receive a volume.
+ * @throws FleetError not-found, unavailable
+ */
+function movingNode(view: View, id: string): Node {
+  const node = find(view, "node", id);
+  const name = nodeName(node);
+  const { Status: { State }, Description } = node;
+  if (State !== "ready") throw new FleetError("unavailable", `node ${name} is ${State}`);
+  const problem = Description?.Volumes?.Problem;
+  if (problem === undefined) return node;
+  throw new FleetError("unavailable", `${name} cannot move volumes: ${problem}`);
+}
+
+/**
+ * Throws unless the volume can move to the node `to`. `isChosen` is true if the user has explicitly
+ * chosen which node's data to keep. The move may then set aside data that the target node already
+ * has for this volume.
+ */
+function checkMove(
+  view: View,
+  name: string,
+  { from, to, isChosen }: { from: string; to: Node; isChosen: boolean },
+): void {
+  if (findVolume(view, name).Move) {
+    throw new FleetError("conflict", `volume ${name}, which the same tasks use, is being moved`);
+  }
+  const { Job } = findVolume(view, name);
+  if (Job) {
+    throw new FleetError("conflict", `a ${Job.Kind} of volume ${name} runs: move it afterwards`);
+  }
+  const fixed = runningUsers(view, from).get(name)?.find(({ Slot }) => Slot === undefined);
+  if (fixed) {
+    throw new FleetError(
+      "conflict",
+      `volume ${name} is used by ${slotName(fixed)}, which runs on every node and cannot follow`,
+    );
+  }
+  const once = runningUsers(view, from).get(name)?.find(({ Spec }) =>
+    Spec.RestartPolicy?.Condition === "none"
+  );
+  if (once) {
+    throw new FleetError(
+      "conflict",
+      `${
+        slotName(once)
+      } uses volume ${name} and may not start a second time: wait until it has ended`,
+    );
+  }
+  const there = isChosen ? undefined : ownerOn(view, name, to.ID);
+  if (there !== undefined) {
+    throw new FleetError(
+      "conflict",
+      `${there} uses other data of volume ${name} on ${
+        nodeName(to)
+      }: stop it, or name the data to keep with --from`,
+    );
+  }
+  const forbidden = forbiddenOn(view, name, { from, to });
+  if (forbidden !== undefined) {
+    throw new FleetError("conflict", `${forbidden}, and ${nodeName(to)} is none`);
+  }
+}
+
+/** The slot that uses a volume's data on a node, or will use it when its next task starts. */
+function ownerOn(view: View, name: string, nodeId: string): string | undefined {
+  const [task] = runningUsers(view, nodeId).get(name) ?? [];
+  if (task) return slotName(task);
+  const volume = findVolume(view, name);
+  const wanted = new Set(
+    [...view.all("task")].filter(({ DesiredState, Status }) =>
+      ["ready", "running"].includes(DesiredState) && !isTerminal(Status.State)
+    ).map(slotName),
+  );
+  return volume.Places.find(({ NodeID }) => NodeID === nodeId)?.Users?.find(({ Slot }) =>
+    wanted.has(Slot) && homeIn(view, volume, Slot)?.nodeId === nodeId
+  )?.Slot;
+}
+
+/**
+ * A volume can have different data on several nodes. Returns true if some service replica would use
+ * the data on `nodeId` when that replica next starts.
+ */
+function isHome(view: View, name: string, nodeId: string): boolean {
+  const volume = findVolume(view, name);
+  return volume.Places.some(({ NodeID, Users = [] }) =>
+    NodeID === nodeId && Users.some(({ Slot }) => homeIn(view, volume, Slot)?.nodeId === nodeId)
+  );
+}
+
+/** @throws FleetError unavailable if no other node can take the volume's tasks */
+function bestTarget(view: View, name: string, from: string): Node {
+  const load = (id: string) =>
+    [...view.all("volume")].filter(({ Places }) => Places.some(({ NodeID }) => NodeID === id))
+      .length;
+  const [best] = [...view.all("node")].filter((node) =>
+    node.ID !== from && node.Status.State === "ready" &&
+    (node.Spec.Availability ?? "active") === "active" && node.Description?.Volumes !== undefined &&
+    node.Description.Volumes.Problem === undefined &&
+    companions(view, name, from).every((each) =>
+      forbiddenOn(view, each, { from, to: node }) === undefined && !isHome(view, each, node.ID)
+    )
+  ).sort((a, b) => load(a.ID) - load(b.ID) || (nodeName(a) < nodeName(b) ? -1 : 1));
+  if (best) return best;
+  throw new FleetError("unavailable", `no other node can take volume ${name} and its tasks`);
+}
+
+/** The volumes that move together. */
+const movedWith = (view: View, id: string) =>
+  [...view.all("volume")].filter(({ Move }) => Move?.ID === id);
+
+/** Records the progress of a move. Returns false if the move has ended already. */
+export function progressMove(
+  { tx }: ControlContext,
+  { id, move }: ControlArgs<"volume.progress">,
+): boolean {
+  const volumes = movedWith(tx, id);
+  for (const volume of volumes) {
+    tx.update("volume", { ...volume, Move: { ...volume.Move!, ...move } });
+  }
+  return volumes.length > 0;
+}
+
+/**
+ * Ends a move. The data is now at the target, unless the result has a `Problem`, in which case it
+ * is still at the source. Returns false if the move had already ended; the caller must then not
+ * remove any data.
+ */
+export function endMove(
+  { tx, nowMs }: ControlContext,
+  { id, result: { Problem, ...result } }: ControlArgs<"volume.moved">,
+): boolean {
+  const volumes = movedWith(tx, id);
+  for (const volume of volumes) {
+    const { Move, ...rest } = volume;
+    const { From, To } = Move!;
+    const LastMove = { ID: id, From, To, At: timeText(nowMs), ...result };
+    if (Problem !== undefined) {
+      // A move uses up any standby copy on the target node. If the move failed in the `switch`
+      // phase, that copy is already gone, so drop its record.
+      const Copies = (rest.Copies ?? []).filter(({ NodeID }) =>
+        Move!.Phase === "copy" || NodeID !== To
+      );
+      tx.update("volume", {
+        ...rest,
+        ...(rest.Copies ? { Copies } : {}),
+        LastMove: { ...LastMove, Problem: storedSentence(Problem) },
+      });
+      continue;
+    }
+    const moved = volume.Places.find(({ NodeID }) => NodeID === From);
+    const { NewerOn: _, ...place } = moved ?? { NodeID: To };
+    const others = volume.Places.filter(({ NodeID }) => NodeID !== From && NodeID !== To);
+    const Copies = (volume.Copies ?? []).filter(({ NodeID }) => NodeID !== To)
+      .map((copy) => copy.From === From ? { ...copy, From: To } : copy);
+    const Users = (place.Users ?? []).map((user) => ({ ...user, At: timeText(nowMs) }));
+    const Places = [...others, { ...place, Users, NodeID: To, UsedAt: timeText(nowMs) }];
+    tx.update("volume", {
+      ...rest,
+      ...backupsFollow(volume, From, To),
+      LastMove,
+      Copies,
+      Places,
+    });
+  }
+  return volumes.length > 0;
+}
+
+/** Cancels a move. The data stays where it is. @throws FleetError not-found */
+export function cancelMove(
+  context: ControlContext,
+  { name }: ControlArgs<"volume.cancel">,
+): null {
+  const { Move } = findVolume(context.tx, name);
+  if (!Move) throw new FleetError("not-found", `volume ${name} is not being moved`);
+  endMove(context, { id: Move.ID, result: { Problem: "it was cancelled" } });
+  return null;
+}
