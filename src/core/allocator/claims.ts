@@ -1,0 +1,73 @@
+import { isTerminal } from "../../model/task_state.ts";
+import { isOverlay, withoutLength } from "../../model/network.ts";
+import type { Network } from "../../model/network.ts";
+import { isMeshed } from "../../model/service.ts";
+import type { Service } from "../../model/service.ts";
+import type { Task } from "../../model/task.ts";
+import type { View } from "../../model/view.ts";
+
+/** An address that one object holds on a network. */
+export interface Claim {
+  readonly networkId: string;
+  readonly address: string;
+  readonly owner: string;
+}
+
+/** Describes a type of object that holds addresses, such as a task or a service. */
+export interface Holders<O> {
+  readonly claims: (object: O) => readonly Claim[];
+  /** Whether a change to `object` can require a new allocation. */
+  readonly concerns: (object: O) => boolean;
+}
+
+export const taskOwner = ({ ID }: Task) => `task ${ID}`;
+export const vipOwner = ({ ID }: Service) => `service ${ID}`;
+export const gatewayOwner = (nodeId: string) => `node ${nodeId}`;
+
+export const TASKS: Holders<Task> = {
+  claims: (task) => {
+    // An ended task has no container that could use its addresses.
+    if (isTerminal(task.Status.State)) return [];
+    return (task.NetworksAttachments ?? []).flatMap(({ NetworkID, Addresses }) =>
+      (Addresses ?? []).map((address) => ({
+        networkId: NetworkID,
+        address: withoutLength(address),
+        owner: taskOwner(task),
+      }))
+    );
+  },
+  concerns: ({ Status, NetworksAttachments }) =>
+    Status.State === "new" || (NetworksAttachments?.length ?? 0) > 0,
+};
+
+export const SERVICES: Holders<Service> = {
+  claims: (service) =>
+    (service.Endpoint?.VirtualIPs ?? []).map(({ NetworkID, Addr }) => ({
+      networkId: NetworkID ?? "",
+      address: withoutLength(Addr ?? ""),
+      owner: vipOwner(service),
+    })),
+  concerns: (service) =>
+    (service.Spec.TaskTemplate?.Networks?.length ?? 0) > 0 || isMeshed(service) ||
+    (service.Endpoint?.VirtualIPs?.length ?? 0) > 0,
+};
+
+export const NETWORKS: Holders<Network> = {
+  claims: ({ ID, Gateways }) =>
+    Object.entries(Gateways ?? {}).map(([nodeId, address]) => ({
+      networkId: ID,
+      address,
+      owner: gatewayOwner(nodeId),
+    })),
+  concerns: isOverlay,
+};
+
+export function* allClaims(view: View): Iterable<Claim> {
+  for (const network of sortedById(view.all("network"))) yield* NETWORKS.claims(network);
+  for (const service of sortedById(view.all("service"))) yield* SERVICES.claims(service);
+  for (const task of sortedById(view.attachedTasks())) yield* TASKS.claims(task);
+}
+
+export function sortedById<T extends { readonly ID: string }>(objects: Iterable<T>): T[] {
+  return [...objects].sort((a, b) => a.ID < b.ID ? -1 : 1);
+}
