@@ -8,6 +8,17 @@ import { connectWithTicket, VolumeDoor } from "./door.ts";
 import type { Ticket } from "./door.ts";
 import { checkFolder, EngineVolumes } from "./engine_volumes.ts";
 import type { LocalVolume } from "./engine_volumes.ts";
+import {
+  exists,
+  firstFolder,
+  flush,
+  hasHoles,
+  isEmpty,
+  move,
+  namesIn,
+  removeTree,
+  sizeOf,
+} from "./folders.ts";
 import { FrozenContainers } from "./frozen.ts";
 import { receiveFolder, sendFolder } from "./rsync.ts";
 
@@ -489,96 +500,3 @@ export class NodeVolumes {
 
 const never = (): AbortSignal => new AbortController().signal;
 const gigabytes = (bytes: number) => `${(bytes / 1e9).toFixed(1)} GB`;
-
-function exists(path: string): boolean {
-  try {
-    Deno.lstatSync(path);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-function isEmpty(folder: string): boolean {
-  try {
-    for (const _ of Deno.readDirSync(folder)) return false;
-  } catch {
-    // A missing folder counts as empty.
-  }
-  return true;
-}
-
-const namesIn = (folder: string): string[] =>
-  exists(folder) ? [...Deno.readDirSync(folder)].map(({ name }) => name) : [];
-
-/** Writes everything on a folder's file system to the disk. */
-async function flush(folder: string): Promise<void> {
-  const { success } = await new Deno.Command("sync", { args: ["-f", folder], stderr: "null" })
-    .output();
-  if (!success) throw new FleetError("unavailable", `the data in ${folder} is not on the disk`);
-}
-
-const firstFolder = (...paths: readonly string[]): string | undefined => paths.find(exists);
-
-async function removeTree(path: string): Promise<void> {
-  await new Deno.Command("rm", { args: ["-rf", "--", path] }).output();
-}
-
-/** Renames a folder, or copies it if the engine's volumes are on a separate file system. */
-async function move(from: string, to: string): Promise<void> {
-  const { success, stderr } = await new Deno.Command("mv", {
-    args: ["-T", "--", from, to],
-    env: { LC_ALL: "C" },
-  }).output();
-  if (!success) throw new FleetError("unavailable", new TextDecoder().decode(stderr).trim());
-}
-
-/**
- * Whether any file in the folder has holes, and so takes less space on the disk than its size.
- * Returns true if this cannot be determined.
- */
-async function hasHoles(folder: string, signal: AbortSignal): Promise<boolean> {
-  const ended = new AbortController();
-  try {
-    const find = new Deno.Command("find", {
-      // For each file, print the number of 512-byte blocks it occupies, and its size in bytes.
-      args: [folder, "-type", "f", "-size", "+0", "-printf", "%b %s\n"],
-      stdout: "piped",
-      stderr: "null",
-      signal: AbortSignal.any([signal, ended.signal]),
-    }).spawn();
-    let rest = "";
-    for await (const text of find.stdout.pipeThrough(new TextDecoderStream())) {
-      const lines = (rest + text).split("\n");
-      rest = lines.pop()!;
-      for (const line of lines) {
-        const [blocks = 0, size = 0] = line.split(" ").map(Number);
-        if (blocks * 512 < size) return true;
-      }
-    }
-    return !(await find.status).success;
-  } catch {
-    return true;
-  } finally {
-    ended.abort();
-  }
-}
-
-/**
- * A folder's disk usage in bytes, not counting holes; undefined if measuring fails or takes too
- * long.
- */
-async function sizeOf(folder: string, signal: AbortSignal): Promise<number | undefined> {
-  if (signal.aborted) return undefined;
-  try {
-    const { stdout } = await new Deno.Command("du", {
-      args: ["-s", "-B1", "--", folder],
-      stderr: "null",
-      signal,
-    }).output();
-    const bytes = Number(new TextDecoder().decode(stdout).split("\t")[0]);
-    return bytes > 0 ? bytes : undefined;
-  } catch {
-    return undefined;
-  }
-}

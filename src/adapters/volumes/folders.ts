@@ -1,0 +1,94 @@
+import { FleetError } from "../../base/errors.ts";
+
+export function exists(path: string): boolean {
+  try {
+    Deno.lstatSync(path);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+export function isEmpty(folder: string): boolean {
+  try {
+    for (const _ of Deno.readDirSync(folder)) return false;
+  } catch {
+    // A missing folder counts as empty.
+  }
+  return true;
+}
+
+export const namesIn = (folder: string): string[] =>
+  exists(folder) ? [...Deno.readDirSync(folder)].map(({ name }) => name) : [];
+
+/** Writes everything on a folder's file system to the disk. */
+export async function flush(folder: string): Promise<void> {
+  const { success } = await new Deno.Command("sync", { args: ["-f", folder], stderr: "null" })
+    .output();
+  if (!success) throw new FleetError("unavailable", `the data in ${folder} is not on the disk`);
+}
+
+export const firstFolder = (...paths: readonly string[]): string | undefined => paths.find(exists);
+
+export async function removeTree(path: string): Promise<void> {
+  await new Deno.Command("rm", { args: ["-rf", "--", path] }).output();
+}
+
+/** Renames a folder, or copies it if the engine's volumes are on a separate file system. */
+export async function move(from: string, to: string): Promise<void> {
+  const { success, stderr } = await new Deno.Command("mv", {
+    args: ["-T", "--", from, to],
+    env: { LC_ALL: "C" },
+  }).output();
+  if (!success) throw new FleetError("unavailable", new TextDecoder().decode(stderr).trim());
+}
+
+/**
+ * Whether any file in the folder has holes, and so takes less space on the disk than its size.
+ * Returns true if this cannot be determined.
+ */
+export async function hasHoles(folder: string, signal: AbortSignal): Promise<boolean> {
+  const ended = new AbortController();
+  try {
+    const find = new Deno.Command("find", {
+      // For each file, print the number of 512-byte blocks it occupies, and its size in bytes.
+      args: [folder, "-type", "f", "-size", "+0", "-printf", "%b %s\n"],
+      stdout: "piped",
+      stderr: "null",
+      signal: AbortSignal.any([signal, ended.signal]),
+    }).spawn();
+    let rest = "";
+    for await (const text of find.stdout.pipeThrough(new TextDecoderStream())) {
+      const lines = (rest + text).split("\n");
+      rest = lines.pop()!;
+      for (const line of lines) {
+        const [blocks = 0, size = 0] = line.split(" ").map(Number);
+        if (blocks * 512 < size) return true;
+      }
+    }
+    return !(await find.status).success;
+  } catch {
+    return true;
+  } finally {
+    ended.abort();
+  }
+}
+
+/**
+ * A folder's disk usage in bytes, not counting holes; undefined if measuring fails or takes too
+ * long.
+ */
+export async function sizeOf(folder: string, signal: AbortSignal): Promise<number | undefined> {
+  if (signal.aborted) return undefined;
+  try {
+    const { stdout } = await new Deno.Command("du", {
+      args: ["-s", "-B1", "--", folder],
+      stderr: "null",
+      signal,
+    }).output();
+    const bytes = Number(new TextDecoder().decode(stdout).split("\t")[0]);
+    return bytes > 0 ? bytes : undefined;
+  } catch {
+    return undefined;
+  }
+}
