@@ -17,6 +17,7 @@ import type {
 } from "../../core/raft/types.ts";
 import { HeldCommits } from "./held_commits.ts";
 import { RaftTicker } from "./raft_ticker.ts";
+import { ReadBarriers } from "./read_barriers.ts";
 import { unknownOutcome } from "./unknown_outcome.ts";
 import type { Proposer } from "./writer.ts";
 
@@ -110,25 +111,10 @@ interface Pending {
   readonly reject: (error: unknown) => void;
 }
 
-/** A read that waits until the entry at `index` is applied. */
-interface AppliedWaiter {
-  readonly index: number;
-  readonly resolve: () => void;
-  readonly reject: (error: unknown) => void;
-}
-
 /** Maximum number of proposals in flight. */
 const MAX_PENDING = 4_096;
 /** Interval between retries of a write while the disk is full. */
 const DISK_RETRY_MS = 1_000;
-/** Maximum number of read requests in flight. */
-const MAX_READS = 4_096;
-/**
- * How long a linearizable read waits for missing log entries after the leader has reported its
- * commit index. This is longer than the timeout for the leader's response, because a manager that
- * has just joined needs several seconds to get its first snapshot.
- */
-const ENTRIES_TIMEOUT_MS = 10_000;
 
 /**
  * Runs one raft node: feeds it ticks and messages, persists its log entries and hard state, sends
@@ -141,17 +127,12 @@ const ENTRIES_TIMEOUT_MS = 10_000;
 export class RaftRunner implements Proposer {
   readonly #options: RaftRunnerOptions;
   readonly #pending = new Map<number, Pending>();
-  readonly #reads = new Map<
-    string,
-    { resolve(index: number): void; reject(error: unknown): void }
-  >();
-  readonly #appliedWaiters = new Set<AppliedWaiter>();
+  readonly #reads: ReadBarriers;
   #applied: number;
   #appliedSinceSnapshot = 0;
   #snapshotting = false;
   #scheduled = false;
   #stopped = false;
-  #readCount = 0;
   /** A Ready that could not be written because the disk is full. */
   #unwritten: Ready | undefined;
   #leader: RaftId | "" = "";
@@ -161,6 +142,7 @@ export class RaftRunner implements Proposer {
 
   constructor(options: RaftRunnerOptions) {
     this.#options = options;
+    this.#reads = new ReadBarriers(options.clock, `${options.id}/${options.run}`);
     this.#commits = new HeldCommits(
       options.clock,
       (messages) => options.transport.send(messages),
@@ -299,61 +281,14 @@ export class RaftRunner implements Proposer {
    */
   readBarrier(timeoutMs: number): Promise<void> {
     if (this.#stopped || this.#unwritten) return Promise.reject(lostLeadership());
-    if (this.#reads.size + this.#appliedWaiters.size >= MAX_READS) {
-      return Promise.reject(new FleetError("unavailable", "too many reads are waiting; try again"));
-    }
-    const { id, run } = this.#options;
-    const context = `${id}/${run}/${++this.#readCount}`;
-    return new Promise<void>((resolve, reject) => {
-      const cancel = this.#options.clock.after(timeoutMs, () => {
-        this.#reads.delete(context);
-        reject(
-          new FleetError(
-            "unavailable",
-            "the managers do not answer: no majority confirms the leader",
-          ),
-        );
-      });
-      this.#reads.set(context, {
-        resolve: (index) => {
-          cancel();
-          this.#whenApplied(index, resolve, reject);
-        },
-        reject: (error) => {
-          cancel();
-          reject(error);
-        },
-      });
+    return this.#reads.wait(timeoutMs, (context) => {
       this.#ticker.catchUp();
       try {
         this.#options.node.readIndex(context);
-      } catch (error) {
-        cancel();
-        this.#reads.delete(context);
-        reject(error);
+      } finally {
+        this.#schedule();
       }
-      this.#schedule();
     });
-  }
-
-  #whenApplied(index: number, resolve: () => void, reject: (error: unknown) => void): void {
-    if (this.#applied >= index) return resolve();
-    const cancel = this.#options.clock.after(ENTRIES_TIMEOUT_MS, () => {
-      this.#appliedWaiters.delete(waiter);
-      reject(new FleetError("unavailable", "this manager has not received the newest changes"));
-    });
-    const waiter: AppliedWaiter = {
-      index,
-      resolve: () => {
-        cancel();
-        resolve();
-      },
-      reject: (error) => {
-        cancel();
-        reject(error);
-      },
-    };
-    this.#appliedWaiters.add(waiter);
   }
 
   #schedule(): void {
@@ -406,11 +341,10 @@ export class RaftRunner implements Proposer {
     this.#noteSoftState(ready);
     for (const entry of ready.committed) this.#apply(entry);
     for (const read of ready.readStates) {
-      this.#reads.get(read.context)?.resolve(read.index);
-      this.#reads.delete(read.context);
+      this.#reads.confirm(read.context, read.index, this.#applied);
     }
     node.advance();
-    this.#settleApplied();
+    this.#reads.settle(this.#applied);
     this.#maybeSnapshot();
     return true;
   }
@@ -485,21 +419,11 @@ export class RaftRunner implements Proposer {
     else pending.reject(lostLeadership());
   }
 
-  #settleApplied(): void {
-    for (const waiter of this.#appliedWaiters) {
-      if (waiter.index > this.#applied) continue;
-      this.#appliedWaiters.delete(waiter);
-      waiter.resolve();
-    }
-  }
-
   #failAll(why: string): void {
     const error = unknownOutcome(why);
     for (const pending of this.#pending.values()) pending.reject(error);
     this.#pending.clear();
-    for (const read of [...this.#reads.values(), ...this.#appliedWaiters]) read.reject(error);
-    this.#reads.clear();
-    this.#appliedWaiters.clear();
+    this.#reads.failAll(error);
   }
 
   /** Takes a snapshot after every `snapshotInterval` entries, without blocking the loop. */
