@@ -1,0 +1,298 @@
+import type { InitRequest, JoinRequest, RestoreRequest } from "../../api/backend.ts";
+import { FleetError, messageOf } from "../../base/errors.ts";
+import { initialClusterSpec } from "../../core/control/cluster.ts";
+import type { BackupFacts } from "../../model/backup.ts";
+import type { TlsCredentials } from "../../model/rpc.ts";
+import { forceNewCluster } from "../manager/force_new_cluster.ts";
+import { Manager } from "../manager/manager.ts";
+import type { RaftLog } from "../manager/raft_runner.ts";
+import {
+  foundersAddresses,
+  joinersAddress,
+  recoveredAddresses,
+  resolveAdvertiseAddress,
+  resolveDataPathAddress,
+  resolveListenAddress,
+} from "./addresses.ts";
+import { checkAvailability } from "./admission.ts";
+import * as backups from "./backup.ts";
+import { foundCluster } from "./founding.ts";
+import { HeldCredentials, saveIdentity } from "./identity.ts";
+import type { Identity } from "./identity.ts";
+import { joinCluster } from "./joining.ts";
+import {
+  checkLeave,
+  containersThatLose,
+  leaveCluster,
+  managersToTell,
+  refuseLeaveOutside,
+  takeBackJoin,
+  tellLeaving,
+} from "./leaving.ts";
+import type { MemberLife } from "./member_life.ts";
+import { listenForNodes } from "./node_listener.ts";
+import type { FleetNodeOptions } from "./node_options.ts";
+import { becomeManager } from "./role_change.ts";
+import { halt } from "./running.ts";
+import { LOCKED } from "./sentences.ts";
+import { storedMembership } from "./stored_membership.ts";
+
+/**
+ * How long `init` and `join` wait for this node's agent to open its first session with a manager.
+ */
+const REGISTER_MS = 10_000;
+
+export async function init(
+  options: FleetNodeOptions,
+  life: MemberLife,
+  request: InitRequest,
+): Promise<string> {
+  if (request.ForceNewCluster) return await recover(options, life, request);
+  life.assertOutside();
+  const { trust, clock, random } = options;
+  const addresses = foundersAddresses(request, options);
+  if (request.Spec) initialClusterSpec(request.Spec);
+  const availability = checkAvailability(request.Availability);
+  await options.checkEngine();
+  const nodeId = await life.fromOutside(async () => {
+    const { identity, credentials, foundation } = foundCluster({
+      request,
+      ...addresses,
+      availability,
+      trust,
+      random,
+      nowMs: clock.now(),
+    });
+    return await found(
+      options,
+      life,
+      identity,
+      credentials,
+      (log) => Manager.found(log, identity.nodeId),
+      (manager) => manager.bootstrap(foundation),
+    );
+  });
+  await registered(options, life);
+  return nodeId;
+}
+
+/**
+ * Waits until the node is ready, because scripts written for Docker often label the node or
+ * replace the `ingress` network as soon as `init` or `join` has returned. Stops waiting after
+ * {@link REGISTER_MS}: the node is a member even if it is not ready yet.
+ */
+async function registered(options: FleetNodeOptions, life: MemberLife): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const cancel = options.clock.after(REGISTER_MS, resolve);
+  await Promise.race([promise, life.running?.agent?.registered]);
+  cancel();
+}
+
+/**
+ * Makes this node the only manager of a cluster. `fill` initialises the raft log, and `write`
+ * makes the first change to the store.
+ */
+async function found(
+  options: FleetNodeOptions,
+  life: MemberLife,
+  identity: Identity,
+  credentials: TlsCredentials,
+  fill: (log: RaftLog) => Promise<void>,
+  write: (manager: Manager) => Promise<void>,
+): Promise<string> {
+  await life.enter(identity, credentials, async (running) => {
+    running.listener = await listenForNodes(options, running);
+    options.wipeLog();
+    const log = options.openLog(true);
+    running.log = log;
+    await fill(log);
+    life.startManager(running, log);
+    await write(running.manager!);
+  });
+  return identity.nodeId;
+}
+
+export async function restore(
+  options: FleetNodeOptions,
+  life: MemberLife,
+  file: Uint8Array,
+  request: RestoreRequest,
+): Promise<BackupFacts> {
+  life.assertOutside();
+  const { archive, trust, clock, checkEngine } = options;
+  const backup = backups.readBackup(await archive.open(file, request.passphrase));
+  const identity = backups.restoredIdentity(backup, request, options);
+  await checkEngine();
+  await life.fromOutside(() => {
+    const { credentials, certificate } = backups.restoredCredentials(backup, trust, clock.now());
+    return found(
+      options,
+      life,
+      identity,
+      credentials,
+      (log) => Promise.resolve(backups.fillRestoredLog(log, backup)),
+      (manager) => manager.reorganise((tx) => backups.beginRestored(tx, identity, certificate)),
+    );
+  });
+  return backups.backupFacts(backup);
+}
+
+/**
+ * Creates a single-manager cluster from this manager's data. This works even if the manager has
+ * failed to start. The services, tokens and CA are kept. If the Raft log cannot be rewritten, the
+ * manager stays in its old cluster: it resumes running, or starts as soon as it can.
+ */
+async function recover(
+  options: FleetNodeOptions,
+  life: MemberLife,
+  request: InitRequest,
+): Promise<string> {
+  return await life.exclusively(async () => {
+    const { identity: before, credentials } = managerToRecover(options, life);
+    const addresses = recoveredAddresses(request, before, options.interfaces);
+    const { nodeId } = before;
+    const managers = [{ nodeId, addr: addresses.advertiseAddr }];
+    const alone = { ...before, ...addresses, managers };
+    await life.stop();
+    const failures: unknown[] = [];
+    const rewritten = await rewriteLog(options, alone).catch((error: unknown) => {
+      failures.push(error);
+      return before;
+    });
+    await life.resume(rewritten, credentials).catch((error: unknown) => failures.push(error));
+    if (failures.length > 0) throw failures[0];
+    // An empty write, used to wait until this manager is the leader and accepts requests.
+    await life.running!.manager!.reorganise(() => {});
+    return nodeId;
+  });
+}
+
+function managerToRecover(
+  options: FleetNodeOptions,
+  life: MemberLife,
+): { identity: Identity; credentials: HeldCredentials } {
+  if (options.lock.locked) throw new FleetError("unavailable", LOCKED);
+  if (life.running?.manager) return life.running;
+  const stored = life.running ? undefined : storedMembership(options);
+  if (stored?.identity.role === "manager") {
+    return { ...stored, credentials: new HeldCredentials(stored.credentials) };
+  }
+  throw new FleetError(
+    "unavailable",
+    "--force-new-cluster recovers a cluster from a manager's data, and this node is not a manager; run it on a remaining manager",
+  );
+}
+
+/**
+ * Atomically rewrites the stored Raft log so that this node is the cluster's only manager.
+ * `alone` is the node's identity in that cluster.
+ * @throws FleetError unavailable if this manager has not caught up since it joined
+ */
+async function rewriteLog(options: FleetNodeOptions, alone: Identity): Promise<Identity> {
+  const log = options.openLog(false);
+  try {
+    if (log.lastIndex() < (alone.joinedIndex ?? 0)) {
+      throw new FleetError(
+        "unavailable",
+        "this manager has not received the cluster's state since it joined, so it cannot continue the cluster: run it on another manager, or restore a backup",
+      );
+    }
+    await forceNewCluster(log, {
+      nodeId: alone.nodeId,
+      nowMs: options.clock.now(),
+      begin: (tx) => backups.beginAgain(tx, alone),
+    });
+  } finally {
+    log.close();
+  }
+  saveIdentity(options.files, alone);
+  return alone;
+}
+
+export async function join(
+  options: FleetNodeOptions,
+  life: MemberLife,
+  request: JoinRequest,
+): Promise<void> {
+  life.assertOutside();
+  const { interfaces, network, trust, clock } = options;
+  const listenAddr = resolveListenAddress(
+    request.ListenAddr || options.listenAddr,
+    interfaces,
+  );
+  const availability = checkAvailability(request.Availability);
+  const advertised = { given: request.AdvertiseAddr, listen: listenAddr, interfaces };
+  const dataPath = (advertise: string) =>
+    resolveDataPathAddress(request.DataPathAddr, advertise, interfaces);
+  if (request.AdvertiseAddr) resolveAdvertiseAddress(advertised);
+  dataPath(listenAddr);
+  await options.checkEngine();
+  await life.fromOutside(async () => {
+    const joined = await joinCluster({
+      remoteAddrs: request.RemoteAddrs ?? [],
+      token: request.JoinToken ?? "",
+      availability,
+      network,
+      trust,
+      nowMs: clock.now(),
+    });
+    const { reply, credentials, managerAddr } = joined;
+    try {
+      const advertiseAddr = await joinersAddress(advertised, { role: reply.role, managerAddr });
+      const identity: Identity = {
+        nodeId: reply.nodeId,
+        clusterId: reply.clusterId,
+        role: reply.role,
+        listenAddr,
+        advertiseAddr,
+        dataPathAddr: dataPath(advertiseAddr) || "0.0.0.0",
+        managers: [{ nodeId: "", addr: managerAddr }],
+      };
+      options.wipeLog();
+      await life.enter(identity, credentials, async (running) => {
+        if (reply.role === "manager") {
+          await becomeManager(options, running, life.startManager);
+        }
+      });
+    } catch (error) {
+      await takeBackJoin(joined, network);
+      throw error;
+    }
+  });
+  await registered(options, life);
+}
+
+export async function leave(
+  options: FleetNodeOptions,
+  life: MemberLife,
+  force: boolean,
+): Promise<void> {
+  const running = life.running;
+  if (!running) {
+    const { locked } = options.lock;
+    if (force && (life.error || locked)) {
+      return await life.exclusively(() => Promise.resolve(life.forget()));
+    }
+    refuseLeaveOutside({ locked, error: life.error });
+  }
+  const lost = containersThatLose(await running.agent?.attached() ?? []);
+  if (!force) await checkLeave(running.manager, lost);
+  else if (lost) options.logger.log("warn", `leaving by force: ${lost}`);
+  await life.exclusively(async () => {
+    if (running.manager) {
+      await leaveCluster(running.manager, running.dialer, options.logger);
+    }
+    const told = managersToTell(running);
+    life.release();
+    const agent = running.agent;
+    await agent?.announceAbsence?.();
+    await halt(running, options.logger);
+    await tellLeaving(running.dialer, told, options.logger);
+    await agent?.removeTasks().catch((error: unknown) => {
+      options.logger.log("warn", "some containers could not be removed", {
+        error: messageOf(error),
+      });
+    });
+    life.forget();
+  });
+}
