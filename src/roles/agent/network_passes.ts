@@ -1,0 +1,377 @@
+import type { Clock } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import { desiredState } from "../../core/network/desired.ts";
+import { isKernels } from "../../core/network/relay/relayed_ports.ts";
+import { portOwners } from "../../core/network/balancing/balancer.ts";
+import type { MeshKind } from "../../core/network/balancing/balancer.ts";
+import type { DesiredState } from "../../core/network/desired.ts";
+import { countBalancing, NOTHING_BALANCED } from "../../core/network/balancing/balancing.ts";
+import type { Balancing } from "../../core/network/balancing/balancing.ts";
+import { repairsOf } from "../../core/network/drift.ts";
+import { isOwnMark } from "../../core/network/balancing/ipvs.ts";
+import type { ObservedState } from "../../core/network/observed.ts";
+import { assume, planOperations } from "../../core/network/operations.ts";
+import type { Plan } from "../../core/network/operations.ts";
+import { portionOf, subjectsOf } from "../../core/network/portion.ts";
+import type { Picture } from "../../core/network/picture.ts";
+import { Encryption } from "./encryption.ts";
+import { MeshRules, NOT_LISTED } from "./mesh_rules.ts";
+import type { DirectPaths } from "./direct_paths.ts";
+import type { HardwareAddresses } from "./hardware_addresses.ts";
+import type { NameServer, NetworkHost } from "./network_host.ts";
+import type { PassState } from "./network_waiters.ts";
+import { relayAll } from "./relays.ts";
+import type { PortRelays } from "./relays.ts";
+import { TakenPorts } from "./taken_ports.ts";
+import type { ProbedNetwork } from "./offload_probe.ts";
+
+export interface PassOptions {
+  readonly nodeId: string;
+  readonly dataPathAddr: string;
+  /** TCP port of the managers. */
+  readonly apiPort: number;
+  readonly host: NetworkHost;
+  readonly names: NameServer;
+  readonly relays: PortRelays;
+  /** Checks that packets reach other nodes undamaged; never throws. See `offload_probe.ts`. */
+  readonly paths?: {
+    look(networks: readonly ProbedNetwork[], signal: AbortSignal): Promise<void>;
+  };
+  /** The shortcut between containers on different nodes; see `direct_paths.ts`. */
+  readonly direct?: Pick<DirectPaths, "run" | "update" | "settled">;
+  /** Gives containers the MAC addresses that other nodes expect. */
+  readonly hardware?: Pick<HardwareAddresses, "run" | "update" | "problems">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The loop that starts the passes; see `network_sync.ts`. */
+interface Loop {
+  /** The newest networks and services from the managers. They can change during a pass. */
+  wanted(): Picture;
+  /** Called during a pass, as soon as the kernel is set up for `picture`. */
+  onInForce(picture: Picture): void;
+  /** Called when the next pass must start at once. */
+  onWorkLeft(): void;
+}
+
+/** The figures and problems of the passes so far. */
+interface PassReport {
+  readonly mesh: MeshKind | undefined;
+  readonly drift: number;
+  readonly audits: number;
+  readonly balancing: Balancing;
+  /** Problems with published ports, as pairs of a port and a message. */
+  readonly portProblems: readonly (readonly [string, string])[];
+}
+
+const TASK_PORTS_TIMEOUT_MS = 5_000;
+
+/** Maximum number of repairs listed in one log message. Further repairs are only counted. */
+const MAX_NAMED = 5;
+
+/**
+ * Brings the kernel, the engine and the name server to the desired state of the overlay networks,
+ * one pass at a time. Each pass creates missing parts and removes unused ones.
+ */
+export class NetworkPasses {
+  readonly #options: PassOptions;
+  readonly #loop: Loop;
+  readonly #rules: MeshRules;
+  readonly #taken = new TakenPorts(
+    (ports) => this.#options.host.portUsers(ports),
+    async () =>
+      await this.#options.host.taskPorts?.(AbortSignal.timeout(TASK_PORTS_TIMEOUT_MS)) ?? new Set(),
+  );
+  readonly #encryption: Encryption;
+  /**
+   * The node's network state as last read from the kernel and the engine, plus the changes that
+   * this agent has made since.
+   */
+  #observed: ObservedState | undefined;
+  #ready = new Map<string, { readonly gateway: string }>();
+  #problems = new Map<string, string>();
+  /** Networks whose problem will last until an administrator solves it. */
+  #lasting: ReadonlySet<string> = new Set();
+  /** Networks deferred to a later pass, because each pass creates only a few networks. */
+  #queued: ReadonlySet<string> = new Set();
+  /**
+   * Ids of the networks that could not be set up and of the engine networks that could not be
+   * removed, in the order in which they will be retried.
+   */
+  #failed: ReadonlySet<string> = new Set();
+  /** When a pass last completed, in monotonic milliseconds. */
+  #movedMs = -Infinity;
+  #drift = 0;
+  #balancing = NOTHING_BALANCED;
+  #audits = 0;
+  #leaving = false;
+  /**
+   * Published ports that the routing mesh cannot use yet, because a task on this node still holds
+   * them in host mode. Such a task is being replaced, so its ports should be free soon.
+   */
+  #passingPorts: ReadonlySet<string> = new Set();
+  /** Messages about published ports that are in use already, by `protocol/port`. */
+  #portProblems: ReadonlyMap<string, string> = new Map();
+  #relayProblems: ReadonlyMap<string, string> = new Map();
+  #portClashes: ReadonlyMap<string, string> = new Map();
+  #mtuKnown: number | undefined;
+  #mesh: string | undefined;
+  #looking: Promise<void> | undefined;
+
+  constructor(options: PassOptions, loop: Loop) {
+    this.#options = options;
+    this.#loop = loop;
+    this.#rules = new MeshRules(options);
+    this.#encryption = new Encryption(options);
+  }
+
+  /** Undefined if the next pass must read the node's state again. */
+  get observed(): ObservedState | undefined {
+    return this.#observed;
+  }
+
+  forgetObserved(): void {
+    this.#observed = undefined;
+  }
+
+  /** The results of the last pass. */
+  results(): Omit<PassState, "picture" | "trouble"> {
+    return {
+      ready: this.#ready,
+      problems: this.#problems,
+      lasting: this.#lasting,
+      queued: this.#queued,
+      movedMs: this.#movedMs,
+      hasLooked: (port) => this.#taken.hasLooked(port),
+      takenPorts: this.#portProblems,
+      passingPorts: this.#passingPorts,
+    };
+  }
+
+  report(): PassReport {
+    return {
+      mesh: this.#rules.kind,
+      drift: this.#drift + this.#encryption.drift,
+      audits: this.#audits,
+      balancing: this.#balancing,
+      portProblems: [...this.#portProblems, ...this.#relayProblems, ...this.#portClashes],
+    };
+  }
+
+  /**
+   * Stops treating a network as ready if the managers no longer want it here, or if this node's
+   * address on it has changed.
+   */
+  dropUnwanted(): void {
+    const { networks } = this.#loop.wanted();
+    for (const [id, { gateway }] of this.#ready) {
+      if (gateway !== networks.get(id)?.gateway) this.#ready.delete(id);
+    }
+  }
+
+  /** Resolves when the background work of the passes has ended. */
+  async settled(): Promise<void> {
+    await this.#looking;
+    await this.#options.direct?.settled();
+  }
+
+  /** Runs the last pass of a node that leaves the cluster. Returns false when a part failed. */
+  runLast(signal: AbortSignal): Promise<boolean> {
+    this.#leaving = true;
+    return this.run(true, signal);
+  }
+
+  /**
+   * Runs one pass. An `audit` reads the node's state again, to find changes by other programs.
+   * Returns false when a part failed and must be tried again.
+   */
+  async run(audit: boolean, signal: AbortSignal): Promise<boolean> {
+    const { host, dataPathAddr } = this.#options;
+    const picture = this.#loop.wanted();
+    const known = this.#observed;
+    const fresh = known === undefined;
+    // A node without networks and leftovers needs no pass, unless old problems must be cleared.
+    if (known === undefined && picture.networks.size === 0 && this.#problems.size === 0) {
+      const found = await host.observe(signal, this.#leaving);
+      if (
+        found.engineNetworks.length === 0 && found.links.size === 0 && found.ruleset === "" &&
+        !ownIpvs(found)
+      ) {
+        this.#rules.observe(found);
+        this.#observed = found;
+        this.#loop.onInForce(picture);
+        this.#balancing = NOTHING_BALANCED;
+        this.#options.direct?.update([], audit, signal);
+        this.#options.hardware?.update([], audit);
+        return true;
+      }
+    }
+    const mtu = picture.networks.size > 0 ? await this.#mtu(dataPathAddr, audit, signal) : 1500;
+    const whole = desiredState(picture, {
+      nodeId: this.#options.nodeId,
+      dataPathAddr,
+      dataPathMtu: mtu,
+      apiPort: this.#options.apiPort,
+    });
+    const taken = await this.#taken.look(whole.published, audit);
+    const desired = { ...whole, published: taken.free.filter(isKernels) };
+    const observed = audit || known === undefined
+      ? await host.observe(signal, this.#leaving)
+      : known;
+    const plan = planOperations(desired, observed);
+    const rulesetLost = audit && known !== undefined && known.ruleset !== NOT_LISTED &&
+      observed.ruleset !== known.ruleset;
+    // A partial update of the nftables rules does not record a listing of the result. The next
+    // audit then has nothing to compare the kernel's rules with, so it rewrites all rules.
+    const renew = rulesetLost || (audit && known?.ruleset === NOT_LISTED);
+    if (audit && known !== undefined) {
+      this.#countDrift(repairsOf(plan, rulesetLost, desired, known, observed));
+    }
+    if (audit) this.#audits++;
+    const problems = new Map(plan.problems);
+    this.#portProblems = taken.problems;
+    this.#passingPorts = taken.passing;
+    this.#portClashes = portOwners(picture).clashes;
+    // A node that is leaving the cluster runs all operations now, because there is no later pass.
+    const { now, later } = this.#leaving
+      ? { now: plan.groups, later: [] }
+      : portionOf(plan.groups, this.#failed);
+    const queued = new Set(later.flatMap(({ network }) => network ?? []));
+    const next = { ...plan, operations: now.flatMap((group) => group.operations) };
+    const operations = await this.#encryption.apply(desired, audit, next, problems, signal);
+    const failures = operations.length > 0 ? await host.execute(operations, signal) : [];
+    for (const { operation, reason } of failures) {
+      if (!("network" in operation) || problems.has(operation.network)) continue;
+      const name = picture.networks.get(operation.network)?.name ?? operation.network;
+      problems.set(operation.network, `network ${name}: ${reason}`);
+    }
+    const inForce = await this.#rules.apply(desired, observed, { fresh, renew }, signal);
+    this.#relayProblems = relayAll(this.#options.relays, taken);
+    await this.#rules.letGo(desired, audit, signal);
+    this.#balancing = countBalancing(desired);
+    this.#loop.onInForce(picture);
+    await this.#rules.after(desired, audit, signal);
+    const made = {
+      ...desired,
+      networks: desired.networks.filter(({ id }) => !queued.has(id)),
+    };
+    await this.#openMesh(made, audit || operations.length > 0, problems, signal);
+    await this.#listen(made, next, problems);
+    this.#lasting = new Set(plan.problems.keys());
+    const failed = this.#failed;
+    const waiting = later.flatMap(subjectsOf);
+    // If this pass deferred work that has not been tried yet, start the next pass at once. Work
+    // that has failed before waits for the usual backoff.
+    if (waiting.some((subject) => !failed.has(subject))) this.#loop.onWorkLeft();
+    const unremoved = new Set(
+      failures.flatMap(({ operation }) =>
+        operation.op === "remove-engine-network" ? [operation.engineId] : []
+      ),
+    );
+    this.#failed = new Set([
+      ...waiting.filter((subject) => failed.has(subject)),
+      ...now.flatMap(subjectsOf).filter((id) => problems.has(id) || unremoved.has(id)),
+    ]);
+    // Keep reporting a network's last problem while the network waits for its retry.
+    for (const id of queued) {
+      const problem = failed.has(id) ? this.#problems.get(id) : undefined;
+      if (problem !== undefined) problems.set(id, problem);
+    }
+    this.#note(problems);
+    this.#queued = new Set([...queued].filter((id) => !problems.has(id)));
+    this.#movedMs = this.#options.clock.monotonic();
+    const usable = made.networks.filter(({ id }) => !problems.has(id));
+    this.#ready = new Map(usable.map(({ id, gateway }) => [id, { gateway }]));
+    this.dropUnwanted();
+    this.#observed = { ...assume(desired, observed, later), ...inForce };
+    this.#look(desired, picture, signal);
+    this.#options.hardware?.update(usable, audit);
+    this.#options.direct?.update(
+      usable,
+      audit || operations.some(({ op }) => op === "add-vxlan" || op === "restore-bridge"),
+      signal,
+    );
+    return failures.length === 0 && problems.size === 0;
+  }
+
+  /** Probes the paths to other nodes, in the background because an answer may take seconds. */
+  #look({ networks }: DesiredState, picture: Picture, signal: AbortSignal): void {
+    const { paths } = this.#options;
+    if (!paths || this.#looking) return;
+    const probed = networks.filter(({ id }) => this.#ready.has(id)).map((
+      { id, vxlan, gateway },
+    ) => ({
+      vxlan,
+      gateway,
+      peers: picture.networks.get(id)?.peers ?? [],
+    }));
+    this.#looking = paths.look(probed, signal).finally(() => this.#looking = undefined);
+  }
+
+  async #openMesh(
+    { networks }: DesiredState,
+    look: boolean,
+    problems: Map<string, string>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const ingress = networks.find((network) => network.ingress && !problems.has(network.id));
+    if (!look && ingress?.bridge === this.#mesh) return;
+    try {
+      await this.#options.host.openMesh(ingress?.bridge, signal);
+      this.#mesh = ingress?.bridge;
+    } catch (error) {
+      signal.throwIfAborted();
+      if (ingress) problems.set(ingress.id, `network ${ingress.name}: ${messageOf(error)}`);
+    }
+  }
+
+  async #mtu(address: string, audit: boolean, signal: AbortSignal): Promise<number> {
+    if (this.#mtuKnown === undefined || audit) {
+      this.#mtuKnown = await this.#options.host.dataPathMtu(address, signal);
+    }
+    return this.#mtuKnown;
+  }
+
+  async #listen(desired: DesiredState, plan: Plan, problems: Map<string, string>): Promise<void> {
+    const { names } = this.#options;
+    const usable = desired.networks.filter(({ id }) => !problems.has(id));
+    const anew = new Set(
+      plan.operations.flatMap((operation) =>
+        operation.op === "create-engine-network" || operation.op === "restore-bridge"
+          ? [operation.network]
+          : []
+      ),
+    );
+    if (anew.size > 0) {
+      await names.listenOn(usable.filter(({ id }) => !anew.has(id)).map(({ gateway }) => gateway));
+    }
+    const failures = await names.listenOn(usable.map(({ gateway }) => gateway));
+    for (const { address, reason } of failures) {
+      const network = usable.find(({ gateway }) => gateway === address);
+      if (network) problems.set(network.id, `network ${network.name}: ${reason}`);
+    }
+  }
+
+  #countDrift(repairs: readonly string[]): void {
+    if (repairs.length === 0) return;
+    this.#drift += repairs.length;
+    this.#options.logger.log("warn", "the node's networks had been changed; repaired", {
+      count: repairs.length,
+      repairs: repairs.slice(0, MAX_NAMED).join("; "),
+    });
+  }
+
+  #note(problems: Map<string, string>): void {
+    for (const [id, problem] of problems) {
+      if (this.#problems.get(id) === problem) continue;
+      this.#options.logger.log("error", problem, { network: id });
+    }
+    this.#problems = problems;
+  }
+}
+
+function ownIpvs({ ipvs = [] }: ObservedState): boolean {
+  return ipvs.some(({ mark }) => isOwnMark(mark));
+}
