@@ -73,8 +73,7 @@ export interface Fetch {
   /** True if this node's standby copy of the volume is an older version of the incoming data. */
   readonly continues: boolean;
   /**
-   * True if this node's existing standby copy is safe to delete, because the node that the copy
-   * came from still has the original data.
+   * True if this node's standby copy is safe to delete, because its source node still has the data.
    */
   readonly isSpare?: boolean;
   /** True for the first pass of a transfer. A move copies the volume in several passes. */
@@ -201,9 +200,9 @@ export class NodeVolumes {
   }
 
   /**
-   * Calls `work` with an empty folder, in which `work` must create one subfolder with the volume's
-   * data. {@link adopt} then moves this data into the volume. `bytes` is the minimum space that the
-   * data needs. Returns the data's size on disk.
+   * Receives a volume's data from a backup. `work` gets an empty folder, and must create one
+   * subfolder with the data in it. {@link adopt} then moves this data into the volume. `bytes` is
+   * the minimum space that the data needs. Returns the data's size on disk.
    * @throws FleetError unavailable without enough space
    */
   async fill(

@@ -21,8 +21,7 @@ export class AllocationPass {
   readonly #nowMs: number;
   readonly #taken: (() => void)[] = [];
   /**
-   * Maps the id of each service that is waiting for a virtual address to the id of the network that
-   * has run out of addresses.
+   * The services that wait for a virtual address. Maps each service's id to the full network's id.
    */
   readonly #waiting = new Map<string, string>();
   /**

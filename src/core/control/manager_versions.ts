@@ -4,7 +4,8 @@ import type { View } from "../../model/view.ts";
 
 /**
  * Throws if any manager runs a version of fleet that does not support volumes. Such a manager would
- * halt on a log entry that it does not know. `what` is the feature's name in the error message.
+ * halt on a log entry that it does not know. The same check guards other features that this version
+ * lacks, such as domains and accounts. `what` is the feature's name in the error message.
  * @throws FleetError unavailable
  */
 export function checkVolumeManagers(view: View, what = "volumes"): void {

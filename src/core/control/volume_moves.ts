@@ -136,8 +136,8 @@ function ownerOn(view: View, name: string, nodeId: string): string | undefined {
 }
 
 /**
- * A volume can have different data on several nodes. Returns true if some service replica would use
- * the data on `nodeId` when that replica next starts.
+ * True if a replica would use the volume's data on `nodeId` at its next start. Other nodes can have
+ * different data of the same volume.
  */
 function isHome(view: View, name: string, nodeId: string): boolean {
   const volume = findVolume(view, name);

@@ -109,9 +109,9 @@ function dropPlace({ tx }: ControlContext, volume: Volume, nodeId: string): void
     // Clear `BackupOf`, because the existing backups belong to the data that was removed. A new
     // volume with the same name will hold unrelated data.
     const BackupOf = volume.BackupOf === nodeId ? { BackupOf: "" } : {};
-    // A standby copy's `From` names the node that holds the original data. Clear `From` if it names
-    // the node that is being dropped. If no node has the volume any more, also clear `From` if it
-    // names a node that was removed from the cluster earlier.
+    // A standby copy's `From` names the node with the original data. Clear `From` where that data
+    // is gone: on the dropped node and, once no node has the volume, on nodes that were removed
+    // from the cluster earlier.
     const isGone = (id: string) => id === nodeId || (Places.length === 0 && !tx.get("node", id));
     const Copies = (volume.Copies ?? []).map((copy) =>
       isGone(copy.From) ? { ...copy, From: "" } : copy
@@ -182,9 +182,9 @@ export function findVolume(view: View, name: string): Volume {
 }
 
 /**
- * A volume can have different data on several nodes. Returns the entry of `volume.Places` that a
- * request refers to. `flag` is the command-line option that selects a node; the error message names
- * this option if the choice is ambiguous.
+ * Returns the entry of `volume.Places` that a request refers to. A volume can have different data
+ * on several nodes. If the choice is ambiguous, the error names `flag`, the command-line option
+ * that selects a node.
  * @throws FleetError not-found, invalid
  */
 export function choosePlace(

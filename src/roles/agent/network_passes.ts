@@ -97,8 +97,8 @@ export class NetworkPasses {
   /** Networks deferred to a later pass, because each pass creates only a few networks. */
   #queued: ReadonlySet<string> = new Set();
   /**
-   * Ids of the networks that could not be set up and of the engine networks that could not be
-   * removed, in the order in which they will be retried.
+   * The failed work, in the order of its retries. Each id names a network that could not be set up,
+   * or an engine network that could not be removed.
    */
   #failed: ReadonlySet<string> = new Set();
   /** When a pass last completed, in monotonic milliseconds. */
@@ -117,7 +117,9 @@ export class NetworkPasses {
   #relayProblems: ReadonlyMap<string, string> = new Map();
   #portClashes: ReadonlyMap<string, string> = new Map();
   #mtuKnown: number | undefined;
+  /** The bridge of the ingress network that was last opened to outside connections. */
   #mesh: string | undefined;
+  /** The probe of the paths to other nodes, while one runs. */
   #looking: Promise<void> | undefined;
 
   constructor(options: PassOptions, loop: Loop) {

@@ -214,7 +214,7 @@ export class NetworkSync {
       const isPassing = this.#passes.results().passingPorts.size > 0;
       const portsMs = isPassing ? PORTS_RETRY_MS * 2 ** this.#passingLooks++ : Infinity;
       const restMs = Math.min(retry ? retryMs : auditMs, portsMs);
-      // A stop during the pass found no rest to interrupt.
+      // The signal only interrupts a rest that has begun, so check for a stop during the pass.
       if (signal.aborted) return;
       await this.#rest(this.#isUsed() || retry ? restMs : Infinity);
       if (retry || isPassing) this.#changed = true;

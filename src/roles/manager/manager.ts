@@ -314,8 +314,8 @@ export class Manager {
   }
 
   /**
-   * Runs `keep`, which saves what is known of the other members' logs. Errors such as a full disk
-   * are only logged, because this manager also works without that information.
+   * Runs `keep`, which saves the log indexes that this member or the others have confirmed. Errors
+   * such as a full disk are only logged, because this manager also works without that information.
    */
   #keepQuietly(keep: () => void): void {
     try {
@@ -461,9 +461,10 @@ export class Manager {
 
   /**
    * Starts the leader's work once the store has applied all entries of earlier terms, so that the
-   * work does not act on stale state. A read barrier waits for those entries, and is retried for as
-   * long as this manager leads. The barrier can time out even though the manager is still the
-   * leader: followers may answer heartbeats but be slow to store the new leader's first entry.
+   * work does not act on stale state. A read barrier waits for those entries.
+   *
+   * The barrier is retried for as long as this manager leads. It can time out under a valid leader:
+   * followers may answer heartbeats but be slow to store the leader's first entry.
    */
   #catchUp(): void {
     if (this.#stopped) return;

@@ -68,8 +68,8 @@ export interface RaftEvents {
   onLeadership(leader: RaftId | "", leading: boolean): void;
   onMembers(conf: ConfState): void;
   /**
-   * Called when this member's log ends before `index`, although the member once confirmed that
-   * index. This means that its data is an outdated copy.
+   * Called when this member runs on an outdated copy of its data: the member once confirmed
+   * `index`, but its log ends before that index.
    */
   onRegression(index: number): void;
   /** The log can no longer be written or trusted. The owner must stop this manager. */
