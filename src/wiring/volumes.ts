@@ -6,7 +6,8 @@ import { resultLines } from "../base/http/result_lines.ts";
 import type { Logger } from "../base/log.ts";
 import type { EngineApi } from "../adapters/docker/engine.ts";
 import { NodeVolumes } from "../adapters/volumes/node_volumes.ts";
-import type { Quiet, Store } from "../adapters/volumes/node_volumes.ts";
+import type { Quiet } from "../adapters/volumes/node_volumes.ts";
+import type { Store } from "../adapters/volumes/received_data.ts";
 import type { VolumeSupport } from "../model/node.ts";
 import { isVolumeName } from "../model/volume.ts";
 import { backupSupport, OwnBackups } from "./volume_backups.ts";
@@ -69,7 +70,7 @@ export class OwnVolumes {
         return resultLines(async () => {
           const [Volumes, Aside] = await Promise.all([
             volumes.sizes(signal),
-            volumes.aside(signal),
+            volumes.received.aside(signal),
           ]);
           return { Volumes, Aside };
         });
@@ -80,7 +81,7 @@ export class OwnVolumes {
           let bytes = 0;
           const timer = setInterval(() => say({ Bytes: bytes }), PROGRESS_MS);
           try {
-            await volumes.fetch(
+            await volumes.received.fetch(
               {
                 name: name(),
                 continues: query.get("continues") === "true",
@@ -110,20 +111,20 @@ export class OwnVolumes {
           this.fetchImage(query.get("image") ?? "", query.get("auth") ?? undefined, signal)
         );
       case "volume-keep":
-        return resultLines(() => volumes.keep(name(), signal));
+        return resultLines(() => volumes.received.keep(name(), signal));
       case "volume-adopt":
         return resultLines(() => {
           const labels = JSON.parse(query.get("labels") ?? "{}") as Record<string, string>;
-          return volumes.adopt(name(), store(), labels, signal);
+          return volumes.received.adopt(name(), store(), labels, signal);
         });
       case "volume-flush":
         return resultLines(() => volumes.flush(name(), signal));
       case "volume-drop":
-        return resultLines(() => volumes.drop(name(), store(), signal));
+        return resultLines(() => volumes.received.drop(name(), store(), signal));
       case "volume-remove":
         return resultLines(() => volumes.remove(name(), signal));
       case "volume-clear":
-        return resultLines(() => volumes.removeAside(signal));
+        return resultLines(() => volumes.received.removeAside(signal));
     }
     return this.#backups.answer(path, query, signal);
   }

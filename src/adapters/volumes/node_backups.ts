@@ -370,7 +370,7 @@ export class NodeBackups {
   }
 
   /**
-   * Copies a snapshot's data to a folder beside the volumes. {@link NodeVolumes.adopt} then puts
+   * Copies a snapshot's data to a folder beside the volumes. {@link ReceivedData.adopt} then puts
    * the data into place. Returns the size of the data in bytes. restic reads without a lock, so the
    * locks of a lost node cannot prevent a restore.
    */
@@ -387,7 +387,7 @@ export class NodeBackups {
     const { total_size: least } = await restic.json<{ total_size: number }>(size, {
       signal: caller,
     });
-    return await this.#volumes.fill(name, least, async (folder, signal) => {
+    return await this.#volumes.received.fill(name, least, async (folder, signal) => {
       const args = ["restore", "--no-lock", snapshot, "--target", folder];
       const unread = await restic.command([...args, "--sparse"], { signal }).catch((error) => {
         // restic before 0.15 has no `--sparse`. Restore without it; holes in files then take up

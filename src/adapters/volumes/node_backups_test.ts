@@ -140,15 +140,18 @@ Deno.test("a volume is restored as it was at the moment of the backup", () =>
     assert.ok(read > 1_000);
 
     await backups.fetch(access, "db_data", found[0]!.ID, signal);
-    await assert.rejects(volumes.adopt("db_data", "incoming", {}, signal), /a container uses/);
+    await assert.rejects(
+      volumes.received.adopt("db_data", "incoming", {}, signal),
+      /a container uses/,
+    );
     engine.running = false;
-    await volumes.adopt("db_data", "incoming", {}, signal);
+    await volumes.received.adopt("db_data", "incoming", {}, signal);
     assert.equal(await Deno.readTextFile(`${data}/same`), "two");
     assert.equal(await Deno.readLink(`${data}/link`), "word");
     const { mode, uid } = await Deno.stat(data);
     assert.deepEqual([mode! & 0o777, uid], [0o750, 70]);
     assert.equal((await Deno.stat(`${data}/word`)).nlink, 2);
-    assert.equal((await volumes.aside(signal)).length, 1);
+    assert.equal((await volumes.received.aside(signal)).length, 1);
   }));
 
 Deno.test("nodes with different data each keep the configured number of snapshots", () =>

@@ -1,43 +1,17 @@
-import { dirname } from "node:path";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { EngineApi } from "../docker/engine.ts";
-import { disk } from "../health/machine.ts";
-import { close } from "../../base/duplex.ts";
-import { connectWithTicket, VolumeDoor } from "./door.ts";
+import { VolumeDoor } from "./door.ts";
 import type { Ticket } from "./door.ts";
 import { checkFolder, EngineVolumes } from "./engine_volumes.ts";
 import type { LocalVolume } from "./engine_volumes.ts";
-import {
-  exists,
-  firstFolder,
-  flush,
-  hasHoles,
-  isEmpty,
-  move,
-  namesIn,
-  removeTree,
-  sizeOf,
-} from "./folders.ts";
+import { flush, hasHoles, isEmpty, sizeOf } from "./folders.ts";
 import { FrozenContainers } from "./frozen.ts";
-import { receiveFolder, sendFolder } from "./rsync.ts";
+import { ReceivedData, SIZE_TIMEOUT_MS } from "./received_data.ts";
+import { sendFolder } from "./rsync.ts";
 
 /** How long a volume's containers may stay frozen (paused) while its last changes are copied. */
 const MAX_FROZEN_MS = 30_000;
-/** Disk space that must remain free after a transfer. */
-const SPARE_BYTES = 256 * 1024 * 1024;
-/**
- * Timeout for measuring how much of a volume's data this node already has before a transfer. The
- * timeout is short, because the ticket that authorises the transfer expires soon.
- */
-const HELD_TIMEOUT_MS = 10_000;
-/**
- * Timeout for measuring volume sizes; slightly shorter than the timeout of `GET /fleet/volumes`.
- */
-const SIZE_TIMEOUT_MS = 10_000;
-
-/** The operating system's error text for a full disk, which appears in rsync's output. */
-const DISK_FULL = "No space left on device";
 
 /**
  * Says what happens to a volume's containers while its data is read. With `use`, they keep running.
@@ -45,12 +19,6 @@ const DISK_FULL = "No space left on device";
  * the volume.
  */
 export type Quiet = "use" | "freeze" | "unused";
-
-/**
- * Where received data is stored: `incoming` is for moves and restores, and `copies` is for standby
- * copies, which are used if the node with the data is lost.
- */
-export type Store = "incoming" | "copies";
 
 /** The sending node's description of a volume that it offers for transfer. */
 interface Offer {
@@ -62,39 +30,16 @@ interface Offer {
   readonly strangers: readonly string[];
 }
 
-export interface Fetch {
-  readonly name: string;
-  readonly store: Store;
-  readonly address: string;
-  readonly ticket: Ticket;
-  /** Size of the data, used to check for enough free space first; 0 if it was not measured. */
-  readonly bytes: number;
-  readonly holes: boolean;
-  /** True if this node's standby copy of the volume is an older version of the incoming data. */
-  readonly continues: boolean;
-  /**
-   * True if this node's standby copy is safe to delete, because its source node still has the data.
-   */
-  readonly isSpare?: boolean;
-  /** True for the first pass of a transfer. A move copies the volume in several passes. */
-  readonly first: boolean;
-  /** Whether to only compare the received data with the sender's, without changing anything. */
-  readonly compare: boolean;
-}
-
-/** Lists, sends, receives and replaces the data of this node's volumes. */
+/** Lists, reads, sends and removes the data of this node's volumes. */
 export class NodeVolumes {
   readonly engine: EngineVolumes;
+  readonly received: ReceivedData;
   readonly #door: VolumeDoor;
   readonly #frozen: FrozenContainers;
-  /** The operations in progress on received data, keyed by store and volume name. */
-  readonly #receiving = new Map<
-    string,
-    { readonly stop: AbortController; readonly over: Promise<void> }
-  >();
 
   constructor(engine: EngineApi, dataDir: string, logger: Logger) {
     this.engine = new EngineVolumes(engine);
+    this.received = new ReceivedData(this.engine);
     this.#door = new VolumeDoor(logger);
     this.#frozen = new FrozenContainers(this.engine, `${dataDir}/frozen.json`, logger);
   }
@@ -199,219 +144,9 @@ export class NodeVolumes {
     );
   }
 
-  /**
-   * Receives a volume's data from a backup. `work` gets an empty folder, and must create one
-   * subfolder with the data in it. {@link adopt} then moves this data into the volume. `bytes` is
-   * the minimum space that the data needs. Returns the data's size on disk.
-   * @throws FleetError unavailable without enough space
-   */
-  async fill(
-    name: string,
-    bytes: number,
-    work: (folder: string, signal: AbortSignal) => Promise<void>,
-    caller: AbortSignal,
-  ): Promise<number> {
-    return await this.#alone(name, "incoming", caller, async (signal) => {
-      await removeTree(await this.#place("incoming", name, signal));
-      const place = await this.#place("incoming", name, signal);
-      await Deno.remove(`${place}.adopted`).catch(() => {});
-      try {
-        await this.#checkSpace(name, place, bytes);
-        const folder = await Deno.makeTempDir({ dir: place, prefix: "restored-" });
-        await work(folder, signal);
-        const [first] = [...Deno.readDirSync(folder)];
-        if (!first) throw new FleetError("unavailable", `the backup of volume ${name} is empty`);
-        await Deno.writeTextFile(`${place}.separate`, "");
-        await Deno.rename(`${folder}/${first.name}`, `${place}/next`);
-        return await sizeOf(`${place}/next`, signal) ?? 0;
-      } catch (error) {
-        // Free the space, because the disk may be full. The next attempt starts from the beginning
-        // anyway.
-        await removeTree(place);
-        throw error;
-      }
-    });
-  }
-
-  /**
-   * Gets a volume's data from another node. Resumes an interrupted transfer, if there is one.
-   * @throws FleetError unavailable without enough space, or when the transfer fails; invalid if the
-   * data fills the disk
-   */
-  async fetch(
-    request: Fetch,
-    onBytes: (count: number) => void,
-    caller: AbortSignal,
-  ): Promise<void> {
-    const { name, store, address, ticket, bytes, holes, first, compare, continues } = request;
-    await this.#alone(name, store, caller, async (signal) => {
-      const place = await this.#place(store, name, signal);
-      await Deno.remove(`${place}.adopted`).catch(() => {});
-      if (store === "copies" && first) await this.#beginCopy(place, request, signal);
-      if (store === "incoming" && !compare) await this.#beginMove(place, continues);
-      if (bytes > 0) await this.#checkSpace(name, place, bytes);
-      const connection = await connectWithTicket(address, ticket);
-      try {
-        const copy = `${await this.#place("copies", name, signal)}/current`;
-        const like = compare || !continues ? undefined : firstFolder(copy);
-        const folder = `${place}/next`;
-        await receiveFolder(connection, { folder, like, compare, holes, onBytes, signal });
-      } catch (error) {
-        if (!messageOf(error).includes(DISK_FULL)) throw error;
-        // Delete the partial data, so that the node's other services have disk space again. Throw
-        // an error of the kind `invalid`, which is not retried: a retry would only fill the disk
-        // again.
-        await removeTree(`${place}/next`);
-        throw new FleetError(
-          "invalid",
-          `the disk is full: volume ${name} does not fit on this node`,
-        );
-      } finally {
-        close(connection);
-      }
-    });
-  }
-
-  /**
-   * Prepares to receive a standby copy in the folder `next`. A leftover `next` is removed first:
-   * its files are hard links into the folder `current`, so writing to them would damage `current`.
-   *
-   * If `continues` is false, the new copy is unrelated to the data in `current`. That data is set
-   * aside, in case no other node has it. With `isSpare`, it is deleted instead.
-   */
-  async #beginCopy(
-    place: string,
-    { name, continues, isSpare = false }: Fetch,
-    signal: AbortSignal,
-  ): Promise<void> {
-    if (!exists(`${place}/current`)) return;
-    await removeTree(`${place}/next`);
-    if (continues) return;
-    if (isSpare) await removeTree(`${place}/current`);
-    else await this.#setAside(name, `${place}/current`, signal);
-  }
-
-  /**
-   * Prepares to receive a volume that moves to this node. If `continues` is true, this node's
-   * standby copy is an older version of the same data, and unchanged files are hard-linked from the
-   * copy.
-   *
-   * Otherwise the received data must not share files with the copy. The marker file `.separate`
-   * records that no files are shared. If the marker is missing, data left by an interrupted
-   * transfer may contain hard links to the copy, so that data is removed first.
-   */
-  async #beginMove(place: string, continues: boolean): Promise<void> {
-    const separate = `${place}.separate`;
-    if (continues) return await Deno.remove(separate).catch(() => {});
-    if (exists(separate)) return;
-    await removeTree(`${place}/next`);
-    await Deno.writeTextFile(separate, "");
-  }
-
-  async #setAside(name: string, folder: string, signal: AbortSignal): Promise<void> {
-    const aside = await this.#place("aside", `${name}@${new Date().toISOString()}`, signal);
-    await move(folder, `${aside}/data`);
-  }
-
-  /** Replaces the current copy with the received data. */
-  async keep(name: string, signal: AbortSignal): Promise<void> {
-    const place = await this.#place("copies", name, signal);
-    await flush(`${place}/next`);
-    await removeTree(`${place}/old`);
-    if (exists(`${place}/current`)) await Deno.rename(`${place}/current`, `${place}/old`);
-    await Deno.rename(`${place}/next`, `${place}/current`);
-    await removeTree(`${place}/old`);
-  }
-
-  /**
-   * Replaces the volume's data on this node with the received data. The old data is set aside. Safe
-   * to retry after an interruption.
-   * @throws FleetError conflict while a container uses the volume; not-found without received data
-   */
-  async adopt(
-    name: string,
-    store: Store,
-    labels: LocalVolume["labels"],
-    signal: AbortSignal,
-  ): Promise<void> {
-    await this.#alone(name, store, signal, async () => {
-      const place = await this.#place(store, name, signal);
-      const from = store === "copies"
-        ? firstFolder(`${place}/current`, `${place}/old`)
-        : firstFolder(`${place}/next`);
-      const { folder } = await this.engine.ensure(name, labels, signal);
-      if (from === undefined) {
-        // An earlier call adopted the data, but the leader did not get the answer and asks again.
-        if (exists(`${place}.adopted`)) return;
-        throw new FleetError("not-found", `this node has received no data of volume ${name}`);
-      }
-      if ((await this.engine.inUse(signal)).has(name)) {
-        throw new FleetError("conflict", `a container uses volume ${name} on this node`);
-      }
-      if (store === "incoming") await this.#endCopy(name, exists(`${place}.separate`), signal);
-      const aside = exists(folder) && !isEmpty(folder)
-        ? await this.#place("aside", `${name}@${new Date().toISOString()}`, signal)
-        : undefined;
-      // The remaining steps must not be cancellable or depend on the engine: an interruption could
-      // leave the volume without its data.
-      await Deno.writeTextFile(`${place}.adopted`, "");
-      if (aside !== undefined) await move(folder, `${aside}/data`);
-      else if (exists(folder)) await Deno.remove(folder);
-      await move(from, folder);
-      await removeTree(place);
-      await Deno.remove(`${place}.separate`).catch(() => {});
-    });
-  }
-
-  /**
-   * Removes this node's copy before received data replaces the volume's data. An older copy of the
-   * same data cannot be kept: it shares hard-linked files with the received data, so writes to the
-   * volume would also change the copy. A copy of unrelated data (`isOther`) is set aside instead,
-   * because it may be the last copy of that data.
-   */
-  async #endCopy(name: string, isOther: boolean, signal: AbortSignal): Promise<void> {
-    const place = await this.#place("copies", name, signal);
-    const copy = firstFolder(`${place}/current`, `${place}/old`);
-    if (isOther && copy !== undefined) await this.#setAside(name, copy, signal);
-    await removeTree(place);
-  }
-
-  /**
-   * Ensures that only one operation at a time works on a volume's received data. A new call cancels
-   * the running operation. Calls overlap when a new leader takes over the previous leader's work,
-   * and the new leader's call must win.
-   */
-  async #alone<T>(
-    name: string,
-    store: Store,
-    signal: AbortSignal,
-    act: (signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    const key = `${store} ${name}`;
-    for (let before; (before = this.#receiving.get(key)) !== undefined;) {
-      before.stop.abort(new FleetError("canceled", "another request continues this work"));
-      await before.over;
-      signal.throwIfAborted();
-    }
-    const stop = new AbortController();
-    const { promise: over, resolve } = Promise.withResolvers<void>();
-    this.#receiving.set(key, { stop, over });
-    try {
-      return await act(AbortSignal.any([signal, stop.signal]));
-    } finally {
-      this.#receiving.delete(key);
-      resolve();
-    }
-  }
-
   /** Flushes the volume's data to disk. */
   async flush(name: string, signal: AbortSignal): Promise<void> {
     await flush((await this.#find(name, signal)).folder);
-  }
-
-  /** Removes the volume's data from `store`: either a copy, or an unfinished transfer. */
-  async drop(name: string, store: Store, signal: AbortSignal): Promise<void> {
-    await removeTree(await this.#place(store, name, signal));
   }
 
   /**
@@ -430,72 +165,12 @@ export class NodeVolumes {
     await new Deno.Command("find", { args, stderr: "null" }).output();
   }
 
-  /**
-   * Lists leftover volume data with its size. The id is `NAME@TIME` for data that was set aside,
-   * and `NAME@unfinished` for the data of an interrupted transfer.
-   */
-  async aside(signal: AbortSignal): Promise<{ readonly id: string; readonly bytes: number }[]> {
-    const own = await this.engine.ownFolder(signal);
-    const found = namesIn(`${own}/aside`).map((id) => ({ id, folder: `${own}/aside/${id}` }));
-    for (const { name, folder } of this.#unfinished(own)) {
-      found.push({ id: `${name}@unfinished`, folder });
-    }
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(SIZE_TIMEOUT_MS)]);
-    const sized = [];
-    for (const { id, folder } of found) {
-      sized.push({ id, bytes: await sizeOf(folder, limit) ?? 0 });
-    }
-    return sized.sort((a, b) => a.id < b.id ? -1 : 1);
-  }
-
-  async removeAside(signal: AbortSignal): Promise<void> {
-    const own = await this.engine.ownFolder(signal);
-    await removeTree(`${own}/aside`);
-    for (const { folder } of this.#unfinished(own)) await removeTree(folder);
-  }
-
-  /** Lists the data left on this node by an interrupted move, restore or initial copy. */
-  #unfinished(own: string): { readonly name: string; readonly folder: string }[] {
-    const foldersOf = (store: Store) =>
-      namesIn(`${own}/${store}`).filter((name) => !this.#receiving.has(`${store} ${name}`))
-        .map((name) => ({ name, folder: `${own}/${store}/${name}` }));
-    return [
-      ...foldersOf("incoming").filter(({ folder }) => !isEmpty(folder)),
-      // List an unfinished copy only if the volume has no complete copy here. If it has a complete
-      // copy, the next transfer replaces the unfinished data anyway.
-      ...foldersOf("copies").filter(({ folder }) =>
-        exists(`${folder}/next`) && !firstFolder(`${folder}/current`, `${folder}/old`)
-      ),
-    ];
-  }
-
   async #find(name: string, signal: AbortSignal): Promise<LocalVolume> {
     const volume = await this.engine.find(name, signal);
     if (!volume) throw new FleetError("not-found", `this node has no volume ${name}`);
     checkFolder(volume);
     return volume;
   }
-
-  async #place(store: Store | "aside", name: string, signal: AbortSignal): Promise<string> {
-    const folder = `${await this.engine.ownFolder(signal)}/${store}/${name}`;
-    await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
-    return folder;
-  }
-
-  async #checkSpace(name: string, place: string, bytes: number): Promise<void> {
-    const { free } = disk(place);
-    if (bytes + SPARE_BYTES <= free) return;
-    // Files that this node already has need no more space: they are linked, not sent.
-    const copy = `${dirname(dirname(place))}/copies/${name}/current`;
-    const limit = AbortSignal.timeout(HELD_TIMEOUT_MS);
-    const has = Math.max(await sizeOf(`${place}/next`, limit) ?? 0, await sizeOf(copy, limit) ?? 0);
-    if (bytes - has + SPARE_BYTES <= free) return;
-    throw new FleetError(
-      "unavailable",
-      `volume ${name} has ${gigabytes(bytes)}, and this node has only ${gigabytes(free)} free`,
-    );
-  }
 }
 
 const never = (): AbortSignal => new AbortController().signal;
-const gigabytes = (bytes: number) => `${(bytes / 1e9).toFixed(1)} GB`;

@@ -72,23 +72,23 @@ Deno.test("received data replaces a volume's data as a whole, and the old data i
     await fill(`${root}/fleet-volumes/incoming/data/next`, "new");
     engine.users = ["data"];
     await assert.rejects(
-      node.adopt("data", "incoming", {}, never()),
+      node.received.adopt("data", "incoming", {}, never()),
       /a container uses volume data/,
     );
     engine.users = [];
-    await node.adopt("data", "incoming", {}, never());
+    await node.received.adopt("data", "incoming", {}, never());
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "new");
-    const [aside] = await node.aside(never());
+    const [aside] = await node.received.aside(never());
     assert.match(aside!.id, /^data@20/);
     assert.equal(
       await Deno.readTextFile(`${root}/fleet-volumes/aside/${aside!.id}/data/file`),
       "old",
     );
     // A leader that missed the result sends the request again.
-    await node.adopt("data", "incoming", {}, never());
-    assert.equal((await node.aside(never())).length, 1);
-    await node.removeAside(never());
-    assert.deepEqual(await node.aside(never()), []);
+    await node.received.adopt("data", "incoming", {}, never());
+    assert.equal((await node.received.aside(never())).length, 1);
+    await node.received.removeAside(never());
+    assert.deepEqual(await node.received.aside(never()), []);
   });
 });
 
@@ -97,13 +97,16 @@ Deno.test("a new copy replaces the one before, and can become the volume's data"
     const place = `${root}/fleet-volumes/copies/data`;
     await fill(`${place}/current`, "first");
     await fill(`${place}/next`, "second");
-    await node.keep("data", never());
+    await node.received.keep("data", never());
     assert.equal(await Deno.readTextFile(`${place}/current/file`), "second");
-    await node.adopt("data", "copies", {}, never());
+    await node.received.adopt("data", "copies", {}, never());
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "second");
     // Calling `adopt` again succeeds, but adopting data that never arrived fails.
-    await node.adopt("data", "copies", {}, never());
-    await assert.rejects(node.adopt("other", "copies", {}, never()), /has received no data/);
+    await node.received.adopt("data", "copies", {}, never());
+    await assert.rejects(
+      node.received.adopt("other", "copies", {}, never()),
+      /has received no data/,
+    );
   });
 });
 
@@ -117,7 +120,7 @@ Deno.test("a volume that is larger than the free space is refused before any dat
       address: "127.0.0.1",
       ticket,
     };
-    const fetched = node.fetch(
+    const fetched = node.received.fetch(
       { ...request, bytes: 1e16, holes: false, first: true, compare: false },
       () => {},
       never(),
@@ -169,9 +172,9 @@ Deno.test("a node lists volumes with data or users, and a removed volume no long
 Deno.test("a failed restore leaves nothing on the disk, and one that was lost is an error", async () => {
   await withNode(async (node, root) => {
     const restore = (work: (folder: string) => Promise<void>) =>
-      node.fill("data", 1, work, never());
+      node.received.fill("data", 1, work, never());
     await restore((folder) => fill(`${folder}/_data`, "first"));
-    await node.adopt("data", "incoming", {}, never());
+    await node.received.adopt("data", "incoming", {}, never());
     const full = async (folder: string) => {
       await fill(`${folder}/_data`, "half");
       throw new Error("no space left on device");
@@ -179,8 +182,11 @@ Deno.test("a failed restore leaves nothing on the disk, and one that was lost is
     await assert.rejects(restore(full), /no space left/);
     assert.deepEqual(namesIn(`${root}/fleet-volumes/incoming`), []);
     await restore((folder) => fill(`${folder}/_data`, "second"));
-    await node.removeAside(never());
-    await assert.rejects(node.adopt("data", "incoming", {}, never()), /has received no data/);
+    await node.received.removeAside(never());
+    await assert.rejects(
+      node.received.adopt("data", "incoming", {}, never()),
+      /has received no data/,
+    );
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "first");
   });
 });
@@ -194,13 +200,13 @@ Deno.test("what a killed agent was receiving is listed, and can be removed", asy
     await fill(`${own}/copies/whole/current`, "a copy");
     await fill(`${own}/copies/whole/next`, "half of the next copy");
     await Deno.writeTextFile(`${own}/incoming/done.adopted`, "");
-    assert.deepEqual((await node.aside(never())).map(({ id }) => id), [
+    assert.deepEqual((await node.received.aside(never())).map(({ id }) => id), [
       "copied@unfinished",
       "moved@unfinished",
       "restored@unfinished",
     ]);
-    await node.removeAside(never());
-    assert.deepEqual(await node.aside(never()), []);
+    await node.received.removeAside(never());
+    assert.deepEqual(await node.received.aside(never()), []);
     assert.equal(await Deno.readTextFile(`${own}/copies/whole/current/file`), "a copy");
   });
 });
@@ -208,7 +214,7 @@ Deno.test("what a killed agent was receiving is listed, and can be removed", asy
 Deno.test("a new leader's request ends the one of the lost leader, and continues its work", async () => {
   await withNode(async (node, root) => {
     const begun = Promise.withResolvers<void>();
-    const old = node.fill("data", 1, async (_, signal) => {
+    const old = node.received.fill("data", 1, async (_, signal) => {
       const stopped = Promise.withResolvers<never>();
       signal.addEventListener("abort", () => stopped.reject(signal.reason), { once: true });
       begun.resolve();
@@ -216,9 +222,9 @@ Deno.test("a new leader's request ends the one of the lost leader, and continues
     }, never());
     old.catch(() => {});
     await begun.promise;
-    await node.fill("data", 1, (folder) => fill(`${folder}/_data`, "new"), never());
+    await node.received.fill("data", 1, (folder) => fill(`${folder}/_data`, "new"), never());
     await assert.rejects(old, /another request continues this work/);
-    await node.adopt("data", "incoming", {}, never());
+    await node.received.adopt("data", "incoming", {}, never());
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "new");
   });
 });
@@ -236,7 +242,7 @@ Deno.test("a node lists its volumes in time, also if their sizes take long to me
     try {
       const [volume] = await node.sizes(never());
       assert.deepEqual([volume?.name, volume?.bytes], ["data", undefined]);
-      assert.deepEqual(await node.aside(never()), [{ id: "data@2026", bytes: 0 }]);
+      assert.deepEqual(await node.received.aside(never()), [{ id: "data@2026", bytes: 0 }]);
     } finally {
       AbortSignal.timeout = timeout;
     }
@@ -255,8 +261,8 @@ Deno.test("a restore keeps the copy on its node, which may be the newest data of
   await withNode(async (node, root) => {
     await fill(`${root}/volumes/data/_data`, "empty start");
     await fill(`${root}/fleet-volumes/copies/data/current`, "five minutes old");
-    await node.fill("data", 1, (folder) => fill(`${folder}/_data`, "last night"), never());
-    await node.adopt("data", "incoming", {}, never());
+    await node.received.fill("data", 1, (folder) => fill(`${folder}/_data`, "last night"), never());
+    await node.received.adopt("data", "incoming", {}, never());
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "last night");
     assert.deepEqual(textsAside(root), ["empty start", "five minutes old"]);
   });
@@ -271,8 +277,8 @@ Deno.test("a move keeps the copy of other data on its target, and uses up one of
         const { bytes, holes, ...ticket } = await source.offer("data", "use", never());
         const request = { name: "data", store: "incoming", address: "127.0.0.1", ticket } as const;
         const more = { bytes, holes, continues, first: true, compare: false };
-        await target.fetch({ ...request, ...more }, () => {}, never());
-        await target.adopt("data", "incoming", {}, never());
+        await target.received.fetch({ ...request, ...more }, () => {}, never());
+        await target.received.adopt("data", "incoming", {}, never());
       };
       await move(false);
       assert.deepEqual(textsAside(to), ["other"]);
@@ -291,8 +297,8 @@ Deno.test("a copy of another replica's data is only set aside if it may be the l
         const { bytes, holes, ...ticket } = await source.offer("data", "use", never());
         const request = { name: "data", store: "copies", address: "127.0.0.1", ticket } as const;
         const more = { bytes, holes, continues: false, isSpare, first: true, compare: false };
-        await target.fetch({ ...request, ...more }, () => {}, never());
-        await target.keep("data", never());
+        await target.received.fetch({ ...request, ...more }, () => {}, never());
+        await target.received.keep("data", never());
       }
       assert.deepEqual(textsAside(to), ["last"]);
     })
@@ -313,7 +319,7 @@ Deno.test("data that fills its new node's disk is removed there, and the move en
         // Pass 0 for `bytes`, as in a real move: the tasks are stopped during a move, so the
         // sending node does not take the time to measure the volume.
         const more = { bytes: 0, holes, continues: false, first: false, compare: false };
-        const fetching = target.fetch({ ...request, ...more }, () => {}, never());
+        const fetching = target.received.fetch({ ...request, ...more }, () => {}, never());
         await assert.rejects(fetching, { kind: "invalid", message: /^the disk is full/ });
         assert.deepEqual(namesIn(`${small}/incoming/data`), []);
       } finally {
