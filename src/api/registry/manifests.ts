@@ -1,7 +1,7 @@
 import { MAX_MANIFEST_BYTES, readManifest } from "../../core/images/manifest.ts";
 import type { ManifestParts } from "../../core/images/manifest.ts";
 import { isDigest } from "../../model/image.ts";
-import type { PushedImage } from "../../model/image.ts";
+import type { FoundImage, PushedImage } from "../../model/image.ts";
 import { digestOf } from "../../base/digest.ts";
 import { FleetError } from "../../base/errors.ts";
 import { inOnePiece } from "../../base/one_piece.ts";
@@ -38,22 +38,24 @@ export async function getManifest(
   if (method === "HEAD") return new Response(null, { headers });
   const pieces = isHere ? files.read(found.Digest) : cluster.read(found.Digest, 0, signal);
   const bytes = await whole(pieces, MAX_MANIFEST_BYTES);
-  await offerLayers(parts, found.Digest, readManifest(bytes, found.MediaType), signal);
+  // The offer only saves time, so the pull goes on without it.
+  await offerLayers(parts, found, bytes, signal).catch(() => {});
   return new Response(bytes, { headers });
 }
 
 /** Offers the engine the large layers of a manifest that are on this node's disk. */
 async function offerLayers(
   { files, local }: RegistryParts,
-  digest: string,
-  { blobs }: ManifestParts,
+  manifest: FoundImage,
+  bytes: Uint8Array,
   signal: AbortSignal,
 ): Promise<void> {
+  const { blobs } = readManifest(bytes, manifest.MediaType);
   const layers: string[] = [];
   for (const { Digest, Size } of blobs) {
     if (Size >= MIN_OFFER_BYTES && await files.size(Digest) === Size) layers.push(Digest);
   }
-  if (layers.length > 0) await local.offer(digest, layers, signal);
+  if (layers.length > 0) await local.offer(manifest.Digest, layers, signal);
 }
 
 export async function putManifest(
