@@ -1,4 +1,8 @@
 import { FleetError } from "../../base/errors.ts";
+import { LineSplitter } from "../../base/lines.ts";
+
+/** A line that {@link hasHoles} reads has only two numbers. */
+const MAX_LINE_CHARS = 64;
 
 export function exists(path: string): boolean {
   try {
@@ -57,11 +61,9 @@ export async function hasHoles(folder: string, signal: AbortSignal): Promise<boo
       stderr: "null",
       signal: AbortSignal.any([signal, ended.signal]),
     }).spawn();
-    let rest = "";
-    for await (const text of find.stdout.pipeThrough(new TextDecoderStream())) {
-      const lines = (rest + text).split("\n");
-      rest = lines.pop()!;
-      for (const line of lines) {
+    const lines = new LineSplitter({ maxChars: MAX_LINE_CHARS, tooLong: "cut" });
+    for await (const bytes of find.stdout) {
+      for (const line of lines.take(bytes)) {
         const [blocks = 0, size = 0] = line.split(" ").map(Number);
         if (blocks * 512 < size) return true;
       }
