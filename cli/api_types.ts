@@ -14,7 +14,7 @@ export interface ServiceStatus {
 }
 /** A scheduled service's most recent runs (oldest first), and the time of its next run. */
 export interface ApiSchedule {
-  /** Empty for a job whose schedule was removed. */
+  /** The schedule's expression; empty for a job whose schedule was removed. */
   readonly Expression: string;
   readonly Zone: string;
   readonly Next?: string;

@@ -380,7 +380,7 @@ const IMPORT: Entries = {
   },
 };
 
-/** Short verbs for daily work, at the top level. */
+/** Top-level commands for everyday use, such as `fleet run` and `fleet stop`. */
 const EVERYDAY: Entries = {
   list: { summary: "List the tasks of all nodes", load: () => import("./everyday/list.ts") },
   run: {

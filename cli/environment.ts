@@ -176,7 +176,7 @@ export interface CliEnvironment {
   readonly stdout: OutputStream;
   readonly stderr: OutputStream;
   readonly stdin: InputStream;
-  /** An environment variable. */
+  /** Returns the value of an environment variable; undefined if it is not set. */
   variable(name: string): string | undefined;
   /** The working directory, absolute. */
   cwd(): string;

@@ -26,8 +26,7 @@ export const verb: Verb<{ readonly format?: string }> = {
     env.stdout.write(swarmText(info.Swarm ?? {}));
     const own = await fleetInfo(client);
     for (const warning of info.Swarm?.Warnings ?? []) {
-      // The `Tolerance` sentence is printed at the end. Skip the warning if that sentence starts
-      // with the same text.
+      // Skip a warning that the `Tolerance` sentence, printed at the end, already begins with.
       if (!own?.Tolerance?.startsWith(warning)) warn(`WARNING: ${warning}`);
     }
     if (own?.CertificateExpiry) {

@@ -30,9 +30,9 @@ export const RUN_FLAGS: readonly string[] = [
   V8_FLAGS,
 ];
 /**
- * Extra flags for every command except `fleet agent`. Without them, Deno reads all dynamically
- * imported files at start-up, which takes half of a short command's time. The agent does need to
- * read them up front, because its cache folder may be deleted while it runs.
+ * Extra flags for every command except `fleet agent`. They stop Deno from reading all dynamically
+ * imported files at start-up, which takes half of a short command's time. The agent must read those
+ * files at start-up, because its cache folder may be deleted while it runs.
  */
 export const COMMAND_FLAGS: readonly string[] = ["--unstable-lazy-dynamic-imports"];
 

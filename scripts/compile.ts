@@ -33,8 +33,8 @@ const SOURCES = ["main.ts", "deno.json", "deno.lock", "src", "cli", "ui", "scrip
 /** How long to wait for another build in this checkout. */
 const LOCK_TIMEOUT_MS = 120_000;
 /**
- * The time limit for `deno compile`. Short, because the download of the runtime can hang behind a
- * firewall.
+ * The time limit for `deno compile`. It is short, because behind a firewall the download of Deno's
+ * runtime can hang.
  */
 const OFFICIAL_TIMEOUT_MS = 20_000;
 /**

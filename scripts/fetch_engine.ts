@@ -22,7 +22,10 @@ const PACKAGES = ["docker.io", "patchelf"];
  * `compose` have packages of their own.
  */
 const CLIENT_PACKAGES = ["docker-cli", "docker-buildx", "docker-compose"];
-/** Programs started by users, the engine or containerd. Debian installs them in various folders. */
+/**
+ * The programs to copy. Users, the engine or containerd start them. Debian installs them in various
+ * folders.
+ */
 const PROGRAMS = [
   ...["dockerd", "docker", "docker-proxy", "docker-init"],
   ...["containerd", "containerd-shim-runc-v2", "runc"],
@@ -134,14 +137,14 @@ async function unpack(archives: string, root: string): Promise<void> {
 }
 
 /**
- * Copies the programs and libraries to `target`. The programs are patched to load their libraries
- * from `place`, the final location that the caller moves `target` to.
+ * Copies the programs and libraries to `target`. The caller later moves `target` to `place`, so the
+ * programs are patched to load their libraries from `place`.
  */
 async function assemble(root: string, target: string, place: string): Promise<void> {
   const libraries = `${target}/lib`;
   await Deno.mkdir(`${target}/bin`, { recursive: true });
   for (const folder of [libraries, `${target}/cli-plugins`]) await Deno.mkdir(folder);
-  // Search both folders: older releases put libraries in both, and the C library only in `/lib`.
+  // Older releases put libraries in both `/usr/lib` and `/lib`, with the C library only in `/lib`.
   for (const folder of [`${root}/usr/lib`, `${root}/lib`]) {
     for (const triplet of await names(folder)) {
       if (!/-linux-gnu/.test(triplet)) continue;

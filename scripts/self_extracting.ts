@@ -18,18 +18,21 @@ export interface Package {
 }
 
 /**
- * The cache always keeps its newest `2 * KEPT_BUILDS` folders: each build has one for the bundle
- * and one for Deno. Older folders are removed `KEPT_DAYS` days after their last change.
+ * Limits for the cache that the executable unpacks into. Each build uses two folders there, one for
+ * the bundle and one for Deno. The newest `2 * KEPT_BUILDS` folders are always kept. Older folders
+ * are removed `KEPT_DAYS` days after their last change.
  */
 const KEPT_BUILDS = 5;
 const KEPT_DAYS = 14;
 const HASH_CHARACTERS = 16;
 
 /**
- * Writes one executable that consists of a shell header, the bundle and Deno. Once the bundle and
- * Deno are unpacked, starting a short command takes only a few file tests and an exec; the header
- * spawns no other process. The bundle and Deno are cached in separate folders, named by content
- * hash, so a new build of fleet unpacks 2 MB instead of 90.
+ * Writes one executable that consists of a shell header, the bundle and Deno. The first run unpacks
+ * the bundle and Deno into a cache. After that, the header needs only a few file tests and an exec
+ * to start a short command, and spawns no other process.
+ *
+ * The bundle and Deno are cached in separate folders, named by content hash. A new build of fleet
+ * therefore unpacks only the bundle: 2 MB instead of 90.
  */
 export async function packSelfExtracting(options: Package): Promise<void> {
   await Deno.mkdir(options.cache, { recursive: true });
@@ -100,11 +103,11 @@ function headerText(parts: Header): string {
 }
 
 /**
- * Generates the executable's shell header. The header only runs programs from cache folders that
- * are complete and owned by the user. It unpacks into a temporary folder, which it renames when
- * done. mktemp chooses the temporary name, because process ids are not unique when several pid
- * namespaces share a cache. The header repairs a damaged folder file by file, because other
- * processes may be running from that folder.
+ * Generates the executable's shell header.
+ * - The header only runs programs from cache folders that are complete and owned by the user.
+ * - It unpacks into a temporary folder, and renames the folder when done. mktemp chooses the
+ *   temporary name: a process id is not unique when several pid namespaces share a cache.
+ * - It repairs a damaged folder file by file, because other processes may be running from it.
  */
 function makeHeader(parts: Header, length: number): string {
   const { appHash, denoHash, appSize, denoSize, flags, commandFlags, arch, machineCheck } = parts;

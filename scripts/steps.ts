@@ -79,7 +79,7 @@ export const OK_STEPS: readonly Step[] = [
     tests: true,
   },
   {
-    // Runs in its own process, because collecting other tests' garbage would distort the timing.
+    // This test has its own process, because garbage from other tests would distort its timing.
     name: "speed of a few hot paths, against fixed work",
     args: [
       ...["test", "-A", "--quiet", "--no-check", "--unstable-http", "--unstable-net"],
@@ -253,7 +253,7 @@ const absolute = (folder: string) => folder.startsWith("/") ? folder : fromRoot(
 const isTestFile = (name: string) => name.endsWith("_test.ts");
 
 interface Run extends Totals {
-  /** The step exceeded its time limit, or was interrupted. */
+  /** True if the step was stopped early, by its time limit or by an interrupt. */
   readonly cut: boolean;
   readonly failedFiles: readonly string[];
   readonly output: string;

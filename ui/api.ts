@@ -166,8 +166,8 @@ export async function closeSession(): Promise<void> {
 }
 
 /**
- * Whether the agent refused a session or a log-in link. Use this only for requests that every
- * session may send. For other requests, a 403 can also mean insufficient permissions.
+ * Whether the error means that the agent refused the session or log-in link. Use this only for
+ * requests that need no particular role, because a 403 can otherwise mean insufficient permissions.
  */
 export function isLoggedOut(error: unknown): boolean {
   return error instanceof ApiFailure && (error.status === 401 || error.status === 403);
@@ -215,7 +215,7 @@ export async function failureOf(response: Response): Promise<ApiFailure> {
     const { message } = JSON.parse(text) as { message?: string };
     if (message) return new ApiFailure(response.status, message);
   } catch {
-    // The answer is not in the agent's format, so its text is shown.
+    // The body is not the agent's JSON error, so use the raw text as the message.
   }
   return new ApiFailure(response.status, text.slice(0, 300) || `status ${response.status}`);
 }

@@ -220,7 +220,8 @@ function* ofNode(node: NodeRow, cluster: ClusterRow | undefined): Iterable<Probl
         "remove the node.",
       actions: [{ label: "Remove node…", page: `${page}/remove`, role: "administrator" }],
     };
-    // The node is not connected, so its other reports are outdated.
+    // Skip the remaining checks: they use the node's own reports, which are outdated while it is
+    // down.
     return;
   }
   if (member && !member.reachable && cluster?.quorum) {
@@ -334,7 +335,9 @@ function change({ id, stack }: ServiceRow): Action {
   return { label: "Change…", page: `#/service/${id}/change`, role: "deployer", stack };
 }
 
-/** For each unhealthy slot, the task that shows what is wrong. */
+/**
+ * Returns one task for each unhealthy slot: the failed or pending task that explains the problem.
+ */
 function troubles(
   service: ServiceRow,
   tasks: readonly TaskRow[],

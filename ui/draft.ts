@@ -10,8 +10,8 @@ type Storage = Pick<globalThis.Storage, "getItem" | "setItem" | "removeItem">;
 const versionKey = (key: string) => `${key} after`;
 
 /**
- * Returns the stored draft, if there is one. `newest` is the stack's newest version. It is used as
- * the draft's `after` field if no version was stored with the draft.
+ * Returns the stored draft, if there is one. If the draft was stored without a version, its `after`
+ * defaults to `newest`, the stack's newest version.
  */
 export function readDraft(storage: Storage, key: string, newest: number): Draft | undefined {
   const text = storage.getItem(key);

@@ -7,8 +7,8 @@ export interface Elsewhere {
 }
 
 /**
- * Log-in links are valid for 5 min and renewed every minute. Links older than `USABLE_MS` are not
- * used for failover.
+ * How often the log-in links are renewed. A link is valid for 5 min, and failover uses it only
+ * until it is `USABLE_MS` old.
  */
 const RENEW_MS = 60_000;
 const USABLE_MS = 4 * 60_000;
@@ -98,10 +98,7 @@ function answers(url: string): Promise<boolean> {
   }).then(() => true, () => false);
 }
 
-/**
- * Whether the URL can lead to another machine. A loopback address leads to the browser's own
- * machine.
- */
+/** False for a loopback URL, which leads to the browser's own machine rather than to a manager. */
 function isReachable(url: string): boolean {
   const { hostname } = new URL(url);
   return !/^(localhost|127\..*|\[::1\])$/.test(hostname);

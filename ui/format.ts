@@ -77,7 +77,7 @@ export function hueOf(name: string): number {
 
 /** Maps a task's state to the tone that determines its colour. */
 export function toneOf(state: string, desired: string): "ok" | "busy" | "bad" | "idle" {
-  // The desired state of a job's running task is `complete`.
+  // `complete` is fine too: it is the desired state of a job's task while the task runs.
   if (state === "running") return desired === "running" || desired === "complete" ? "ok" : "busy";
   if (state === "failed" || state === "rejected" || state === "orphaned") return "bad";
   if (state === "complete" || state === "shutdown" || state === "remove") return "idle";

@@ -28,8 +28,8 @@ export function showPage(hash: string): void {
 
 /**
  * Returns to the page behind a dialog that has just closed. Does nothing if the app has already
- * navigated elsewhere, which happens if the user navigates before the close event fires, or if the
- * dialog itself navigates after removing an object.
+ * navigated elsewhere. For example, the user may navigate before the close event fires, or the
+ * dialog may navigate after removing an object.
  */
 export function backTo(page: string): void {
   if (location.hash.startsWith(page)) showPage(page);

@@ -19,8 +19,8 @@ export async function* readEvents(body: ReadableStream<Uint8Array>): AsyncGenera
     for (;;) {
       const { done, value } = await reader.read();
       if (done) return;
-      // `rest` contains no complete separator, but its last character may be the start of a
-      // separator.
+      // Search only the new text and the last character of `rest`, which may be the start of a
+      // separator. The earlier text has already been searched.
       const from = Math.max(0, rest.length - 1);
       rest += decoder.decode(value, { stream: true });
       for (let end = rest.indexOf(END, from); end >= 0; end = rest.indexOf(END)) {

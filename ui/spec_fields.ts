@@ -130,9 +130,10 @@ function kept<T>(
 
 /**
  * Parses the mounts. An edited line keeps the driver and other options of the mount that it
- * replaces, even if the path has changed. If a new line mounts a volume that the service already
- * uses, the new mount gets that volume's driver. Without the driver, a node would create an empty
- * volume.
+ * replaces, even if the path has changed.
+ *
+ * A new line for a volume that the service already mounts inherits that volume's driver. Otherwise
+ * a node would create an empty volume.
  */
 function changedMounts(text: string, known: readonly Mount[]): Mount[] {
   const place = (mount: Mount) => mountLine({ ...mount, ReadOnly: false });
@@ -162,8 +163,8 @@ function changedMounts(text: string, known: readonly Mount[]): Mount[] {
 const isLine = (variable: string) => !variable.includes("\n");
 
 /**
- * Returns the non-empty lines of `text`, trimmed. A line that also occurs in `before` is not
- * trimmed.
+ * Returns the non-empty lines of `text`. New and edited lines are trimmed; lines that already occur
+ * in `before` keep their whitespace.
  */
 function linesOf(text: string, before = ""): string[] {
   const known = new Set(before.split("\n"));

@@ -4,7 +4,7 @@ import { connect, DEFAULT_HOST, sshDestination } from "../client.ts";
 import { chosenContext, DEFAULT_CONTEXT, readContexts } from "../context/store.ts";
 import type { CliEnvironment } from "../environment.ts";
 
-/** Short, because a user is waiting at the keyboard. */
+/** Timeout for fetching names. It is short, because a user is waiting at the keyboard. */
 const TIMEOUT_MS = 1_500;
 
 export interface Candidate {
@@ -40,7 +40,7 @@ const isCandidate = (name: string) => !/^[-:]/.test(name) && !hasControlCharacte
 const oneLine = (text: string) => hasControlCharacters(text) ? "" : text;
 
 const STACK_LABEL = "com.docker.stack.namespace";
-/** The API path and fields that hold the names of each kind of object. */
+/** For each kind of object: the API path that lists the objects, and how to read their names. */
 const KINDS: Readonly<Record<string, Kind>> = {
   service: {
     ...named("/services"),

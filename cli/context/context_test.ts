@@ -134,7 +134,6 @@ Deno.test("a file of contexts that cannot be read is an error, and stays as it i
     assert.deepEqual([code, written], [2, []], argv.join(" "));
     assert.match(err, /cannot read \/home\/ann\/.config\/fleet\/contexts.json: permission denied/);
   }
-  // If the user cannot even see the file, because its folder is inaccessible, there are simply no
-  // contexts.
+  // A file in an inaccessible folder looks like a missing file, which means "no contexts".
   assert.equal((await run({}, "context", "show")).code, 0);
 });

@@ -73,7 +73,7 @@ export function nodeStates(nodes: readonly ApiNode[], ownId: string | undefined)
   });
 }
 
-/** Findings on nodes whose machine has changed its host name. */
+/** Reports each node whose machine has a new host name. */
 export function hostNames(nodes: readonly ApiNode[]): Finding[] {
   return hostNameNotes(nodes).map(({ node, text, fix }) =>
     fix ? warning(node, text, fix) : ok(node, text)
@@ -108,9 +108,8 @@ export function services(
     }
     if (service.Schedule) {
       if (isStopped(service.Spec)) return ok(Name, "it is stopped, with its schedule");
-      // If the restart condition is `any`, the service's tasks should always be running, and the
-      // schedule only restarts them. If such a service has too few running tasks, fall through to
-      // the warning for ordinary services.
+      // With the restart condition `any`, the tasks should run all the time, and the schedule only
+      // restarts them. Missing tasks then get the same warning as in an ordinary service, below.
       const isServing = restartPolicyOf(service.Spec).Condition === "any";
       if (!isServing || RunningTasks >= DesiredTasks) return lastRun(Name, service.Schedule, nowMs);
     }

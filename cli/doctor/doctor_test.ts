@@ -43,8 +43,9 @@ Deno.test("each problem is named with its fix", () => {
     { CertificateUntilMs: NOW - 1 },
     /error: certificate has expired -> it is renewed as soon as a manager answers n1.*log/,
   );
-  // An imminent expiry alone causes no warning, because a one-day certificate always has less than
-  // a day left. The warning appears only if the renewal is overdue.
+  // The warning means that the renewal is overdue. An imminent expiry is not enough, because a
+  // one-day certificate always has less than a day left. Only a report without a renewal time
+  // (`CertificateDueMs`) is judged by its expiry.
   expect(
     { CertificateUntilMs: NOW + 3_600_000 },
     /warning: certificate expires in .* and has not been renewed/,

@@ -114,9 +114,9 @@ function programs(name: string, { Programs = {} }: Health): Finding[] {
 }
 
 /**
- * Returns advice on installing the missing programs. The node reports an install command, which
- * users will paste into a shell. So the command is shown only if it does nothing but install
- * packages.
+ * Returns advice on installing the missing programs. The install command comes from the node, and
+ * users will paste it into a shell. It is therefore shown only if it is a plain package
+ * installation.
  */
 const installText = (name: string, { Install }: Lacking) =>
   `${isInstallCommand(Install) ? Install : "install the missing programs"} on ${name}`;
@@ -127,8 +127,8 @@ const lackingText = ({ Names, Without }: Lacking) =>
   }`;
 
 /**
- * True if the problem is caused by a missing program. Such a problem needs no finding of its own,
- * because each node's missing programs are already reported together.
+ * Whether `problem` is caused by a missing program. The node's missing programs are reported
+ * separately, so the problem needs no finding of its own.
  */
 const isToldOnce = ({ Programs }: Health, problem: string) =>
   [Programs?.Required, Programs?.Optional].some((lacking) =>

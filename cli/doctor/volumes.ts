@@ -10,8 +10,8 @@ import type { Finding } from "./findings.ts";
 const LATE = 2;
 
 /**
- * Warnings for volumes whose tasks run without the latest data, and for volumes whose copies fail
- * or are late.
+ * Warns about a volume if its tasks run without the latest data, or if copying the volume fails or
+ * is overdue.
  */
 export function volumes(list: readonly ListedVolume[], nowMs: number): Finding[] {
   const found = list.flatMap((volume): Finding[] => {

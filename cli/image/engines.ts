@@ -23,10 +23,10 @@ export interface Builder {
 const LOCAL_ENGINE = "unix:///var/run/docker.sock";
 
 /**
- * Chooses the Docker Engine for a build. If `on` names a node, that node's engine is used.
- * Otherwise the engine of the node that the CLI is connected to is used, with one exception: if
- * that node is remote and this machine's engine can push to the cluster, this machine's engine is
- * used.
+ * Chooses the Docker Engine for a build. The first rule that applies wins:
+ * 1. If `on` names a node, use that node's engine.
+ * 2. If the CLI is connected to a remote node, use the local engine if it can push to the cluster.
+ * 3. Use the engine of the node that the CLI is connected to.
  * @throws FleetError not-found, unavailable
  */
 export async function chooseBuilder(

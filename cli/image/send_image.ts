@@ -51,7 +51,7 @@ async function importByAgent(
     const { body } = await client.request("POST", `/v2/${repository}/import/${tag}`);
     return await resultOf<ImportedLayers>({ body: body! });
   } catch (error) {
-    // An ApiError comes from an older agent, or from an engine without an agent.
+    // An older agent, or a plain Docker Engine, does not support the import and returns an error.
     if (error instanceof ApiError || kindOf(error) === "unimplemented") return undefined;
     // `fetch` reports a response that breaks off as a TypeError.
     const reason = error instanceof TypeError

@@ -8,7 +8,7 @@ interface HostFlags extends LabFlags {
   readonly only?: "agent" | "engine";
 }
 
-/** A verb that acts on a host of a lab, or on one of its daemons. */
+/** Builds a verb that acts on a lab host. With `--only`, it acts on the host's agent or engine. */
 export function hostVerb(act: LabAct, note?: string): Verb<HostFlags> {
   return {
     define(command) {

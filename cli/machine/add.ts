@@ -65,8 +65,8 @@ export const verb: Verb<Flags> = {
     );
     const id = /^node=(\w+)$/m.exec(said)?.[1];
     print(said.replace(/^node=.*$/m, "").trim());
-    // Do not trust the id that the machine reported. If it claimed an existing node's id,
-    // `fleet ssh` and `machine env` for that node would be redirected to the new machine.
+    // Refuse an id that belongs to an existing node. Otherwise the new machine could claim that
+    // node's id, and `fleet ssh` and `machine env` for the node would go to the new machine.
     if (id && before.has(id)) {
       throw new FleetError(
         "conflict",

@@ -38,9 +38,9 @@ export async function findMachine(client: ApiClient, text: string): Promise<Mach
 }
 
 /**
- * Checks a node's SSH address, which may come from a label, before it is passed to ssh and to
- * shells.
- * @throws FleetError invalid, with the fix
+ * Validates a node's SSH address before it is passed to ssh or a shell. The address may come from a
+ * node label.
+ * @throws FleetError invalid; the message says how to fix the label
  */
 function checkReach(node: ApiNode, destination: string): void {
   if (isDestination(destination)) return;

@@ -69,9 +69,9 @@ export const verb: Verb<Flags> = {
 };
 
 /**
- * Refuses to remove the manager that this command is connected to, because that manager could not
- * remove its own node after being demoted. If it is the cluster's only manager, no error is thrown
- * here, because the demotion fails later anyway.
+ * Refuses to remove the manager that this command is connected to: once demoted, that manager could
+ * not remove its own node. The check is skipped for the cluster's only manager, whose demotion
+ * fails anyway.
  * @throws FleetError conflict
  */
 async function refuseOwnManager(client: ApiClient, node: ApiNode): Promise<void> {
@@ -88,10 +88,9 @@ async function refuseOwnManager(client: ApiClient, node: ApiNode): Promise<void>
 }
 
 /**
- * Refuses to remove a machine that turns out to be one of this cluster's managers, known to the
- * cluster under another name. If it were removed without a demotion, it would still count towards
- * the quorum. The check trusts the node id that the machine reports. That is safe, because the id
- * is not used to change anything.
+ * Refuses to remove a machine that is one of this cluster's managers under another name. A manager
+ * that is removed without a demotion still counts towards the quorum. The check trusts the node id
+ * that the machine reports, which is safe because the id is not used to change anything.
  * @throws FleetError conflict
  */
 async function refuseUnknownManager({ client, env }: VerbContext, machine: string): Promise<void> {

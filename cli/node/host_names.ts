@@ -4,7 +4,7 @@ import { hostname } from "../upgrade/nodes.ts";
 
 /**
  * A note about a node whose machine has a new host name. `fix` tells the user how to rename the
- * node. It is absent if another node has the new name and is not down.
+ * node. There is no `fix` if another node already has the new name, unless that node is down.
  */
 export interface HostNameNote {
   readonly node: string;

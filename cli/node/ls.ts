@@ -67,7 +67,8 @@ function renderNodes(
     .map((node) => nodeRow(node, self, cluster));
   const shape = { ...NODE_LIST, headers: { ...NODE_LIST.headers, IDAndSelf: "ID" } };
   const table = !flags.format || flags.format === "table";
-  // Only the default table marks this node with a star; other formats have the field Self.
+  // Only the default table marks the connected node with a star. Other formats use the `Self`
+  // field.
   return renderList(
     shape,
     table ? rows.map((row) => ({ ...row, IDAndSelf: row.ID + (row.Self ? " *" : "") })) : rows,

@@ -69,7 +69,7 @@ function customTable(
   rows: readonly Readonly<Record<string, unknown>>[],
 ): string {
   const run = compileTemplate(unescape(source));
-  // In the header line, the template call `.Label "key"` prints the key itself as the column title.
+  // Templates can call `.Label "key"`. In the header line, that call prints the key as the title.
   const headers = { ...shape.headers, Label: (key: unknown) => String(key) };
   const lines = [headers, ...rows].map((row) => run(new TemplateRow(row)));
   return renderTable(lines.map((line) => line.split("\t")));

@@ -42,8 +42,7 @@ function plainDisplay(output: OutputStream): ProgressDisplay {
   return {
     show(lines) {
       for (const line of lines) {
-        // Skip the progress lines of individual tasks. A line belongs to a task if it has a `step`
-        // and is not the `job progress` line.
+        // Skip the lines of individual tasks. Apart from `job progress`, only they have a `step`.
         if (line.step !== undefined && line.id !== "job progress") continue;
         const text = line.id === "job complete" ? line.id : `${line.id}: ${line.text}`;
         if (line.text === "" && line.id !== "job complete") continue;

@@ -28,7 +28,7 @@ export type Outcome =
 
 /** State kept between polls. Immutable. */
 export interface ProgressState {
-  /** In order of first appearance, which is the order on the screen. */
+  /** The lines on the screen, in the order in which they first appeared. */
   readonly lines: readonly ProgressLine[];
   /** Time in ms when all tasks were first seen running; absent while any task is not running. */
   readonly convergedAt?: number;

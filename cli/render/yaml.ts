@@ -35,7 +35,7 @@ function scalar(value: unknown): string {
   return value === undefined ? "null" : jsonText(value);
 }
 
-/** Strings that need no quotes in any version of YAML, unless `MEANS_SOMETHING` matches them. */
+/** A string needs no quotes in any YAML version if it matches `PLAIN` but not `MEANS_SOMETHING`. */
 const PLAIN = /^[A-Za-z_/][A-Za-z0-9_./+-]*$/;
 const MEANS_SOMETHING = /^(true|false|yes|no|on|off|null|y|n)$/i;
 

@@ -29,7 +29,7 @@ class ExecAgent implements AsyncDisposable {
   /** Bodies of the requests that started a command. */
   readonly started: unknown[] = [];
   readonly heard: string[] = [];
-  /** The engine's answer about the state of a command. */
+  /** Returns the response to `GET /exec/ID/json`, which reports the state of the command. */
   exit: () => unknown = () => ({ ExitCode: 42, Running: false });
   tasks = tasks;
   readonly #folder = Deno.makeTempDirSync({ prefix: "fleet-exec-" });

@@ -172,8 +172,8 @@ async function printFrames(
       if (flags.details && line.details !== "") out += `${printableLine(line.details)} `;
       const stream = frame.stream === "stderr" ? env.stderr : env.stdout;
       // The engine splits long lines, even in the middle of a character. Rejoin the parts, unless
-      // lines are printed with a prefix such as the task or the time. If another task's output
-      // comes in between, start it on a new line.
+      // each line gets a prefix such as the task or the time. If another task's output arrives
+      // between two parts, start that output on a new line.
       const hasEnd = line.text.endsWith("\n");
       const end = out === "" || hasEnd ? "" : "\n";
       const { taskId } = line.context;

@@ -54,8 +54,8 @@ export function prettyService(
 }
 
 /**
- * The port's `source=` mode, from the service's labels. Undefined for `masquerade`, which is
- * Swarm's behaviour, and for ports outside the routing mesh.
+ * Returns the port's `source=` mode, which is stored in the service's labels. Returns undefined if
+ * the mode is `masquerade` (Swarm's behaviour), or if the port is outside the routing mesh.
  */
 function sourceText(spec: ServiceSpec, { PublishMode, PublishedPort }: PortConfig) {
   if ((PublishMode ?? "ingress") !== "ingress" || !PublishedPort) return undefined;

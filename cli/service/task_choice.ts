@@ -15,8 +15,11 @@ export interface RunningTask {
 }
 
 /**
- * Finds a running task. `reference` is a service (its lowest slot is used), a slot such as `web.2`,
- * a service on a node such as `web.h2`, or a task's id or name.
+ * Finds a running task. `reference` is one of:
+ * - a service, which selects its running task with the lowest slot
+ * - a slot, such as `web.2`
+ * - a service on a node, such as `web.h2`
+ * - a task's id or name
  * @throws FleetError not-found
  */
 export async function chooseTask(client: ApiClient, reference: string): Promise<RunningTask> {

@@ -186,8 +186,8 @@ function endpoint(now: ServiceSpec["EndpointSpec"], flags: UpdateFlags) {
 }
 
 /**
- * The service's labels, minus the `source=` labels of the ports in `--publish-rm`. If such a port
- * is published again later, it starts with the default setting.
+ * Returns the service's labels without the `source=` labels of ports that `--publish-rm` removes. A
+ * port that is published again later thus gets the default `source=` setting.
  */
 function withoutSources({ Labels = {}, EndpointSpec }: ServiceSpec, flags: UpdateFlags) {
   const kept = keptPorts(EndpointSpec?.Ports, flags).map(({ PublishedPort }) => PublishedPort);

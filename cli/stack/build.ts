@@ -77,8 +77,8 @@ export async function buildImages(
       say(`Building ${name}`);
       const tools = { client: builder.client, hasBuildx };
       const platforms = await platformsToBuild(context, tools, name, entry.build!.platforms ?? []);
-      // A multi-platform build cannot be compared with the earlier one. If it stored its cache, it
-      // could get a new digest although nothing has changed.
+      // Use the inline cache only for single-platform builds. An embedded cache can change the
+      // digest of an unchanged image. `sameInCluster` detects that case, but only for one platform.
       const reuses = canReuse && platforms.length <= 1;
       await build(context, builder, {
         ...{ name, image, file, lookup, flags, hasBuildKit },

@@ -9,8 +9,8 @@ import type { ApiClient } from "../client.ts";
 import type { Builder } from "../image/engines.ts";
 
 /**
- * Older engines only use their own cache. Some of them build wrong images from another image's
- * cache, and some leave settings out when they describe an image.
+ * The oldest engine that is given the cache of an earlier build. Some older engines build wrong
+ * images from another image's cache, and some omit settings when they inspect an image.
  */
 const FIRST_ENGINE = "25.0.0";
 
@@ -23,20 +23,23 @@ interface Content {
   readonly settings: Settings;
 }
 
-/** Whether an engine can reuse the builds of other engines. */
+/** Whether an engine is new enough to use the build cache in an image that another engine built. */
 export async function canReuseBuilds(engine: ApiClient): Promise<boolean> {
   const { Version } = await engine.get<{ readonly Version: string }>("/version");
   return !isOlder(Version, FIRST_ENGINE);
 }
 
-/** The image that the cluster has under a name. */
+/** An earlier build of an image, as stored in the cluster's registry. */
 interface EarlierBuild {
   readonly digest: string;
   /** Undefined for an image with several platforms. */
   readonly content: Content | undefined;
 }
 
-/** Returns undefined if the cluster lacks the image, or if this agent may not read it. */
+/**
+ * Fetches the cluster's image named `image`. Returns undefined if there is none, or if this agent
+ * may not read it.
+ */
 async function earlierBuild(
   client: ApiClient,
   image: string,
@@ -62,20 +65,21 @@ async function earlierBuild(
 }
 
 /**
- * The arguments of `docker build` that store BuildKit's cache in the new image, and that use the
- * cache in the earlier one.
+ * Returns the cache arguments for `docker build`. They embed BuildKit's cache in the new image. If
+ * the cluster has an earlier build of `image`, they also reuse the cache embedded in that build.
  */
 export async function cacheArguments(agent: ApiClient, image: string): Promise<string[]> {
   const earlier = await earlierBuild(agent, image);
-  // With only a tag, the engine would use its own image of that name, which can be outdated.
+  // Pin the digest. Given only a tag, the engine would use its local image, which can be outdated.
   const from = earlier ? ["--cache-from", `${image}@${earlier.digest}`] : [];
   return ["--build-arg", "BUILDKIT_INLINE_CACHE=1", ...from];
 }
 
 /**
  * Compares the engine's single-platform `image` with the cluster's image of the same name. Returns
- * the cluster's image if both have the same layers and settings. Their digests cannot be compared:
- * BuildKit's cache in an image varies between builds, and the two image stores differ in format.
+ * the cluster's image if both have the same layers and settings. Comparing digests would not work:
+ * the embedded BuildKit cache varies between builds, and Docker's two image stores use different
+ * formats.
  */
 export async function sameInCluster(
   { client: engine, agent }: Pick<Builder, "client" | "agent">,
@@ -96,7 +100,7 @@ export async function sameInCluster(
 }
 
 function comparable({ platform, layers, settings }: Content): string {
-  // An engine's description also lists unused settings, with "", false or null as their values.
+  // Drop unused settings, which an engine's image inspection lists as "", false or null.
   const used = Object.entries(settings ?? {}).filter(([, value]) => value);
   return JSON.stringify([platform.join("/"), layers ?? [], Object.fromEntries(used)], sortedKeys);
 }

@@ -11,7 +11,7 @@ const STORED = {
     config: { Env: ["A=1"], Labels: { a: "1", b: "" }, ExposedPorts: { "80/tcp": {} } },
   },
 };
-/** The stored image, as an engine describes it. */
+/** An engine's inspection result for the same image that the cluster has stored above. */
 const BUILT = {
   ...{ Os: "linux", Architecture: "arm", Variant: "v7", Created: "2026-02-02T00:00:00Z" },
   RootFS: { Layers: ["sha256:1", "sha256:2"] },

@@ -95,7 +95,10 @@ export function changedSettings(spec: ClusterSpec, flags: SettingsFlags): Cluste
   return { ...spec, ...Object.fromEntries(given) };
 }
 
-/** Returns the flags with each external CA's certificate path replaced by the file's content. */
+/**
+ * Reads the certificate file of each external CA. In the returned flags, `CACert` holds the file's
+ * content instead of its path.
+ */
 export async function withCaFiles(
   flags: SettingsFlags,
   readFile: (path: string) => Promise<Uint8Array>,

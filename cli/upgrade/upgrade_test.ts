@@ -27,7 +27,7 @@ class Upgradable {
   readonly asked: string[] = [];
   /** Called first for each request. If it returns a value, that replaces the normal response. */
   before: (request: SeenRequest) => unknown = () => undefined;
-  /** States of nodes that are not ready. */
+  /** Overrides of node states, by node id. Nodes without an entry are `ready`. */
   readonly states: Record<string, string> = {};
   readonly agent = new FakeAgent((request) => this.before(request) ?? this.#answer(request));
 

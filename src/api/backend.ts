@@ -112,7 +112,10 @@ export interface Backend {
   /** Returns an empty string when autolock is off. */
   unlockKey(): Promise<string>;
 
-  /** Returns the cluster's state as one sealed file. @throws FleetError unavailable on a worker */
+  /**
+   * Returns the cluster's state as one encrypted file.
+   * @throws FleetError unavailable on a worker
+   */
   backup(passphrase: string): Promise<Uint8Array>;
   /** Inspects a backup without restoring it. */
   backupFacts(file: Uint8Array, passphrase: string): Promise<BackupFacts>;

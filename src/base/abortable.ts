@@ -17,7 +17,7 @@ export function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefine
 
 /**
  * Sleeps for `ms` of real time; returns early, without an error, when the signal is aborted. Code
- * that has a `Clock` uses `sleep`.
+ * that has a `Clock` should call `sleep` instead.
  */
 export function pause(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {

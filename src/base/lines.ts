@@ -1,10 +1,14 @@
 export interface LineLimit {
   /**
-   * The most characters to hold while waiting for the end of a line. This bounds memory; a longer
-   * line still passes if the chunk that takes it over the limit also ends it.
+   * The most characters to buffer while waiting for the end of a line. The limit only bounds
+   * memory: it is checked on the unfinished line after each chunk, so a complete line can be
+   * longer.
    */
   readonly maxChars: number;
-  /** Builds the error for a line over the limit. With "cut", the line's end is dropped instead. */
+  /**
+   * Either a function that builds the error for a line over the limit, or "cut" to truncate the
+   * line instead.
+   */
   readonly tooLong: (() => Error) | "cut";
 }
 
@@ -24,7 +28,7 @@ export class LineSplitter {
   }
 
   /**
-   * Returns the lines that end in `bytes`, the next chunk.
+   * Takes the next chunk, `bytes`, and returns the lines that it completes.
    * @throws the error from `tooLong`; the long line is discarded
    */
   take(bytes: Uint8Array): string[] {

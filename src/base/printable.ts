@@ -44,7 +44,7 @@ export function escaped(text: string): string {
 /** PEM blocks, such as certificates. Their only control characters are line ends. */
 const PEM = /^(?:-----BEGIN [A-Z ]+-----\n[A-Za-z0-9+/=\n]+-----END [A-Z ]+-----\n?)+$/;
 
-/** Applies `clean` to every string in `value`, field names included, except PEM blocks. */
+/** Applies `clean` to every string and field name in `value`. PEM blocks are left unchanged. */
 export function withTexts<T>(value: T, clean: (text: string) => string): T {
   return cleaned(value, clean) as T;
 }

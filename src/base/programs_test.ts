@@ -17,7 +17,7 @@ Deno.test("a missing program is named with its package and what does not work", 
       "without it there are no overlay networks or published ports",
   );
   assert.match(said("ip", "fedora"), /^the program ip is not installed \(dnf install iproute\)/);
-  // Debian 12 has no package docker-cli.
+  // The message offers two packages, because Debian 12 has no docker-cli package.
   assert.match(
     said("docker", "debian"),
     / \(apt-get install docker\.io, or apt-get install docker-cli\): /,

@@ -32,10 +32,10 @@ export function createCapabilities(
 }
 
 /**
- * The added and dropped capabilities after an update. Adding a dropped capability only removes it
- * from the dropped list, and dropping an added capability only removes it from the added list.
- * `drop` is ignored for a capability that is also in `add`. `RESET` in `add` or `drop` first clears
- * the service's list of added or of dropped capabilities.
+ * Returns a service's lists of added and dropped capabilities after an update.
+ * - Adding a capability that is on the dropped list only takes it off that list, and vice versa.
+ * - A capability in both `add` and `drop` counts only as added.
+ * - `RESET` in `add` first clears the added list; `RESET` in `drop` first clears the dropped list.
  */
 export function updateCapabilities(
   now: Capabilities,

@@ -47,7 +47,10 @@ export function matches(constraint: Constraint, node: Node): boolean {
   return found === undefined ? false : found === constraint.equal;
 }
 
-/** Whether the node has the constraint's value; undefined for an unknown key. */
+/**
+ * Whether the node's value for `key` matches `value`, regardless of the constraint's operator.
+ * Undefined for an unknown key.
+ */
 function valueOf({ key, value }: Constraint, node: Node): boolean | undefined {
   const same = (actual: string | undefined) => (actual ?? "").toLowerCase() === value.toLowerCase();
   const folded = key.toLowerCase();

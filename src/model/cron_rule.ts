@@ -21,7 +21,7 @@ const EVERY = "@every ";
 const SECOND_MS = 1_000;
 /** Upper bound on the size of a clock change, forward or back, in any time zone. */
 const MAX_SHIFT_MS = 48 * 3_600_000;
-/** Maximum iterations of one search. Each iteration skips ahead to shortly before a due time. */
+/** Maximum number of loop iterations in one search for the next due time (see `nextOnClock`). */
 const MAX_PASSES = 1_000;
 
 /**
@@ -92,8 +92,8 @@ function intervalRule(text: string): CronRule {
 
 interface ClockRule {
   /**
-   * The first matching local time after `clockMs`. Local times are given in milliseconds since
-   * 1970, by reading the zone's wall clock as if it showed UTC.
+   * The first local time after `clockMs` that matches the rule. Local times are milliseconds since
+   * 1970, as if the zone were UTC: 14:00 local time is represented as 14:00 UTC.
    */
   readonly nextOn: (clockMs: number) => number | undefined;
   readonly hourly: boolean;

@@ -33,9 +33,9 @@ export const Image = obj({
   /** Ids of the nodes that have all files of this image. */
   Nodes: list(str),
   /**
-   * Id of the node that owns the image's tags. This is the last manager that pushed the image. If
-   * only workers have pushed it, this is the first of those workers. Only the owner and managers
-   * can move the tags to another image.
+   * Id of the node that owns the image's tags: the last manager that pushed the image or, if no
+   * manager has, the first worker that pushed it. Only the owner and managers can move the tags to
+   * another image.
    */
   PushedOn: opt(str),
 });

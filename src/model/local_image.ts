@@ -42,7 +42,10 @@ export const usesContainerd = (
 ): boolean =>
   (driverStatus ?? []).some(([, value]) => value?.startsWith("io.containerd.snapshotter"));
 
-/** The error that tells the client to let the engine push the image. */
+/**
+ * The error for an image whose files fleet cannot read from the engine. It tells the client to fall
+ * back to a normal push by the engine.
+ */
 export const unreadableImage = (reason: string): FleetError =>
   new FleetError("unimplemented", `the engine's files cannot be read: ${reason}`);
 

@@ -64,7 +64,7 @@ export const NETWORK_LABEL = "io.fleet.network";
  */
 export const ATTACHMENT_LABEL = "io.fleet.attachment.";
 
-/** The task ids that follow {@link ATTACHMENT_LABEL} in a container's labels. */
+/** Extracts the task ids from a container's labels named {@link ATTACHMENT_LABEL} + task id. */
 export function attachmentIds(labels: Readonly<Record<string, string>> | null = {}): string[] {
   return Object.keys(labels ?? {}).filter((label) => label.startsWith(ATTACHMENT_LABEL))
     .map((label) => label.slice(ATTACHMENT_LABEL.length));

@@ -67,9 +67,9 @@ export type VolumeSupport = Infer<typeof VolumeSupport>;
 /** The node's description of itself. */
 export const NodeDescription = obj({
   /**
-   * In a stored node, this is the host name with which the node joined. If the machine later
-   * reports a different host name, this field changes only if a user has given the node that same
-   * name; see `node_names.ts`.
+   * In a stored node, this is the host name with which the node joined. If the machine is renamed
+   * later, this field keeps the old name until a user also gives the node the new name; see
+   * `node_names.ts`.
    */
   Hostname: opt(str),
   Platform: opt(Platform),

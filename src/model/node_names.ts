@@ -8,7 +8,7 @@ const MAX_STEM = 240;
 const same = (a: string | undefined, b: string) => a?.toLowerCase() === b.toLowerCase();
 
 /**
- * Finds a node that has the given name, ignoring the node `nodeId`. A node that has left keeps its
+ * Finds a node other than `nodeId` that has the given name. A node that has left keeps its
  * user-assigned name but releases its host name, so that the same machine can rejoin under that
  * host name.
  */

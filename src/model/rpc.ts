@@ -115,8 +115,8 @@ export interface RpcCaller {
   /** Aborts when the connection has ended; the reason is a FleetError. */
   readonly closed: AbortSignal;
   /**
-   * @throws FleetError from the handler. If no response arrives: `timeout`, or the reason why the
-   *   connection ended.
+   * @throws FleetError the handler's error, `timeout` if no response arrives in time, or the error
+   * that ended the connection
    */
   call(route: string, body: unknown, options?: CallOptions): Promise<unknown>;
   /**

@@ -45,7 +45,7 @@ export interface Scaling {
   readonly max: number;
   readonly targets: readonly Target[];
   /**
-   * Shortest time between two changes of the number of replicas. A lower load must last this long
+   * Minimum time between two changes of the replica count. Also how long the load must stay low
    * before replicas are removed.
    */
   readonly cooldownMs: number;
@@ -84,10 +84,10 @@ export function workingScaling(spec: ServiceSpec): Scaling | undefined {
 }
 
 /**
- * Returns the new `spec` of an autoscaled service with the replica count taken from `current`,
- * because the count in a compose file is stale. If `current` is not autoscaled or has 0 replicas,
- * the count in `spec` is kept. In both cases, the count is clamped to the autoscaling range of
- * `spec`. A `spec` with 0 replicas is meant to stop the service, so it is returned unchanged.
+ * Keeps an update from resetting the replica count of an autoscaled service: the count in a compose
+ * file is stale. Returns the new `spec` with the count of `current`, or with its own count if
+ * `current` is not autoscaled or has 0 replicas. Either count is clamped to the autoscaling range
+ * of `spec`. A `spec` with 0 replicas is meant to stop the service, so it is returned unchanged.
  */
 export function keepScaled(spec: ServiceSpec, current: ServiceSpec): ServiceSpec {
   const scaling = workingScaling(spec);

@@ -79,7 +79,10 @@ export function scheduleOf(spec: ServiceSpec): Schedule | undefined {
   };
 }
 
-/** Like {@link scheduleOf}, for a stored service: returns undefined for an invalid schedule. */
+/**
+ * Like {@link scheduleOf}, but returns undefined instead of throwing if the schedule is invalid.
+ * Use this for services that are already stored.
+ */
 export function workingSchedule(spec: ServiceSpec): Schedule | undefined {
   try {
     return scheduleOf(spec);

@@ -14,8 +14,8 @@ export type FromAgent =
   /** At most {@link MAX_STATUS_BATCH} updates in one message. */
   | { readonly type: "status"; readonly updates: readonly TaskStatusUpdate[] }
   /**
-   * The node's load balancer and proxy have applied every {@link Assignments} message up to and
-   * including the state number `sequence` (the message's `resultsIn`).
+   * The node's load balancer and proxy have applied all {@link Assignments} messages up to and
+   * including the one whose `resultsIn` is `sequence`.
    */
   | { readonly type: "applied"; readonly sequence: number }
   /** The agent is about to restart with another version; its containers keep running. */

@@ -31,9 +31,8 @@ export const VolumePlace = obj({
   /** The slots that used the data, newest last. */
   Users: opt(list(VolumeUser)),
   /**
-   * Set if a task started on this node without the data that it should have had. The value is the
-   * id of the other node that holds that data: either newer data, or the data that the task's slot
-   * used before.
+   * Set if a task started on this node although the right data was on another node; holds that
+   * node's id. The right data is either newer data, or the data that the task's slot used before.
    */
   NewerOn: opt(str),
   /**
@@ -84,7 +83,7 @@ export const MoveResult = obj({
   At: str,
   /** Why the move failed. */
   Problem: opt(str),
-  /** How long the tasks could not use the data. */
+  /** How long the move kept tasks from using the data. */
   PauseMs: opt(int),
   /**
    * `Bytes` is the total number of bytes sent. `LastBytes` is the part of that total that was sent

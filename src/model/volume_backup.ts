@@ -62,8 +62,8 @@ export const BackupPlan = obj({
   Zone: opt(str),
   Keep: opt(KeepRules),
   /**
-   * Restricts the hook commands that docker-volume-backup's labels define. If set, these commands
-   * run only in containers whose `docker-volume-backup.exec-label` label has this value.
+   * If set, hook commands from docker-volume-backup's labels run only in containers whose
+   * `docker-volume-backup.exec-label` label has this value.
    */
   ExecLabel: opt(str),
   /**
@@ -93,7 +93,10 @@ export const VolumeJob = obj({
   /** The snapshot to restore or to check. */
   Snapshot: opt(str),
   StartedAt: str,
-  /** In the phase `stop` no task may use the data. */
+  /**
+   * `wait`: the job has not begun. `run`: the job is in progress. `stop`: the job is in progress,
+   * and tasks must stay stopped so that they do not use the data.
+   */
   Phase: oneOf(["wait", "run", "stop"]),
   Bytes: opt(int),
   Total: opt(int),

@@ -228,7 +228,8 @@ async function edit(name: string, text: string): Promise<string> {
   try {
     const path = `${folder}/${name}`;
     await Deno.writeTextFile(path, text, { mode: 0o600 });
-    // $VISUAL and $EDITOR can contain arguments, such as `code --wait`.
+    // Run the editor through a shell, because $VISUAL and $EDITOR can contain arguments, such as
+    // `code --wait`.
     const { code } = await new Deno.Command("sh", {
       args: ["-c", `${editor} "$1"`, "sh", path],
       stdin: "inherit",

@@ -22,8 +22,8 @@ const LAST_BYTES = 16 * 1024 * 1024;
  */
 const MIN_AGE_MS = 2 * 60 * 60_000;
 /**
- * The minimum file age that applies instead of `MIN_AGE_MS` when the disk is full or a user
- * requests the cleanup. When a push reuses an existing file, that file's age is reset to zero.
+ * Replaces `MIN_AGE_MS` when the disk is full or a user requests the cleanup. A push resets the age
+ * of each existing file that it reuses, so the limit protects those files too.
  */
 const PRUNE_AGE_MS = 10 * 60_000;
 const SWEEP_TIMEOUT_MS = 60_000;

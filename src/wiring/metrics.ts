@@ -32,7 +32,7 @@ export interface Metrics {
 export function createMetrics(
   { address, databases, build, logger }: {
     readonly address: string;
-    /** Paths of the databases by name. */
+    /** The file path of each database, keyed by database name. */
     readonly databases: Readonly<Record<string, string>>;
     readonly build: BuildInfo;
     readonly logger: Logger;

@@ -182,7 +182,10 @@ function dashboardLink(links: UiLinks | undefined, query: URLSearchParams): stri
   return links.create(role, text("user"), continued);
 }
 
-/** @throws FleetError not-found if no proxy runs on this node */
+/**
+ * Returns the reason why the proxy rejects `config`, or undefined if `config` is valid.
+ * @throws FleetError not-found if no proxy runs on this node
+ */
 async function proxyProblem(proxy: WebProxy | undefined, config: string, signal: AbortSignal) {
   if (!proxy) throw new FleetError("not-found", "no proxy runs on this node");
   return await proxy.check(config, signal);
@@ -250,8 +253,7 @@ function diskOr(path: string) {
   try {
     return disk(path);
   } catch {
-    // The engine's data folder does not exist on this machine if the engine runs on another
-    // machine.
+    // This happens if the engine runs on another machine: its data folder then does not exist here.
     return undefined;
   }
 }

@@ -4,9 +4,8 @@ import { capture, isAlive, until } from "../adapters/lab_hosts/process.ts";
 Deno.test("a command that ends early, as with a pipe to head, leaves no tunnel", async () => {
   const folder = await Deno.makeTempDir();
   try {
-    // The fake ssh gets an argument LOCAL:REMOTE, and creates a plain file at the path LOCAL
-    // instead of a socket. The script records its pid before that, because it is killed as soon as
-    // LOCAL exists.
+    // The fake ssh gets the argument LOCAL:REMOTE, and creates a plain file instead of a socket at
+    // the path LOCAL. It writes its pid first, because it is killed as soon as LOCAL exists.
     const ssh = `#!/bin/sh
 echo $$ >"${folder}/pid"
 for word; do case $word in *.sock:*) : >"\${word%%:*}" ;; esac; done

@@ -13,7 +13,10 @@ import { loadUiAssets } from "./ui_assets.ts";
 
 export interface ServeUiOptions {
   readonly address: string;
-  /** PEM files; without them the dashboard can only be served to clients on this machine. */
+  /**
+   * Paths of the TLS certificate and key (PEM). Without them, the dashboard can only be served to
+   * clients on this machine.
+   */
   readonly certFile?: string;
   readonly keyFile?: string;
   readonly backend: Backend;

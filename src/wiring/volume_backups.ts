@@ -22,7 +22,7 @@ export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
   };
 }
 
-/** This node's answers to requests about backups. */
+/** Handles the backup requests that are sent to this node. */
 export class OwnBackups {
   readonly #backups: NodeBackups;
   readonly #volumes: NodeVolumes;

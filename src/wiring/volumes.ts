@@ -16,7 +16,7 @@ const PROGRESS_MS = 1_000;
 const STORES: readonly Store[] = ["incoming", "copies"];
 const QUIETS: readonly Quiet[] = ["use", "freeze", "unused"];
 
-/** This node's answers to the leader's requests about volumes. */
+/** Handles the leader's requests about this node's volumes. */
 export class OwnVolumes {
   readonly #volumes: NodeVolumes;
   /**

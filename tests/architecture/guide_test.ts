@@ -6,7 +6,10 @@ import assert from "node:assert/strict";
 import { fromRoot } from "../../scripts/run.ts";
 import { type Block, blocksOf, guidePages, hasLine, linesOf } from "../support/guide_blocks.ts";
 
-/** Maximum number of untested blocks. The cap makes adding another a deliberate decision. */
+/**
+ * Maximum number of command blocks in the guide that no test runs. The limit makes adding another
+ * untested block a deliberate decision.
+ */
 const MAX_BY_HAND = 3;
 
 async function allBlocks(): Promise<Block[]> {
@@ -23,7 +26,7 @@ async function complaint(block: Block): Promise<string | undefined> {
   if (!/^(sh|console)$/.test(block.language)) return "has no language (sh or console)";
   const lines = linesOf(block);
   if (lines.length === 0) return "has no command";
-  // A line that ends in `|| true` never fails.
+  // Reject a line that ends in `|| true`: it can never fail, so running it tests nothing.
   const hopeless = lines.find((line) => /\|\|\s*(true|:)\s*$/.test(line));
   if (hopeless) return `cannot fail: ${hopeless}`;
   if (block.byHand) return undefined;

@@ -36,10 +36,9 @@ const LOOKED_FOR = new Set(["wget", "node", "npm", "npx", "pristine.sh"]);
 const SHARED = "machine_trouble";
 
 /**
- * Programs whose names are only known at run time, as pairs of a file and the expression that
- * yields the name. Unless a comment says otherwise, the expression either refers to fleet or Deno,
- * or is a parameter of a helper function. In the latter case, the test checks the helper's callers
- * instead.
+ * Calls that start a program whose name is only known at run time. Each entry is a file and the
+ * expression that yields the name. An entry without a comment is fleet itself, Deno, or a helper
+ * function's parameter. For a helper function, the test checks the callers instead.
  */
 const BY_NAME = new Map([
   ["scripts/compile.ts", "Deno.execPath()"],

@@ -2,11 +2,11 @@
  * Measures the control plane of clusters of several sizes, and how time and memory grow with the
  * size:
  *
- *     deno task bench converge [SIZE...]     1,000 nodes without arguments
+ *     deno task bench converge [SIZE...]     the default size is 1000
  *
- * A size is a number of nodes, or COPIESxNODES for several clusters in one process. Compare
- * `10x1000` with `10000`: both have the same work and the same heap, so their difference is the cost
- * of the cluster's size. The last size is compared with all others.
+ * A size is a number of nodes, or COPIESxNODES for several clusters in one process. For example,
+ * `10x1000` and `10000` have the same work and the same heap, so any difference between them is
+ * caused by cluster size alone. The last size is compared with all others.
  */
 import { messageOf } from "../../src/base/errors.ts";
 import type { ClusterCost, Cost } from "./converge_cluster.ts";

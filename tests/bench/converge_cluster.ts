@@ -172,7 +172,7 @@ class Cluster {
     await this.managers.stop();
   }
 
-  /** Waits until `tally` reaches the replicas per service multiplied by `services`. */
+  /** Waits until `tally` has counted all replicas of `services` services. */
   async #reaches(what: string, tally: Tally, services: number): Promise<void> {
     await until(what, () => tally.count === services * this.#replicas, LIMIT_MS, LOOK_MS);
   }

@@ -6,7 +6,10 @@ import { ownClient } from "../lab/support/own_client.ts";
 import { LabRegistry, REGISTRY_SETTINGS } from "../lab/support/registry.ts";
 
 const HOSTS = 3;
-/** The differences are smaller with containerd's store, so it gets more rounds. */
+/**
+ * Number of rounds for each image store. containerd's store gets more, because the push methods
+ * differ less there.
+ */
 const ROUNDS = { classic: 3, containerd: 5 } as const;
 const MIB = 1024 * 1024;
 const BASE_MIB = 480;

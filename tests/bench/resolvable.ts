@@ -86,7 +86,7 @@ async function lastHealthy(lab: FleetLab): Promise<number> {
     const started =
       (await lab.host(host).docker(["inspect", id, "--format", "{{.State.StartedAt}}"])).stdout
         .trim();
-    // The log keeps only the last five checks, so the first success of an older container may be
+    // The health log keeps only the last five checks, so an older container's first success may be
     // missing. This does no harm, because only the newest container's time is used.
     const first = log.find(({ ExitCode }) => ExitCode === 0);
     if (first) moments.push(Math.max(Date.parse(first.End), Date.parse(started)));

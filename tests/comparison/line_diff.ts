@@ -31,7 +31,7 @@ export function diffLines(docker: readonly string[], fleet: readonly string[]): 
  * from line `j` on.
  */
 function commonLengths(a: readonly string[], b: readonly string[]): number[][] {
-  // `diffLines` also reads column `b.length + 1`.
+  // The table has an extra column, because `diffLines` also reads column `b.length + 1`.
   const table = Array.from({ length: a.length + 1 }, () => new Array<number>(b.length + 2).fill(0));
   for (let i = a.length - 1; i >= 0; i--) {
     for (let j = b.length - 1; j >= 0; j--) {

@@ -120,7 +120,7 @@ export class Target {
       async () => {
         const filters = encodeURIComponent(JSON.stringify({ service: [service] }));
         const answer = await this.#fetch(`/v1.41/tasks?filters=${filters}`, {});
-        // The request fails if the service was removed: there are no tasks then.
+        // The request fails if the service was removed. Treat a failure as an empty task list.
         const tasks = (answer.ok ? await answer.json() : []) as {
           DesiredState: string;
           Status: { State: string };

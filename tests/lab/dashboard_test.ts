@@ -149,7 +149,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
           const tab = await context.newPage();
           const cookie = await cookieOfApp(h1, async (url) => {
             await tab.goto(url);
-            // The app's page cannot read the storage of the dashboard's page either.
+            // The app's page also cannot read the session's secret from `localStorage`.
             assert.equal(await tab.evaluate(() => localStorage.getItem("session")), null);
           });
           await tab.close();
@@ -536,7 +536,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         }
       });
 
-      // The 2 s limit applies only to a killed agent. A machine that loses power is reported as
+      // This step kills only the agent. If the whole machine lost power, the page would show it as
       // down only after three missed heartbeats.
       await t.step("the page shows a killed agent within 2 s", async () => {
         await open(page, "#/");

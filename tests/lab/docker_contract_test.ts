@@ -219,8 +219,8 @@ async function hostPorts(host: LabHost): Promise<void> {
     8081,
   );
   node.assign([]);
-  // Start a container outside the cluster that takes the port as soon as it is free. The next task
-  // must then fail at once: a task waits for a busy port only if the holder is another task.
+  // Occupy the port with a standalone container as soon as the port is free. The next task must
+  // then fail at once, because a task waits for a busy port only if another task holds it.
   await until("the port is free", async () => {
     return (await host.docker(["run", "-d", "-p", "8081:80", "busybox", "sleep", "60"])).code === 0;
   });

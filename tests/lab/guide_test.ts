@@ -20,8 +20,8 @@ const COMPOSE = `services:
 /** Shell variables that a code block in the guide passes on to later blocks on the same page. */
 const KEPT = ["token", "manager"];
 /**
- * Shell variables that select an agent. A code block passes them on to later blocks only if it runs
- * on the local machine (its host is `here`).
+ * Shell variables that select an agent. Unlike `KEPT`, they are passed on only by code blocks that
+ * run on the local machine (`on: here`).
  */
 const KEPT_HERE = ["DOCKER_HOST", "FLEET_HOST"];
 

@@ -44,8 +44,8 @@ Deno.test("a node with a full disk refuses images by name, and cleans up by itse
         ...["--stop-grace-period", "0s", "--constraint", "node.hostname==h3", `${APP}:${tag}`],
       );
 
-    // Push from h3 first, so that h3 also gets a copy of the later images. The cluster prefers to
-    // copy an image to a node that already stores an image of the same repository.
+    // Push from h3 first, so that h3 also gets copies of the later images: the cluster prefers to
+    // put a copy on a node that already stores an image of the same repository.
     await Promise.all([make(full, "first"), make(full, "refused"), make(manager, "next")]);
     await lab.docker("h3", "push", `${APP}:first`);
     await Promise.all(["unused", "by-hand", "previous", "current"].map(async (tag) => {

@@ -74,7 +74,7 @@ Deno.test("images are imported without a push by the engine", async (t) => {
     );
 
     await t.step("an image that the engine has pushed keeps its digest", async () => {
-      // The cluster gets the lower layer twice: from the imports above, and from the engine.
+      // The cluster already has the base layer from the imports above. The engine pushes it again.
       const image = await build("plain:1", "FROM busybox:latest\nCOPY Dockerfile /\n");
       await docker("h1", "push", image);
       const digest = await storedDigest("plain:1");
@@ -130,7 +130,7 @@ Deno.test("images are imported without a push by the engine", async (t) => {
       assert.notEqual(layer, "");
       await assertSameOnBoth(image);
       assert.equal(await stored("2"), layer);
-      // The link belongs to the engine now, which deletes it like any other layer.
+      // The second hard link belongs to the engine, so removing the image must delete that link.
       await docker("h2", "rmi", image);
       await until("the engine has deleted its link", async () => await stored("1") === layer);
     });

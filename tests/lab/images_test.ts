@@ -172,8 +172,8 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
       () => keepsAttestations(lab, `${folder}/attested`),
     );
 
-    // The two expected error messages below also match a plain "403 Forbidden". An engine that uses
-    // containerd's image store does not show the registry's reason for refusing a request.
+    // Both assertions below also accept a plain "403 Forbidden", because an engine with
+    // containerd's image store hides the registry's reason for a refusal.
     await t.step("a worker can neither pull nor replace images of other nodes", async () => {
       assert.equal(await typed("fleet image push busybox:latest"), `${REGISTRY}/busybox:latest\n`);
       const other = (await stored(lab, "busybox"))!.Nodes.includes("h2") ? "h3" : "h2";

@@ -270,7 +270,8 @@ Deno.test("install.sh installs, upgrades and uninstalls fleet on a base system",
       const mirror =
         "sh /media/mirror/install.sh --from /media/mirror --version 1.1.0 --allow-downgrade --no-start";
       await t.step("an interrupted installation removes the files that it created", async () => {
-        // A fake `systemctl` that interrupts install.sh like Ctrl-C, or fails.
+        // Installs a fake `systemctl` that runs `then` on `daemon-reload`, either to interrupt
+        // install.sh like Ctrl-C or to fail.
         const bin = machine.path("/usr/local/bin");
         const systemctl = (then: string) =>
           Deno.writeTextFile(

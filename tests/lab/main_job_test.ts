@@ -3,7 +3,7 @@ import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../support/until.ts";
 
 const SLEEP = ["busybox:latest", "sleep", "100000"];
-/** Each round kills or removes a third of the containers. */
+/** Number of rounds. Each round kills or removes a third of the containers. */
 const KILL_ROUNDS = 20;
 
 const create = (lab: FleetLab, name: string, replicas: number, ...flags: string[]) =>

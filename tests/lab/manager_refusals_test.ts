@@ -143,8 +143,8 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
       await third.stop("agent");
       await copy(dataDir, spare);
       await copy(image, dataDir);
-      // This copy is not missing any writes. The managers can tell that it is stale only because h3
-      // was restarted after the copy was made.
+      // The restored image lacks no writes. The managers can tell that it is stale only because h3
+      // was restarted after the image was taken.
       for (const host of ["h1", "h2"]) {
         await lab.host(host).stop("agent", "SIGKILL");
         await lab.host(host).startAgent();

@@ -314,8 +314,8 @@ networks:
           async () => await tasksAt(address) === 2,
         );
       }
-      // Send a datagram whose source is forged to be the published port itself. If a task received
-      // it, the reply would go back to that port, and two tasks could answer each other endlessly.
+      // Forge a datagram that appears to come from the published port itself. If a task received
+      // it, the task would reply to that port, and two tasks could answer each other endlessly.
       const forged =
         `socket(S,10,3,17); setsockopt(S,41,7,pack("i",6)); bind(S,pack("S n N a16 N",10,0,0,Socket::inet_pton(10,"::1"),0)); send(S,pack("n4",53,53,9,0)."x",0,pack("S n N a16 N",10,0,0,Socket::inet_pton(10,"::1"),0)) or die $!`;
       const received = async () =>

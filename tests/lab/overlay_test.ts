@@ -287,7 +287,7 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
     );
 
     await t.step("a container outside services gets an address, and returns it", async () => {
-      // Try a manager (h1) and a worker (h3), which has to ask a manager for the address.
+      // Test on a manager (h1) and on a worker (h3). A worker must ask a manager for the address.
       for (const host of ["h1", "h3"]) {
         const said = await lab.docker(
           host,

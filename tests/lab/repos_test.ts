@@ -173,8 +173,7 @@ Deno.test("stacks follow a Git repository", async (t) => {
       await t.step("over SSH, changes wait for approval, and a new leader continues", async () => {
         const key = ["--key-file", `${server.folder}/key`, "--path", "apps", "--every", "10s"];
         await lab.fleet("h2", "repo", "add", "--name", "own", "--approve", ...key, server.ssh);
-        // The stack is running already, so the approval only puts it under the control of this
-        // repo.
+        // The stack is already running, so approving only marks it as managed by this repo.
         assert.match(await ls("h2"), /new .*waits for your approval/);
         const taken = await lab.fleet("h2", "repo", "approve", "--yes", "own");
         assert.match(taken, /Labels\.io\.fleet\.repo: .*own/);

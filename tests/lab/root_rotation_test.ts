@@ -174,7 +174,7 @@ async function rotations(t: Deno.TestContext, lab: FleetLab, folder: string): Pr
             "Ready 89\n".repeat(3),
         ROTATION_MS,
       );
-      // Check the certificates on the disks, because the managers may still list older ones.
+      // `node ls` may still describe earlier certificates, so also check the one on each disk.
       for (const host of HOSTS) {
         await until(
           `a certificate of ${host} that is valid`,
@@ -188,8 +188,8 @@ async function rotations(t: Deno.TestContext, lab: FleetLab, folder: string): Pr
   );
 
   await t.step("an expired certificate with its right key: refused in the handshake", async () => {
-    // Both of h3's certificates are signed by the same root, but only the unexpired one is
-    // accepted.
+    // h3's current certificate is accepted. Its expired certificate is refused, although the same
+    // root has signed both.
     (await attack.dial(lab.host("h1"), await attack.stolen(lab.host("h3")))).close();
     await assert.rejects(attack.dial(lab.host("h1"), expired!), /not by this machine's clock/);
   });

@@ -95,8 +95,8 @@ Deno.test("a maintainer restarts, stops, scales and rolls back, and changes noth
     ]
   ) {
     const change = (spec: ServiceSpec) => withContainer(spec, container);
-    // The manager adds a digest to the image if `resolveImage` is set or the client is old. A
-    // maintainer may trigger this lookup, but must not set an image or a digest directly.
+    // A maintainer must not change the container spec, even with `resolveImage`. That flag only
+    // lets the manager look up the image's digest and add it, as it also does for old clients.
     const { status, text } = await update("maintainer", "web", change, "&resolveImage=true");
     assert.equal(status, 403);
     assert.match(text, /may only restart, scale and roll back web/);
@@ -529,8 +529,8 @@ Deno.test("a plan does not reveal whether a guess of another stack's secret is r
 });
 
 /**
- * Returns the deployer's account with a fresh id. fleet limits how many refused requests it records
- * per account id, and other tests have already used up part of the real id's allowance.
+ * Returns the deployer's account with a fresh id. fleet records only a limited number of refused
+ * requests per account id, and other tests' refusals already count against the real id.
  */
 const uncounted = (store: MemoryStore) => ({
   ...personOf(store.byName("user", "deployer")!),

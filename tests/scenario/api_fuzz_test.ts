@@ -102,7 +102,8 @@ const mutation = fc.oneof(
     weight: 1,
     arbitrary: fc.record({
       kind: fc.constant("id" as const),
-      // Leave out values that change the path; `api_paths_test.ts` covers them.
+      // Leave out ids that are empty or only dots, because they would lead to a different route.
+      // `api_paths_test.ts` covers them.
       value: text.filter((value) => !/^\.*$/.test(value)),
     }),
   },
@@ -122,8 +123,8 @@ const mutation = fc.oneof(
 type Mutation = typeof mutation extends fc.Arbitrary<infer T> ? T : never;
 
 /**
- * Replaces a nested part of `value` with `other`, or removes that part. `picks` is the path to the
- * part. Its last number is ignored, and each of the others selects a child one level deeper.
+ * Replaces a nested part of `value` with `other`, or removes that part. To find the part, each
+ * number in `picks` except the last selects an array item or object field one level deeper.
  */
 function mutate(value: unknown, picks: readonly number[], other: unknown): unknown {
   const [pick = 0, ...rest] = picks;

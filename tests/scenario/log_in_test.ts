@@ -118,7 +118,8 @@ Deno.test("a session continues on another manager, and ends on all of them", asy
     assert.equal(here.status, 200, here.text);
     const user = store.byName("user", "ann")!;
     const [session] = user.Sessions;
-    // The first manager's route `/live/elsewhere` sends these values to the other manager.
+    // Continue the session on the second manager. In production, the first manager sends these
+    // values when the page requests `/live/elsewhere`.
     const continued = { key: "k", untilMs: clock.now() + 3_600_000 };
     const account = { id: user.ID, session: session!.ID };
     const link = two.sessions.createLink("read-only", "ann", continued, account);

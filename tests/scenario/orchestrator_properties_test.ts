@@ -20,7 +20,7 @@ import {
 } from "../support/random_orchestration.ts";
 import { TestCluster } from "../support/test_cluster.ts";
 
-/** Returns the load that a scheduler has booked on each node. */
+/** Returns the scheduler's view of each node: its free resources, tasks and host port usage. */
 function loads(scheduler: Scheduler): unknown {
   return [...scheduler.nodes().values()].map((info) => [
     info.node.ID,

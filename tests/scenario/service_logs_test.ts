@@ -469,8 +469,8 @@ Deno.test("a slow reader makes the tasks' logs wait", async () => {
     for (const ID of ["t1", "t2", "t3"]) {
       task(ID, "running");
       logs.get(ID)!.read = async function* (query, signal) {
-        // If the request's `follow` parameter has the value under test, produce far more lines than
-        // the test reads. Otherwise produce no lines.
+        // Produce far more lines than the test reads, but only for requests whose `follow`
+        // parameter matches this round's `follow`. Other requests get no lines.
         for (let n = 0; query.get("follow") !== `${follow}` ? n < 0 : n < 100_000; n++) {
           if (signal.aborted) return;
           const message = encoder.encode(`${stamp(n % 60)} ${"x".repeat(LINE - 40)}\n`);
@@ -492,8 +492,8 @@ Deno.test("a slow reader makes the tasks' logs wait", async () => {
     for (let i = 0; i < 8; i++) {
       read += (await reader.read()).value!.length;
       await turns();
-      // For each of the three tasks, a few batches may be in memory: one in flight, one queued, and
-      // those in the stream's buffer.
+      // Each of the three tasks may have a few batches of lines in memory: one in flight, one
+      // queued, and the rest in the stream's buffer.
       const waiting = made - read / LINE;
       assert(waiting <= 3 * 4 * PIECE, `${waiting} lines wait after ${i + 1} reads`);
     }

@@ -56,7 +56,8 @@ Deno.test("an account is found by its subject, or by an address that the provide
   ) {
     await assert.rejects(logIn({ sub: "2", ...claims }), /has no account here/);
   }
-  // A login that matches a rule must not take over an existing account of the same name.
+  // A sign-on rule would create an account for this login, but the name is taken. The login must
+  // not take over the existing account.
   await post("/fleet/users", { Name: "eve@example.com" });
   const clash = { sub: "3", email: "eve@example.com", email_verified: true, groups: ["ops"] };
   await assert.rejects(logIn(clash), /user eve@example.com already exists/);

@@ -14,8 +14,8 @@ import { api } from "./cluster_api.ts";
 const WORDS = { password: "the only password", key: "storage-key" };
 
 /**
- * Creates a cluster with access to a backup storage. `known` is the password of the storage's
- * repository; without `known`, the storage has no repository yet.
+ * Creates a cluster with a fake backup storage. If `known` is given, the storage already has a
+ * repository with that password.
  */
 function world(known?: string, snapshots: readonly string[] = []) {
   let password = known;

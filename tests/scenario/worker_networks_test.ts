@@ -29,8 +29,8 @@ Deno.test("a worker lists the cluster's networks that it has, not their bridges"
       .map(({ Name, Driver, Scope }) => [Name, Driver, Scope].join(" "));
   };
   assert.deepEqual(await list(), ["own bridge local", "back overlay swarm"]);
-  // The fake engine ignores filters, so the list always contains `own`. fleet itself filters the
-  // cluster's networks.
+  // The fake engine ignores filters, so its network `own` is always listed. fleet applies the
+  // filters to the cluster's networks.
   assert.deepEqual(await list({ driver: ["bridge"] }), ["own bridge local"]);
   assert((await list({ scope: ["swarm"], name: ["ba"] })).includes("back overlay swarm"));
   assert.deepEqual(await list({ name: [] }), await list(), "no value filters nothing");

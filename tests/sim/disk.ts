@@ -85,8 +85,7 @@ export class SimDisk {
     let keep = this.#cached.length;
     if (powerLoss && keep > 0) {
       keep = randomInt(this.#random, keep + 1);
-      // Sometimes, the power fails in the middle of the next write. `tornWrites` counts these
-      // writes, which are lost, too.
+      // Sometimes count the first lost write as torn: the power failed in the middle of it.
       if (keep < this.#cached.length && chance(this.#random, 0.5)) this.tornWrites++;
     }
     for (const each of this.#cached.slice(0, keep)) apply(this.#platter, each);
@@ -109,8 +108,8 @@ export class SimDisk {
 function copy(from: MemoryStorage): MemoryStorage {
   const storage = new MemoryStorage();
   const snapshot = from.snapshot();
-  // The log may begin before the snapshot's end, but a starting process needs only the entries
-  // after the snapshot.
+  // Copy only the entries after the snapshot. The log may also hold older entries, but a starting
+  // process does not need them.
   const first = snapshot ? snapshot.meta.index + 1 : from.firstIndex();
   if (snapshot) storage.applySnapshot(snapshot);
   storage.append(entriesFrom(from, first));

@@ -195,7 +195,8 @@ export function crash(
   member.crash(powerLoss);
   if (!wasUp) return;
   for (const other of world.members()) {
-    // After a power loss, the operating system cannot close the connections.
+    // The other members get no notice of a power loss, because no operating system is left to close
+    // the connections.
     if (other === member || powerLoss || chance(world.random, 0.2)) continue;
     world.time.after(between(world.random, 1, CLOSE_MS), () => other.connectionClosed(member.id));
   }

@@ -100,7 +100,10 @@ function checkKey(events: readonly HistoryEvent[]): boolean | undefined {
   return true;
 }
 
-/** Returns whether this combination of finished operations and state is new, and remembers it. */
+/**
+ * Adds a search position to `seen`, and returns true if it is new. A position consists of `state`
+ * and the set of linearized operations (`done` plus `bit`).
+ */
 function remember(seen: Set<string>, done: Uint32Array, bit: number, state: string): boolean {
   done[bit >> 5]! |= 1 << (bit & 31);
   const key = `${done.join(",")}|${state}`;

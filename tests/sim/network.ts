@@ -14,8 +14,8 @@ import type { Options } from "./options.ts";
 import type { VirtualTime } from "./virtual_time.ts";
 
 /**
- * Delay in ms before a sender is told whether its snapshot was delivered. When any other message is
- * lost, the sender is sometimes notified, after the same delay.
+ * Delay in ms before the network tells a sender about a delivery. The network reports the outcome
+ * of every snapshot, but only some losses of other messages.
  */
 const NOTICE_MS = 50;
 

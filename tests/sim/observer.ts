@@ -24,8 +24,8 @@ interface ObservedMember {
 interface Committed {
   readonly entry: Entry;
   /**
-   * When a member is the first to apply the entry, its current term is recorded here. The entry was
-   * committed in this term or earlier.
+   * The current term of the first member that applied the entry, at the time it did so. The entry
+   * was committed in this term or earlier.
    */
   readonly term: number;
 }
@@ -185,8 +185,8 @@ export class Observer {
   }
 
   /**
-   * True if some other voter has applied an entry that removes member `id`, at a log index above
-   * `since`.
+   * True if member `id` was removed at a log index above `since`. A removal counts once a voter
+   * other than `id` has applied it.
    */
   removed(id: RaftId, since: number): boolean {
     return (this.#removed.get(id) ?? 0) > since;

@@ -57,8 +57,8 @@ Deno.test("a member that comes back with an old disk is noticed and does no harm
       durationMs: 20_000,
       faultEveryMs: 4_000,
       thinkMs: 50,
-      // Use a fast network without loss, so that followers do not lag behind. A lagging follower
-      // would lose only unacknowledged entries, which leaves nothing to detect.
+      // Use a fast, lossless network, so that followers keep acknowledging new entries. An old disk
+      // image is detectable only if it lacks entries that the follower has acknowledged.
       loss: 0,
       minDelayMs: 1,
       maxDelayMs: 20,

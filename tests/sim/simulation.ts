@@ -19,10 +19,7 @@ import { VirtualTime } from "./virtual_time.ts";
 const HEAL_BOUND_MS = 60_000;
 /** How long clients get to learn the outcome of their last operations, in virtual milliseconds. */
 const DRAIN_MS = 3_000;
-/**
- * How often the simulation considers stopping the process of a removed member, in virtual
- * milliseconds.
- */
+/** Interval between checks whether to stop a removed member's process, in virtual milliseconds. */
 const RETIRE_MS = 2_000;
 /** How often an image of every disk is saved, in virtual milliseconds. */
 const IMAGE_MS = 500;
@@ -214,8 +211,8 @@ class Simulation {
       const member = this.#members.get(id);
       if (!member || this.#healing) return;
       const removed = this.#observer.removed(id, member.joinedIndex);
-      // A removed member may not know of its removal, and must do no harm while it still runs. To
-      // test this, stop the member with a probability of only 30%, and otherwise try again later.
+      // Stop a removed member in only 30% of the checks, so that it often keeps running for a
+      // while. It may not know of its removal, and must do no harm during that time.
       if (removed && chance(this.#random, 0.3)) {
         member.crash(true);
         this.#members.delete(id);
@@ -252,8 +249,9 @@ class Simulation {
     if (this.#restored.size > 0 || old.length === 0 || !leader) return;
     const image = pick(this.#random, old);
     const disk = image.disks.get(member.id)!;
-    // `known` is the newest disk image that is at least `MIN_IMAGE_AGE_MS` old. By now, all members
-    // have had time to learn the commit index that was recorded with that image.
+    // Decide whether the restored disk lacks entries that all members know are committed. `known`
+    // is the newest image that is at least `MIN_IMAGE_AGE_MS` old, so every member has had time to
+    // learn its commit index.
     const known = old.at(-1)!;
     const lost =
       disk.lastIndex() < Math.min(known.committed, known.disks.get(member.id)!.lastIndex());
@@ -305,8 +303,8 @@ class Simulation {
   }
 
   /**
-   * Returns the members in the leader's configuration, except those that noticed a loss of
-   * acknowledged data. Returns all members if there is no leader.
+   * Returns the members in the leader's configuration, except members that have detected that their
+   * disk lost acknowledged data. Returns all members if there is no leader.
    */
   #current(): SimMember[] {
     const leader = this.#leader();

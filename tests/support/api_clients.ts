@@ -141,9 +141,9 @@ export class ApiClients {
 
   async #get(host: string, key: string): Promise<Config | "none" | undefined> {
     const answer = await this.#request(host, "GET", `/configs/${key}`);
-    // Ignore responses from a manager without a quorum, because they may be stale. Normally,
-    // `answer.stale` identifies them. A 404 is judged by its message instead: only a manager with a
-    // quorum ends the message with "not found".
+    // Ignore responses from a manager without a quorum, because they may be stale. `answer.stale`
+    // marks such responses. For a 404, check the message instead: it ends with "not found" only if
+    // the manager has a quorum.
     if (answer.status === 404 && /not found"/.test(answer.text)) return "none";
     if (answer.status !== 200 || answer.stale) return undefined;
     return JSON.parse(answer.text) as Config;

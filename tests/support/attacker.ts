@@ -62,9 +62,9 @@ export async function tryToJoin(
 const FORGED_TERM = 99;
 
 /**
- * Sends the node `to` two messages that pretend that the node `from` is the leader. One is an
- * append with a later term, and the other is a snapshot in which `from` is the only member. Returns
- * the error with which the receiver refuses the messages.
+ * Sends the node `to` two forged Raft messages in which the node `from` poses as the leader: an
+ * append with a later term, and a snapshot with `from` as the only member. Returns the error with
+ * which `to` refuses them.
  * @throws when the messages are accepted
  */
 export async function pretendToLead(

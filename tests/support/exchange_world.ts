@@ -111,7 +111,10 @@ export class ExchangeWorld implements AsyncDisposable {
     return new ExchangeWorld(parts, manager, engine);
   }
 
-  /** Opens an exchange with the task's container, by default from the follower. */
+  /**
+   * Sends a request to the task's container and returns the connection. By default, the follower
+   * sends the request.
+   */
   open(
     request: Partial<ExchangeRequest> & { readonly path: string },
     { from = this.follower, signal = new AbortController().signal } = {},

@@ -213,7 +213,7 @@ function victims(
     return [[onLeader, leader], [onOther, anyBut(leader)]];
   }
   const fault = onLeader === "full disk" ? onOther : onLeader;
-  // If both random choices are the full disk, there is only one fault.
+  // If both faults are `full disk`, inject it only once.
   if (fault === "full disk") return [[fault, SMALL_DISK]];
   return [
     ["full disk", SMALL_DISK],

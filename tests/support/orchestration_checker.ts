@@ -17,8 +17,8 @@ import type { MemoryStore } from "../../src/core/store/memory_store.ts";
 export class OrchestrationChecker {
   readonly #store: MemoryStore;
   /**
-   * Tasks of lost nodes, and tasks that the managers have rejected. They can still run while their
-   * successors run.
+   * Ids of tasks that were rejected or whose node was lost. Their containers may keep running after
+   * replacement tasks have started.
    */
   readonly #strays = new Set<string>();
 
@@ -85,9 +85,9 @@ export class OrchestrationChecker {
     const tasks = [...this.#store.tasksOfService(serviceId)].filter((task) =>
       placeOf(task) === place && !isTerminal(task.Status.State) && !this.#strays.has(task.ID)
     );
-    // Treat the slot as moving until only one task is left. Checking for the `Relocate` flag is not
-    // enough: only the old task has the flag, so the flag disappears with that task. By then, the
-    // new task may itself be moving.
+    // A slot counts as moving from when a task has the `Relocate` flag until only one task is left.
+    // The flag alone is not enough: it disappears with the old task, and by then the new task may
+    // itself be moving.
     if (tasks.length < 2) this.#moving.delete(slot);
     else if (tasks.some(({ Relocate }) => Relocate)) this.#moving.add(slot);
     const programs = tasks.filter(hasProgram);
@@ -175,9 +175,8 @@ function placeOf(task: Task): string {
 }
 
 /**
- * Describes how a service's tasks differ from its spec; empty if there is no difference. `dead`
- * holds the ids of dead nodes. Tasks on those nodes are ignored, so the service only matches its
- * spec once they have been replaced on other nodes.
+ * Describes how a service's tasks differ from its spec; empty if there is no difference. Tasks on
+ * the `dead` nodes count as missing until they are replaced on other nodes.
  */
 export function deviations(
   store: MemoryStore,

@@ -5,9 +5,8 @@ import { messageOf } from "../../src/base/errors.ts";
 /** Default timeout. Long enough for a leader change or a container start on a busy machine. */
 const PATIENCE_MS = 60_000;
 /**
- * Maximum pause between checks. Below this limit, each pause is twice as long as the preceding
- * check took. Most checks spawn a process, so polling without a pause would starve other tests of
- * CPU.
+ * Maximum pause between checks. A pause lasts twice as long as the preceding check, up to this
+ * limit. Most checks spawn a process, so polling without a pause would starve other tests of CPU.
  */
 const MAX_PAUSE_MS = 400;
 

@@ -60,7 +60,7 @@ export interface TlsClient {
 }
 
 export interface TlsServer {
-  /** The bound address, with the real port. */
+  /** The address that the server listens on. If port 0 was requested, it has the assigned port. */
   readonly address: string;
   /**
    * Reloads the PEM files. Only new connections use the reloaded certificates.
@@ -226,8 +226,8 @@ function tlsSettings(files: TlsFiles): tls.TlsOptions {
       ...{ ca, cert, key },
       minVersion: "TLSv1.3",
       requestCert: true,
-      // Clients without a valid certificate pass the handshake, so that they can read why they are
-      // refused.
+      // Complete the handshake even without a valid client certificate, so that the server can tell
+      // the client why it is refused.
       rejectUnauthorized: false,
     };
   } catch (error) {

@@ -14,8 +14,8 @@ const NAMES = { organization: "c1", organizationalUnit: "swarm-worker", commonNa
 async function world() {
   const nowMs = Date.now();
   const root = createRootCa(nowMs);
-  // `issue` can also create the server's certificate, because the server's name, `localhost`, is a
-  // valid node id.
+  // Issues a node certificate. The test server gets one too: its name, `localhost`, is also a valid
+  // node id.
   const certificateFor = (nodeId: string) => {
     const { keyPem, csrPem } = createKeyAndCsr();
     const { certPem } = issue({

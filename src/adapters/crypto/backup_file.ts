@@ -16,7 +16,9 @@ const MAGIC_BYTES = MAGIC.length + 1;
 const COST_BYTES = 3;
 const SALT_BYTES = 16;
 
-/** The cost of one guess at a passphrase: 128 · r · 2^logN bytes of memory, processed p times. */
+/**
+ * The scrypt cost parameters. Deriving a key makes p passes over 128 · r · 2^logN bytes of memory.
+ */
 interface Cost {
   readonly logN: number;
   readonly r: number;
@@ -66,7 +68,10 @@ export async function openBackup(file: Uint8Array, passphrase: string): Promise<
   return await decompress(packed);
 }
 
-/** The cost in a file's header, and the position of its salt. @throws FleetError invalid */
+/**
+ * Reads a backup's header. Returns the scrypt cost and `at`, the offset of the salt.
+ * @throws FleetError invalid
+ */
 function headOf(file: Uint8Array): { readonly cost: Cost; readonly at: number } {
   const magic = new TextDecoder("latin1").decode(file.subarray(0, MAGIC_BYTES));
   const format = magic.startsWith(MAGIC) ? magic.slice(MAGIC.length) : "";

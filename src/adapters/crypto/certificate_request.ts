@@ -62,7 +62,8 @@ export function signedRequest(
 }
 
 /**
- * The id of a request's key, in the format that `inspect` uses for certificates.
+ * Returns the id of the public key in a signing request. The id has the same format as a
+ * certificate's `keyId`.
  * @throws FleetError invalid
  */
 export function requestKeyId(csrPem: string): string {

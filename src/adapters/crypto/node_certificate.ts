@@ -142,8 +142,8 @@ function factsOf(certificate: X509Certificate): CertificateFacts {
 }
 
 /**
- * Reads a certificate after checking that it is valid now, and that a root in `rootPem` signed it,
- * directly or through other CAs in `certPem`.
+ * Verifies a certificate and returns its details. The certificate must be valid at `nowMs`. A root
+ * in `rootPem` must have signed it, directly or through intermediate CAs in `certPem`.
  * @throws FleetError unauthorized, or invalid when a certificate is unreadable
  */
 export function verifyCertificate(

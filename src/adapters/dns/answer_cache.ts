@@ -4,7 +4,7 @@ import { fnv32 } from "../../base/fnv.ts";
 const MAX_ANSWERS = 4_096;
 /** Longer questions are not cached. They are rare, because a name has at most 255 bytes. */
 const MAX_QUESTION_BYTES = 512;
-/** A message begins with its id (RFC 1035 4.1.1), which is new for each question. */
+/** Size of the id at the start of a DNS message (RFC 1035 4.1.1). Each query has a new id. */
 const ID_BYTES = 2;
 
 interface Entry<T> {

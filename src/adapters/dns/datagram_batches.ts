@@ -34,8 +34,8 @@ export interface Peer {
 
 /**
  * Receives and answers the queued datagrams of an IPv4 UDP socket in batches, with recvmmsg(2) and
- * sendmmsg(2). Deno's own sockets handle only one datagram at a time. This class never blocks, so
- * call it after Deno's socket has received a first datagram.
+ * sendmmsg(2). Deno's own sockets handle only one datagram at a time. This class never waits for a
+ * datagram: let Deno's socket receive the first one, then use this class for the rest of the queue.
  */
 export class DatagramBatches {
   readonly #libc: Libc;

@@ -21,7 +21,7 @@ const MAX_MESSAGE_BYTES = 65_535;
  * not delay later queries.
  */
 const SILENT_MS = 30_000;
-/** Unresponsive servers to remember; beyond this, the oldest is forgotten. */
+/** Maximum number of unresponsive servers to remember. Above it, the oldest entry is dropped. */
 const MAX_SILENT = 64;
 
 export interface ForwarderOptions {
@@ -36,10 +36,7 @@ export interface ForwarderOptions {
  */
 export class Forwarder {
   #underWay = 0;
-  /**
-   * Maps each unresponsive server to a monotonic time. Until that time, the server is asked only
-   * after the others.
-   */
+  /** Maps each unresponsive server to the monotonic time until which it is asked last. */
   readonly #silent = new Map<string, number>();
   readonly #port: number;
 

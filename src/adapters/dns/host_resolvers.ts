@@ -1,7 +1,7 @@
 import { isIP } from "../../base/addresses.ts";
 import type { Clock } from "../../base/clock.ts";
 
-/** The C library's limit (MAXNS in resolv.h). */
+/** Maximum number of name servers, the same as in the C library (MAXNS in resolv.h). */
 export const MAX_NAMESERVERS = 3;
 /** The host's resolv.conf is read at most once in this time. */
 const RECHECK_MS = 2_000;

@@ -31,7 +31,7 @@ const MAX_PIPELINED = 32;
 
 export interface DnsServerOptions {
   readonly clock: Clock;
-  /** Must be unpredictable, because it chooses the ids of forwarded questions. */
+  /** Generates the ids of forwarded queries, so it must be unpredictable. */
   readonly random: Random;
   readonly resolvers: Pick<HostResolvers, "current">;
   /** Default 53; tests use other ports. */
@@ -45,7 +45,10 @@ export interface DnsStats {
   /** Number of queries answered from the cluster's name table, including negative answers. */
   readonly answered: number;
   readonly forwarded: number;
-  /** Answered with SERVFAIL: no other server answered, or too many questions were in progress. */
+  /**
+   * Number of queries answered with SERVFAIL, because no upstream server answered or too many
+   * queries were in progress.
+   */
   readonly failed: number;
   /** Messages that were dropped or answered with FORMERR, NOTIMP or REFUSED. */
   readonly malformed: number;
@@ -91,8 +94,8 @@ export class DnsServer {
   }
 
   /**
-   * Sets the function that supplies the name table. The function is not called until the next query
-   * arrives, so the table is built only once however often it changes between two queries.
+   * Sets the function that builds the name table. The next query calls the function, so several
+   * changes between two queries cause only one rebuild.
    */
   setTable(table: () => NameTable): void {
     this.#table = table;

@@ -9,9 +9,8 @@ export interface Listener {
 }
 
 /**
- * Answers DNS queries on this address and port. If the `batches` argument is given, then each time
- * Deno's socket delivers a query, any further queued queries are read in bulk. Otherwise, Deno's
- * socket delivers every query individually.
+ * Answers DNS queries on this address and port. Deno's socket delivers one query at a time. With
+ * `batches`, each delivery also reads the other queued queries in bulk.
  */
 export function listenUdp(
   address: string,

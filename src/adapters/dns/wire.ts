@@ -32,7 +32,7 @@ export type Rcode = "NOERROR" | "FORMERR" | "SERVFAIL" | "NXDOMAIN" | "NOTIMP" |
 
 export type Decoded =
   | { readonly kind: "query"; readonly query: Query }
-  /** Answer with this error. */
+  /** The message is rejected. The server must answer with `rcode`. */
   | { readonly kind: "error"; readonly rcode: Rcode }
   /** Send no answer: the message is too short for a header, or is itself an answer. */
   | { readonly kind: "drop" };
@@ -190,8 +190,8 @@ export function shuffleRecords(answer: Uint8Array, random: Random): void {
   const first = questionEnd(answer)!;
   let at = first;
   for (let i = 0; i < count; i++) {
-    // `RECORD_HEAD` assumes an empty name. These records have a compression pointer as their name,
-    // which is one byte longer.
+    // Add 1, because `RECORD_HEAD` assumes an empty name (one byte). The name of these records is a
+    // compression pointer (two bytes).
     const end = at + RECORD_HEAD + 1 + word(answer, at + RECORD_HEAD - 1);
     records.push(answer.slice(at, end));
     at = end;

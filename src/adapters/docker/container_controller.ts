@@ -84,7 +84,10 @@ export class ContainerController implements Controller {
   #fresh = false;
   /** When the wait for ports held by other tasks began. */
   #portsSinceMs: number | undefined;
-  /** The cached inspection result; valid as long as `events.count` equals `at`. */
+  /**
+   * The cached inspection result. `at` is the value of `events.count` at the time of the
+   * inspection. The result is stale once the count changes.
+   */
   #look: { readonly at: number; readonly found: Inspection } | undefined;
 
   constructor(task: Task, parts: ContainerParts) {
@@ -197,7 +200,10 @@ export class ContainerController implements Controller {
     }, () => this.#stopQuietly());
   }
 
-  /** @throws TemporaryError while the ports belong to other tasks that are about to stop */
+  /**
+   * Decides whether to retry a start that failed because a port is taken.
+   * @throws TemporaryError to request a retry, if the ports belong to tasks that are about to stop
+   */
   async #waitForPorts(error: unknown, signal: AbortSignal): Promise<void> {
     this.#portsSinceMs ??= Date.now();
     if (Date.now() - this.#portsSinceMs > PORT_WAIT_MS) return;

@@ -211,7 +211,8 @@ function portBindings(task: Task): Record<string, { HostPort: string }[]> {
 }
 
 /**
- * Environment variables for the resources that the scheduler claimed: `DOCKER_RESOURCE_GPU=0,1`.
+ * Returns environment variables for the generic resources that the scheduler assigned to the task,
+ * such as `DOCKER_RESOURCE_GPU=0,1`.
  */
 function genericResources(task: Task): string[] {
   const byKind = new Map<string, string[]>();

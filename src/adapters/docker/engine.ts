@@ -24,7 +24,10 @@ const NEGOTIATION_TIMEOUT_MS = 10_000;
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 /** How many nested causes of an error are included in its message. */
 const MAX_CAUSES = 5;
-/** Maximum characters in a line of JSON. An event has all labels of its container. */
+/**
+ * Maximum characters in a line of JSON. It is high because an event includes all labels of its
+ * container.
+ */
 const MAX_LINE = 16 * 1024 * 1024;
 
 /** An error response of the engine, with the engine's own message. */

@@ -87,8 +87,8 @@ export class ContainerEvents {
   }
 
   /**
-   * Calls `wake` when something other than a container's own task starts the container, and when
-   * events may have been missed.
+   * Calls `wake` when a container starts without a preceding {@link expectStart}, that is, when its
+   * task did not start it. Also calls `wake` when events may have been missed.
    */
   watchStarts(wake: () => void): () => void {
     this.#onStart.add(wake);

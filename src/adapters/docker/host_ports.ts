@@ -42,9 +42,9 @@ export async function taskPorts(engine: EngineApi, signal: AbortSignal): Promise
 }
 
 /**
- * Whether these ports are worth waiting for: each must be free, or held by a task or the routing
- * mesh. When a port moves from one service to another, it becomes free once the old tasks have
- * stopped.
+ * Whether a task should wait for these ports instead of failing. True if each port is free, or is
+ * held by a task or the routing mesh. Such a port may be moving from one service to another, and
+ * then becomes free once the old tasks have stopped.
  */
 export async function areHandedOver(
   engine: EngineApi,

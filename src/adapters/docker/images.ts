@@ -335,7 +335,8 @@ export class Images {
       // Newer engines may omit `error`, and give the reason only in `errorDetail`.
       const { error, errorDetail, id, status, progressDetail } = line as PullLine;
       const { current = 0, total = 0 } = progressDetail ?? {};
-      // A layer of unknown size has no `total`. It must not raise the sum above 100%.
+      // A layer of unknown size has no `total`. Cap `current` at `total`, so that the overall
+      // progress cannot exceed 100%.
       if (id && status === "Downloading") {
         layers.set(id, { current: Math.min(current, total), total });
       }

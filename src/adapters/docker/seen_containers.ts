@@ -92,7 +92,8 @@ export class SeenContainers {
     const path = `/networks/${encodeURIComponent(network)}`;
     const engine = this.#engine;
     const off = { Container: id, Force: true };
-    // The container may already be disconnected, if an earlier move failed halfway.
+    // Disconnect the container only if it is still connected. An earlier attempt may have failed
+    // between the disconnect and the connect.
     if (before) await engineCall(engine, "POST", `${path}/disconnect`, { body: off, signal });
     const on = { Container: id, EndpointConfig };
     await engineCall(engine, "POST", `${path}/connect`, { body: on, signal });

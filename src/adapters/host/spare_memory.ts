@@ -12,9 +12,9 @@ const IDLE_BYTES = 4 * 1024 * 1024;
 /** An idle agent releases memory if the heap has grown by this much since the last release. */
 const WORTH_BYTES = 12 * 1024 * 1024;
 /**
- * No garbage collection is forced on a heap above this size; V8 collects such a heap incrementally.
- * Below this size, V8 lets garbage pile up (see `scripts/bundle.ts`). A forced collection takes
- * about 130 ms with 32 MiB of live objects.
+ * Garbage collection is forced only if the heap is at most this large. Up to this size, V8 lets
+ * garbage pile up (see `scripts/bundle.ts`). V8 collects a larger heap incrementally by itself. A
+ * forced collection takes about 130 ms with 32 MiB of live objects.
  */
 const MAX_HEAP_BYTES = 64 * 1024 * 1024;
 /**
@@ -98,7 +98,7 @@ const ownMemory: ProcessMemory = {
   },
   release() {
     if (typeof gc === "function" && Deno.memoryUsage().heapUsed <= MAX_HEAP_BYTES) {
-      // Only this kind of collection also empties V8's own pool of free pages.
+      // Only a `last-resort` collection also releases V8's own pool of free pages.
       gc({ type: "major", flavor: "last-resort" });
     }
     try {

@@ -11,7 +11,7 @@ export async function probePort(
   const stop = () => giveUp(undefined);
   signal.addEventListener("abort", stop, { once: true });
   const attempt = Deno.connect({ hostname, port });
-  // Close the connection whenever it opens, even if the probe has already timed out.
+  // Close the connection as soon as it opens, even if the probe has timed out by then.
   attempt.then((connection) => connection.close(), () => {});
   try {
     return await Promise.race([attempt, given]) === undefined ? "silent" : "open";

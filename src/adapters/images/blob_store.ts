@@ -129,9 +129,9 @@ export class BlobStore {
   }
 
   /**
-   * Begins an upload and returns its id. `source` names a file that never changes, and whose bytes
-   * the caller will append. If possible, the upload becomes a hard link to this file. The appended
-   * bytes are then only checked, and need no space.
+   * Begins an upload and returns its id. If the bytes to upload already exist in a file that never
+   * changes, pass its path as `source`. The upload then becomes a hard link to that file, if
+   * possible. The caller still appends the bytes, but they are only checked and need no disk space.
    * @throws FleetError unavailable if too many uploads run
    */
   async begin(source?: string): Promise<string> {
@@ -251,10 +251,10 @@ export class BlobStore {
         const { size, mtime, nlink } = await Deno.stat(path);
         if ((mtime?.getTime() ?? 0) > oldMs) continue;
         await Deno.remove(path);
-        // A file that the engine also has keeps its space.
+        // Removing a file frees no space while the engine still has a hard link to it.
         if (nlink === 1) freed += size;
       } catch {
-        // The file is gone already, or the next sweep tries again.
+        // Ignore the error. Either the file is already gone, or the next sweep tries again.
       }
     }
     return freed;
@@ -332,7 +332,7 @@ export class BlobStore {
 
 class DiskFullError extends FleetError {
   constructor() {
-    // The error kind is not "unavailable", because that would make engines retry the push in vain.
+    // Use the kind "conflict". With "unavailable", engines would retry the push in vain.
     super("conflict", `the disk of ${Deno.hostname()} is full: no space is left for images`);
   }
 }

@@ -218,7 +218,7 @@ Deno.test("a linked file needs no space, is checked, and counts as new", async (
 
 Deno.test("an upload is written as usual if its source cannot be linked", async () => {
   await using node = await world();
-  // /proc is always another mount.
+  // A hard link to this source always fails, because /proc is a separate mount.
   const id = await node.store.begin("/proc/version");
   await node.store.append(id, pieces("a layer"));
   assert.equal(await node.textOf(await node.store.finish(id)), "a layer");

@@ -1,7 +1,7 @@
 /**
- * Finds files in containerd's image store. It keeps each manifest and each compressed layer in a
- * file that is named after its digest, which is the form that the cluster needs. The content of
- * these files is never changed.
+ * Finds files in containerd's image store. containerd keeps each manifest and each compressed layer
+ * in a file named after its digest, and never changes that file's content. The cluster needs images
+ * in this same form.
  */
 import { isDigest } from "../../model/image.ts";
 import type { PackedImage } from "../../model/local_image.ts";
@@ -13,8 +13,8 @@ const SERVICE_ROOT = "/var/lib/containerd";
 const MAX_DOWNLOADS = 256;
 
 /**
- * The two usual places of the store. `engineRoot` is the engine's data folder, which contains
- * containerd's if the engine starts containerd itself.
+ * The two usual locations of containerd's store. If the engine starts containerd itself, the store
+ * is inside `engineRoot`, the engine's data folder. Otherwise it is under {@link SERVICE_ROOT}.
  */
 const usualStores = (engineRoot: string): string[] =>
   [`${engineRoot}/containerd/daemon`, SERVICE_ROOT]
@@ -50,7 +50,7 @@ export async function openPackedImage(engineRoot: string, digest: string): Promi
 }
 
 /**
- * Returns the folder of the store that is downloading this manifest right now, if there is one.
+ * Returns the folder of the containerd store that is currently downloading this manifest, if any.
  * containerd records each download in a file `ingest/ID/ref` before it sends the request.
  */
 export async function storeDownloading(

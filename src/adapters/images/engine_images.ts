@@ -9,8 +9,8 @@ import type { ClassicStore } from "./classic_store.ts";
 import { blobPath, openPackedImage, storeDownloading } from "./containerd_store.ts";
 
 /**
- * Time for checking and linking the layers of one image. The engine's request for the manifest
- * waits meanwhile, and containerd gives up after 30 seconds.
+ * Timeout for checking and linking the layers of one image. It must be short: the engine's request
+ * for the manifest is held during this work, and containerd gives up after 30 seconds.
  */
 const LINK_MS = 10_000;
 
@@ -44,8 +44,8 @@ export async function openEngineImage(
 }
 
 /**
- * If containerd is pulling `manifest`, gives it hard links to those of the `layers` that this node
- * has. containerd does not download a file that it finds in its store. Never fails.
+ * If containerd is pulling `manifest`, hard-links this node's copies of `layers` into containerd's
+ * store. containerd then skips the download of those layers. Never fails.
  */
 export async function linkIntoEngine(
   engine: EngineApi,
@@ -61,6 +61,6 @@ export async function linkIntoEngine(
     if (store === undefined) return;
     for (const layer of layers) await files.link(layer, blobPath(store, layer), signal);
   } catch {
-    // The engine downloads the remaining layers.
+    // Ignore the error: the engine downloads the layers that were not linked.
   }
 }

@@ -35,8 +35,8 @@ const MAX_LINE = 4 * 1024 * 1024;
 
 /**
  * Yields the layer's tar archive in pieces. Each piece is only valid until the next piece is
- * requested. Do not call this in the agent process: it reads files synchronously, to stay fast on
- * layers with 100,000 small files.
+ * requested. Files are read synchronously, to stay fast on layers with 100,000 small files. Do not
+ * call this in the agent process, because the reads would block it.
  * @throws FleetError corrupt if the archive does not match the layer's id. This is only known after
  * the last piece.
  */

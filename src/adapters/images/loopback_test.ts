@@ -41,7 +41,7 @@ Deno.test("an upload in chunks is not read faster than it is stored", { ignore }
   for (const part = chunks(MIB); stored < 32 * MIB; sent += MIB) {
     await writeAll(client, part).catch(() => {});
   }
-  // The limit leaves room for the several MiB that the kernel's socket buffers hold.
+  // The 48 MiB limit below allows for the several MiB that the kernel's socket buffers hold.
   const waiting = await enough.promise;
   assert.ok(waiting < 48 * MIB, `${waiting} bytes wait in buffers`);
 });

@@ -18,9 +18,9 @@ interface RegistryConfig {
 const upstream = new Upstream();
 
 /**
- * Opens an image's registry with the settings that this node's engine has for it.
- * @throws FleetError unavailable if the cluster cannot fetch the image, so that each engine must
- * pull it directly
+ * Opens an image's registry, using this node's engine settings for that registry.
+ * @throws FleetError unavailable if the cluster cannot fetch the image; each engine must then pull
+ * it directly
  */
 export async function openPublic(
   engine: EngineApi,

@@ -17,9 +17,11 @@ export interface StreamingServer {
 }
 
 /**
- * Serves HTTP, and reads a request's body only as fast as the handler consumes it. `Deno.serve`
- * applies no such backpressure to a chunked body. If the sender is faster than the disk, Deno's
- * buffer grows without limit, and Deno moves the whole buffer for each chunk.
+ * Serves HTTP, and reads a request's body only as fast as the handler consumes it.
+ *
+ * `Deno.serve` is not used, because it applies no backpressure to a chunked body. With a sender
+ * that is faster than the disk, its buffer would grow without limit, and it would copy the whole
+ * buffer for each chunk.
  * @throws Error if the address cannot be used
  */
 export async function serveStreaming(
@@ -81,7 +83,8 @@ async function send(
   ended: AbortSignal,
 ): Promise<void> {
   let written = Promise.withResolvers<void>();
-  // The callback of a write is not called if the client disconnects.
+  // Stop waiting for a write if the client disconnects, because the write's callback is then never
+  // called.
   ended.addEventListener("abort", () => written.resolve());
   let buffer = new Uint8Array(SEND_BYTES);
   try {

@@ -90,7 +90,8 @@ export class Upload {
     // Let the readers in {@link follow} finish before the sync, so that other nodes can write their
     // copies to disk in parallel.
     this.#close("whole");
-    // A hard link has the age of its source, and the next sweep would delete it.
+    // A hard link keeps the modification time of its source. Reset that time, or the next sweep
+    // would delete the file as old.
     const now = new Date(this.#options.now());
     if (this.#isLinked) await Deno.utime(this.#path, now, now);
     await this.#file.syncData();
@@ -175,7 +176,10 @@ export class Upload {
   }
 }
 
-/** Syncs the file through a separate handle, because Deno serializes all calls on one handle. */
+/**
+ * Syncs the file while the upload is still running. Opens a second handle, because Deno serializes
+ * all calls on one handle, so a sync would block the writes.
+ */
 async function syncEarly(path: string): Promise<void> {
   try {
     using file = await Deno.open(path);

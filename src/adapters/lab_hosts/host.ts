@@ -119,8 +119,8 @@ export class LabHost {
   async startEngine(options: EngineOptions = {}): Promise<void> {
     const { folder, engineSocket } = this.layout;
     if (this.pid("dockerd") !== undefined) return;
-    // A killed engine leaves these files. The next engine would refuse to start if another process
-    // had reused the pid in the pid file.
+    // Remove the pid file and the socket that a killed engine leaves behind. The new engine would
+    // refuse to start if the old pid now belonged to another process.
     await this.#inside(["rm", "-f", "/run/docker.pid", engineSocket]);
     const config = `${folder}/daemon.json`;
     if (options.settings || !await Deno.stat(config).then(() => true, () => false)) {
@@ -391,7 +391,7 @@ async function answers(socket: string): Promise<boolean> {
   }
 }
 
-/** Whether this is the `sleep` process that a host's first process waits for. */
+/** Whether `pid` is the `sleep infinity` process that a lab host's init process waits for. */
 function isKeeper(pid: number): boolean {
   try {
     return Deno.readTextFileSync(`/proc/${pid}/cmdline`) === "sleep\0infinity\0";

@@ -92,7 +92,7 @@ export function labId(name: string): string {
 export const labFolder = (name: string): string => `${stateFolder()}/${name}`;
 export const namespacePrefix = (id: string): string => `flab-${id}-`;
 export const labCgroup = (id: string): string => `/fleet-lab/${id}`;
-/** Device names can have at most 15 characters. */
+/** The name of a lab's uplink device. It is short because Linux allows at most 15 characters. */
 export const uplinkName = (id: string): string => `flab${id}`;
 
 /** A lab's paths, names and addresses. `slot` is the third octet of its subnet. */

@@ -47,7 +47,8 @@ export async function capture(
     const output = child.output();
     if (stdin !== undefined) {
       const bytes = typeof stdin === "string" ? new TextEncoder().encode(stdin) : stdin;
-      // A program may close its input early; its exit code says whether that is an error.
+      // Ignore write errors, because a program may close its input early. Its exit code shows
+      // whether it failed.
       const writer = child.stdin.getWriter();
       await writer.write(bytes as Uint8Array<ArrayBuffer>).catch(() => {});
       await writer.close().catch(() => {});

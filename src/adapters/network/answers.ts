@@ -20,7 +20,8 @@ export async function answers(from: string, to: string, signal: AbortSignal): Pr
   };
   signal.addEventListener("abort", close, { once: true });
   try {
-    // Ask for a reverse lookup of the server's own address, which needs no upstream server.
+    // Query the PTR record of the server's own address. The server can answer this query without
+    // asking an upstream server.
     const name = `${to.split(".").reverse().join(".")}.in-addr.arpa`;
     const questions = [{ type: "PTR", name, class: "IN" }];
     const question = packet.encode({ type: "query", id: 1, questions });
@@ -35,7 +36,7 @@ export async function answers(from: string, to: string, signal: AbortSignal): Pr
     }
     return false;
   } catch (error) {
-    // The device or its address is being removed, so there is no answer.
+    // Count an error as no answer. Errors occur while the device or its address is being removed.
     if (error instanceof Error) return false;
     throw error;
   } finally {

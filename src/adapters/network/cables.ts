@@ -35,13 +35,12 @@ export interface ContainerCable {
 }
 
 /**
- * Returns the veth pair of each running container on an engine network, keyed by container id. A
- * pair is found through the device inside the container, which reports the index of its peer on the
- * host.
+ * Returns the veth pair of each running container on an engine network, keyed by container id. The
+ * device inside the container reports the interface index of the pair's host end.
  *
- * `known` is a cache of earlier results. An entry is reused only if its device still exists and the
- * cached MAC address is the address that other nodes expect. Any other cached MAC address may be
- * out of date, because `hardware_addresses.ts` replaces unexpected addresses.
+ * `known` caches earlier results. An entry is reused only if its device still exists and its MAC
+ * address is the one that other nodes expect. An unexpected MAC address may be out of date, because
+ * `hardware_addresses.ts` corrects such addresses.
  */
 export async function cablesOf(
   engine: EngineApi,

@@ -78,7 +78,8 @@ export class DirectHost {
   }
 
   /**
-   * Sends the traffic of these containers through the bridge until the next `apply`.
+   * Removes these containers from the shortcut rules. Their traffic goes through the bridge until
+   * the next `apply`.
    * @throws the same errors as {@link apply}
    */
   async unplug(containers: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
@@ -87,8 +88,8 @@ export class DirectHost {
       for (const container of containers) known = cables.delete(container) || known;
     }
     if (!known || await this.#put(this.#script(), signal) === undefined) return;
-    // The kernel refused the rules, probably because another device is gone, too. `apply` lists the
-    // devices again.
+    // The kernel refused the rules, probably because they name another device that is also gone.
+    // Fall back to `apply`, which lists the devices again.
     await this.apply(this.#networks, signal);
   }
 

@@ -108,8 +108,8 @@ export class HardwareAddressHost {
         const { container = "", [LABEL.owner]: owner } = Actor?.Attributes ?? {};
         // Ignore the start of a task's container: fleet created it with the right address.
         if (Action === "start" && owner === undefined) changed();
-        // A container also emits `connect` while it is starting. Ignore the event in that case,
-        // which is recognisable because the container's pid is still 0.
+        // A container also emits `connect` while it is starting. Its pid is still 0 then, and the
+        // event is ignored.
         if (Action === "connect") {
           this.#pid(container, signal).then((pid) => pid > 0 && changed(), () => {});
         }

@@ -32,9 +32,10 @@ export function ipvsSettings(release: string): Readonly<Record<string, string>> 
   };
 }
 /**
- * The IPVS timeout for idle TCP connections, in seconds. `kernels` is the kernel's default of 15
- * minutes, which causes idle connections to hang or be reset, especially in database pools
- * (moby#31208). `ours` is fleet's setting, and equals conntrack's timeout.
+ * IPVS timeouts for idle TCP connections, in seconds:
+ * - `kernels` is the kernel's default of 15 minutes. With this value, idle connections hang or are
+ *   reset, especially in database pools (moby#31208).
+ * - `ours` is fleet's setting, which equals conntrack's timeout.
  */
 const IDLE_S = { kernels: 900, ours: 432_000 };
 const SETTINGS_FOLDER = "/proc/sys/net/ipv4/vs";

@@ -4,9 +4,9 @@ import { parseIpvs } from "../../core/network/balancing/ipvs.ts";
 import { IpvsHost, ipvsSettings } from "./ipvs_host.ts";
 
 /**
- * A fake `ipvsadm`. Its file `state` replaces the kernel's state, with lines in the format of
- * `-Sn`. Like the real program, it stops at the first line that it cannot execute. A file
- * `fail-at-N` makes it fail once, at line N of its input.
+ * A fake `ipvsadm`. It keeps the IPVS services in the file `state`, in the format of `ipvsadm -Sn`,
+ * instead of in the kernel. Like the real program, it stops at the first line that it cannot
+ * execute. A file `fail-at-N` makes it fail once, at line N of its input.
  */
 const FAKE = `#!/bin/sh
 state=$(dirname "$0")/state

@@ -38,8 +38,8 @@ async function echoAt(hostname: string): Promise<void> {
   const socket = Deno.listenDatagram({ transport: "udp", hostname, port: 0 });
   try {
     const { port } = socket.addr as Deno.NetAddr;
-    // Send without the interface index (`%N`), as the relay does for its replies: Deno reports a
-    // sender's address without the index.
+    // Send to the address without its interface index (`%N`). The relay's replies have no index
+    // either, because Deno omits it when it reports a sender's address.
     await socket.send(new Uint8Array([7]), {
       transport: "udp",
       hostname: hostname.replace(/%.*/, ""),

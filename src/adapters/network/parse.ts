@@ -213,7 +213,8 @@ function rows<T>(text: string): T[] {
 export function parseTranslated(text: string): string[] {
   const found = new Set<string>();
   for (const line of text.split("\n")) {
-    // A line shows the request first, then the reply.
+    // A line lists the addresses of the request, then those of the reply. After DNAT, the reply's
+    // `src` differs from the request's `dst`.
     const [, asked, answers] = /\bdst=(\S+) .*?\bsrc=(\S+)/.exec(line) ?? [];
     if (answers !== undefined && answers !== asked) found.add(answers);
   }

@@ -4,10 +4,10 @@ const BUFFER = 65_536;
 const SLAB = 64;
 
 /**
- * A pool of receive buffers for datagrams. To save memory, many buffers are cut from one large
- * allocation. A page of a large allocation uses physical memory only once it is written to, and a
- * typical datagram fills only one or two pages. A separately allocated buffer would be zeroed, and
- * so would use its full 64 KiB.
+ * A pool of receive buffers for datagrams. To save memory, many buffers share one large allocation,
+ * whose pages use physical memory only once they are written to. A typical datagram touches only
+ * one or two pages. A separately allocated buffer would use its full 64 KiB, because zeroing it
+ * touches every page.
  */
 export class ReceiveBuffers {
   readonly #free: Uint8Array<ArrayBuffer>[] = [];

@@ -119,8 +119,8 @@ export function explain(operation: Operation, reason: string): string {
 }
 
 /**
- * A VXLAN device's MAC address starts with `06`. All other MAC addresses on the network start with
- * `02`.
+ * The MAC address of a VXLAN device. It starts with `06`, so it cannot collide with the network's
+ * other MAC addresses, which all start with `02`.
  */
 const vxlanMac = (gateway: string) => macOf(gateway).replace(/^02/, "06");
 

@@ -278,8 +278,8 @@ Deno.test("silent, very slow and overstaying callers are disconnected in time", 
 Deno.test("a certificate without its key proves nothing", async () => {
   const { manager, worker } = await fixtures();
   await using lab = await startLab(table());
-  // A key file with the manager's public key and the worker's private key. openssl does not notice
-  // that they do not match.
+  // Forge a key file that combines the manager's public key with the worker's private key. openssl
+  // does not notice the mismatch.
   const forged = der(manager.keyPem);
   const scalarAt = 7; // SEC1: sequence, version, octet string of 32 bytes
   forged.set(der(worker.keyPem).subarray(scalarAt, scalarAt + 32), scalarAt);

@@ -73,8 +73,8 @@ export class RaftPeer {
   /** Both sides have exchanged and accepted their hellos. */
   #admitted = false;
   /**
-   * True once this node has refused the member's hello. The resulting stream error must then not be
-   * mistaken for the member refusing this node.
+   * True once this node has refused the member's hello. The refusal fails the stream, and this flag
+   * prevents that error from being reported as a refusal by the member.
    */
   #refusing = false;
   #endWait: (() => void) | undefined;
@@ -181,8 +181,8 @@ export class RaftPeer {
           onAdmitted();
           if (this.#snapshot) this.#startSnapshot(caller, this.#snapshot);
         } else if (said instanceof Uint8Array) events.receive(said);
-        // Any other message asks whether this process is still alive. The member asks when a second
-        // process connects to it with this node's id.
+        // Any other message is a liveness check. The member sends this check when a second process
+        // connects to it with this node's id.
         else await stream.send("yes");
       }
     } catch (error) {

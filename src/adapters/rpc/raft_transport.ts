@@ -60,8 +60,8 @@ export interface RaftInbox {
    */
   admit(nodeId: RaftId, run: Run): void;
   /**
-   * Another member refused this node, because this node's data is an outdated copy, or because
-   * another process with the same id is running on a copy of the data. The error has the kind
+   * Called when another member refuses this node. Either this node's data is an outdated copy, or
+   * another process is running with the same id on a copy of the data. The error has the kind
    * `corrupt`.
    */
   refused(error: FleetError): void;
@@ -96,8 +96,8 @@ export class RaftEndpoint {
   }
 
   /**
-   * Adds raft's routes to the table. Only managers can call them; the server's `refuse` excludes
-   * removed managers.
+   * Adds raft's routes to the table. Only managers can call them. Removed managers are rejected by
+   * the server's `refuse` callback.
    */
   register(table: RouteTable): void {
     table.streamRoute(MESSAGES_ROUTE, rolesOf(MESSAGES_ROUTE), async (stream, context) => {

@@ -26,9 +26,11 @@ export class OneBufferReader implements OnReadOpts {
 }
 
 /**
- * Turns a TLS socket into the byte channel of a connection. The socket is never paused, because a
- * paused TLS socket under Deno keeps reading into memory. The streams' windows limit what a peer
- * can send. If the socket was opened with a `reader`, it must be passed here.
+ * Turns a TLS socket into the byte channel of a connection. If the socket was opened with a
+ * `reader`, pass that reader here.
+ *
+ * The socket is never paused, because Deno keeps reading a paused TLS socket into memory. Instead,
+ * the streams' flow-control windows limit what a peer can send.
  */
 export function socketChannel(socket: TLSSocket, reader?: OneBufferReader): Channel {
   let error: Error | undefined;

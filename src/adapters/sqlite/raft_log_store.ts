@@ -340,8 +340,8 @@ export class RaftLogStore implements RaftLogStorage {
   }
 
   /**
-   * Returns the record in which this node remembers facts about the cluster's members across
-   * restarts. Returns undefined if {@link keepMemory} has never saved a record.
+   * Returns this node's record of the other members, as saved by {@link keepMemory}. The record
+   * survives restarts. Returns undefined if no record was ever saved.
    */
   memory<T>(): T | undefined {
     return this.#memory as T | undefined;

@@ -60,7 +60,8 @@ export class WriteMark {
       this.#file.seekSync(0, Deno.SeekMode.Start);
       this.#file.writeSync(this.#bytes);
     } catch {
-      // The old mark stays. Its count is too low, so missing transactions may go unnoticed.
+      // Ignore the failure. The file keeps its old, lower count, so a loss of the newer
+      // transactions may go unnoticed.
     }
   }
 

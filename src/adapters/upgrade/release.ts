@@ -29,9 +29,9 @@ export interface Offer {
   /** The path or URL of the executable. */
   readonly path: string;
   /**
-   * The data for verifying the checksum. `text` has one line per executable, with its SHA-256 hash
-   * and file name. `name` is the file name to look up. Absent for an unsigned file without a
-   * checksum.
+   * The expected checksums. `text` lists each executable's SHA-256 hash and file name, one per
+   * line, and `name` is the file name to look up there. Absent if the executable is unsigned and
+   * has no checksum.
    */
   readonly sums?: { readonly text: string; readonly name: string };
 }

@@ -1,7 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import { LineSplitter } from "../../base/lines.ts";
 
-/** A line that {@link hasHoles} reads has only two numbers. */
+/** Maximum length of a line that {@link hasHoles} reads. Each line holds only two numbers. */
 const MAX_LINE_CHARS = 64;
 
 export function exists(path: string): boolean {

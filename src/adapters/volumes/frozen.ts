@@ -6,8 +6,8 @@ import { stirProcesses, thawProcesses } from "./thaw.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
 /**
- * If unpausing a container takes longer than this, the engine may be waiting for a frozen program
- * in the container.
+ * Timeout for one unpause request. If a request takes longer, the engine may be stuck waiting for a
+ * frozen program in the container (see {@link stirProcesses}).
  */
 const UNPAUSE_TIMEOUT_MS = 2_000;
 const RETRY_MS = 1_000;
@@ -56,9 +56,8 @@ export class FrozenContainers {
   }
 
   async #during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
-    // Remember which containers an earlier agent left frozen. The engine reports them as already
-    // paused, just like containers that a user paused. Unlike those, they must be unpaused
-    // afterwards.
+    // Remember which containers an earlier agent left frozen, because they must be unpaused
+    // afterwards. Otherwise they would look like containers that a user paused, which stay paused.
     const leftFrozen = new Set(this.#frozen);
     const own = new Set(ids);
     for (const id of ids) this.#frozen.add(id);
@@ -100,9 +99,10 @@ export class FrozenContainers {
   }
 
   /**
-   * Unfreezes containers, retrying until the engine has unpaused all of them. If `isStirred` is
-   * true, {@link stirProcesses} may already have thawed and refrozen the processes, bypassing the
-   * engine. Such processes can stay frozen even after the engine has unpaused their container.
+   * Unfreezes containers, retrying until the engine has unpaused all of them.
+   *
+   * Set `isStirred` if {@link stirProcesses} may already have run on these containers. It freezes
+   * processes without the engine's knowledge, so they are also thawed directly after the unpause.
    */
   async #thaw(ids: readonly string[], isStirred = false): Promise<void> {
     await Promise.all(ids.map(async (id) => {

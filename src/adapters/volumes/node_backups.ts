@@ -55,10 +55,7 @@ export interface Saved {
 export interface Tidying {
   readonly keep: KeepRules;
   readonly prune: boolean;
-  /**
-   * Host names of the cluster's nodes. Stale repository locks held by these hosts are removed. The
-   * list is empty if another restic run may be in progress in the cluster.
-   */
+  /** Host names of the cluster's nodes. Stale repository locks held by these hosts are removed. */
   readonly hosts: readonly string[];
   /** If true, the `keep` rules apply only to snapshots that were taken on this node. */
   readonly ownHistory?: boolean;
@@ -381,8 +378,9 @@ export class NodeBackups {
     caller: AbortSignal,
   ): Promise<number> {
     const restic = this.#restic(access);
-    // Estimate the space that the restore needs, counting duplicate data only once (identical
-    // files, or holes in sparse files). Otherwise a restore that fits on the disk could be refused.
+    // Estimate the space that the restore needs. `raw-data` counts duplicate data only once, such
+    // as identical files and the holes in sparse files. The full size would overestimate, and a
+    // restore that fits on the disk could be refused.
     const size = ["stats", "--no-lock", "--mode", "raw-data", snapshot];
     const { total_size: least } = await restic.json<{ total_size: number }>(size, {
       signal: caller,

@@ -239,10 +239,11 @@ export class ReceivedData {
   }
 
   /**
-   * Removes this node's copy before received data replaces the volume's data. An older copy of the
-   * same data cannot be kept: it shares hard-linked files with the received data, so writes to the
-   * volume would also change the copy. A copy of unrelated data (`isOther`) is set aside instead,
-   * because it may be the last copy of that data.
+   * Removes this node's standby copy before received data replaces the volume's data.
+   *
+   * If the copy is an older version of the received data, the two share hard-linked files. The copy
+   * is deleted, because writes to the volume would change it too. If the copy is unrelated
+   * (`isOther`), it is set aside instead, because it may be the last copy of its data.
    */
   async #endCopy(name: string, isOther: boolean, signal: AbortSignal): Promise<void> {
     const place = await this.#place("copies", name, signal);
@@ -315,8 +316,8 @@ export class ReceivedData {
         .map((name) => ({ name, folder: `${own}/${store}/${name}` }));
     return [
       ...foldersOf("incoming").filter(({ folder }) => !isEmpty(folder)),
-      // List an unfinished copy only if the volume has no complete copy here. If it has a complete
-      // copy, the next transfer replaces the unfinished data anyway.
+      // List an unfinished copy only if this node has no complete copy of the volume. If a complete
+      // copy exists, the next transfer replaces the unfinished data anyway.
       ...foldersOf("copies").filter(({ folder }) =>
         exists(`${folder}/next`) && !firstFolder(`${folder}/current`, `${folder}/old`)
       ),

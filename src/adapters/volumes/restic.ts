@@ -12,8 +12,8 @@ const LINE_LIMIT: LineLimit = { maxChars: 4 * 1024 * 1024, tooLong: "cut" };
 /** Grace period in which restic can remove its lock after being told to exit. */
 const END_MS = 10_000;
 /**
- * restic's exit codes since version 0.17. With older versions, these errors are recognised by their
- * message text.
+ * restic's exit codes for three errors, available since restic 0.17. With older versions, the
+ * errors are recognised by their message text.
  */
 const NO_REPOSITORY = 10;
 const LOCKED = 11;

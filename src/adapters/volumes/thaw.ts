@@ -36,7 +36,7 @@ async function freezerFiles(id: string): Promise<Set<string>> {
 async function write(files: ReadonlySet<string>, isFrozen: boolean): Promise<void> {
   await Promise.all([...files].map(async (file) => {
     const words = file.endsWith(".state") ? ["THAWED", "FROZEN"] : ["0", "1"];
-    // The container may have ended.
+    // Ignore a failure, because the container may have ended.
     await Deno.writeTextFile(file, words[Number(isFrozen)]!, { create: false }).catch(() => {});
   }));
 }

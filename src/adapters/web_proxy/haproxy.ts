@@ -61,9 +61,9 @@ export class Haproxy {
     const runs = await runningStructure(folder);
     await this.#certificates(folder, state.certificates, runs !== undefined);
     if (runs === undefined) {
-      // If HAProxy has refused this configuration, leave out the user's custom configuration, so
-      // that a new task can still start. A custom configuration that used to be valid can become
-      // invalid when a domain is added.
+      // If HAProxy has already refused these files, write them without the user's custom settings
+      // (`web.config`), so that a new proxy task can still start. Custom settings that used to be
+      // valid can become invalid when a domain is added.
       const isRefused = [...this.#refused.values()].some(({ name }) => name === files.name);
       const { config: _, ...web } = state.web;
       return await write(folder, isRefused ? this.#files({ ...state, web }) : files, "haproxy.cfg");
@@ -211,7 +211,7 @@ export class Haproxy {
 /** @throws FleetError unavailable */
 async function replaceCertificate(folder: string, id: string, pem: string): Promise<void> {
   const file = `${PROXY_FOLDER}/${fileOf(id)}`;
-  // An empty line would end the certificate too early.
+  // Remove empty lines, because HAProxy treats an empty line as the end of the certificate.
   const set = await ask(folder, `set ssl cert ${file} <<\n${pem.replace(/\n+/g, "\n")}`);
   // The running HAProxy has not loaded this certificate yet, so there is nothing to replace. It
   // loads the certificate with its next configuration.
@@ -237,7 +237,8 @@ const isNobody = (error: unknown): boolean =>
   error instanceof Deno.errors.ConnectionReset || error instanceof Deno.errors.BrokenPipe;
 
 /**
- * The {@link Named.name} of the running process's configuration; undefined if no process runs.
+ * Returns the hash ({@link Named.name}) of the configuration that HAProxy is running; undefined if
+ * HAProxy is not running.
  * @throws FleetError timeout
  */
 async function runningStructure(folder: string): Promise<string | undefined> {

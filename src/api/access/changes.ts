@@ -87,9 +87,9 @@ export function checkStack(person: Person, stack: string, what = `the stack ${st
 }
 
 /**
- * Checks that the person is a deployer and may change the stack that the object belongs to. If the
- * object does not exist, `spec` is undefined and the stack is not checked, so that the request goes
- * on to the managers and gets their "not found" error.
+ * Checks that the person is a deployer and may change the object's stack. `spec` is undefined if
+ * the object does not exist. The stack check is then skipped, so that the managers can answer "not
+ * found".
  */
 function isDeployers(
   person: Person,
@@ -158,8 +158,8 @@ function isUpkeep(before: ServiceSpec, after: ServiceSpec): boolean {
 
 /**
  * Returns a service's spec without the fields that change when the service is restarted or scaled.
- * Also fills in default values: clients receive the defaults when they read a service, and send
- * them back in an update.
+ * Also fills in default values, so that a stored spec compares equal to one that a client has read
+ * (with defaults) and sent back.
  */
 function withoutUpkeep(given: ServiceSpec): ServiceSpec {
   const { Backoff: _, Mode, ...spec } = serviceSpecJson(given) as ServiceSpec;

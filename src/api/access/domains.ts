@@ -9,10 +9,9 @@ import type { View } from "../../model/view.ts";
 import { stackOf } from "./uses.ts";
 
 /**
- * Refuses a domain that `spec` adds if its host name already routes to a service outside the
- * person's stacks. The new domain could take requests away from that service by using a longer
- * path, or an exact name in place of a wildcard. Domains that were already in `before` are not
- * checked.
+ * Refuses a new domain in `spec` whose host name already routes to a service outside the person's
+ * stacks. The new domain could take requests away from that service by using a longer path, or an
+ * exact name in place of a wildcard. Domains that were already in `before` are not checked.
  * @throws FleetError forbidden
  */
 export function checkDomains(

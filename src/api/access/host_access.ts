@@ -34,8 +34,8 @@ export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined 
     if ((network?.Spec.Name ?? Target) === "host") return "the network of its hosts";
   }
   const { Name: driver = "", Options = {} } = LogDriver ?? {};
-  // A log driver that is not in `LOG_DRIVERS` can write to a socket or read a file on the host, if
-  // one of the driver's options gives the path.
+  // Log drivers outside `LOG_DRIVERS` can write to a socket or read a file on the host, so a path
+  // in any of their options counts as host access.
   const isInside = (text: string) => !/^\/|^unix/i.test(text.trim());
   if (!LOG_DRIVERS.has(driver) && !Object.values(Options).every(isInside)) {
     return `files of its hosts in the options of the log driver ${driver}`;

@@ -16,8 +16,8 @@ export interface PasswordHasher {
 
 /**
  * Limits for wrong passwords within {@link WINDOW_MS}. Once a limit is reached, further attempts
- * are throttled. The limit per account name does not apply to attempts from an address from which
- * the account has logged in before.
+ * are throttled. `MAX_WRONG_PER_NAME` does not apply if the account has logged in from the same
+ * address before.
  */
 export const MAX_WRONG_PER_NAME_AND_ADDRESS = 10;
 export const MAX_WRONG_PER_ADDRESS = 30;

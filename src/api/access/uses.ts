@@ -80,8 +80,8 @@ function checkVolumeReaders(view: View, person: Person, name: string): void {
 }
 
 /**
- * Checks that only administrators use the secret of a Git repository. The secret belongs to no
- * stack, and cannot be shared with one.
+ * Refuses to let anyone but an administrator use a Git repository's secret. Such a secret belongs
+ * to no stack and cannot be shared with a stack.
  * @throws FleetError forbidden
  */
 export function checkNotRepos(person: Person, secret: string): void {

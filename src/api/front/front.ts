@@ -272,8 +272,8 @@ async function answer(
 }
 
 /**
- * Aborts the request when the client leaves. A client sends nothing while it reads a stream, so any
- * result of this read means that it has left.
+ * Aborts the request when the client disconnects. A client sends nothing while it receives a
+ * stream, so the function starts a read and treats any outcome as a disconnect.
  */
 function watchForEnd(client: Duplex, request: FrontRequest): Promise<void> {
   const gone = () => request.abort(new FleetError("canceled", "the client is gone"));
@@ -281,8 +281,8 @@ function watchForEnd(client: Duplex, request: FrontRequest): Promise<void> {
 }
 
 /**
- * Sends a response's head and body in a single write. A second write would take as long as building
- * the whole response.
+ * Sends a response's head and body in a single write. Writes are expensive: one write takes as long
+ * as building the whole response.
  */
 async function writeWhole(
   client: Duplex,

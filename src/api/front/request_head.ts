@@ -89,8 +89,8 @@ function originForm(target: string): string {
 
 /**
  * Refuses percent signs in the part of the path that decides whether fleet or the engine handles
- * the request. Otherwise the engine would decode `%73warm` as `swarm`, and act on its own swarm
- * mode.
+ * the request. Otherwise fleet would pass `/%73warm` on to the engine, which would decode it as
+ * `/swarm` and act on its own swarm mode.
  * @throws FleetError invalid
  */
 function checkedTarget(target: string): string {

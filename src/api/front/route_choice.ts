@@ -27,9 +27,9 @@ export function isRegistryRoute(target: string): boolean {
 }
 
 /**
- * True if requests of this kind always go to fleet's own routes. This excludes the requests that
- * {@link readContainer} matches: those go either to fleet or to the engine, depending on which node
- * runs the container.
+ * True if requests of this kind always go to fleet's own routes. False for the requests that
+ * {@link readContainer} matches, which go to fleet or to the engine depending on which node runs
+ * the container.
  */
 export function isFleetRoute(method: string, target: string): boolean {
   const segments = apiPath(target).split("/");

@@ -8,8 +8,8 @@ import { linesOf, MAX_TASKS, withContainers } from "./task_log.ts";
 import type { Gathering } from "./task_log.ts";
 
 /**
- * Pause before the log of a running task is requested again after a failure. The pause doubles with
- * each failure in a row, up to {@link MAX_RETRY_MS}.
+ * How long to wait after a failure before requesting a running task's log again. The wait doubles
+ * with each failure in a row, up to {@link MAX_RETRY_MS}.
  */
 const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 30_000;

@@ -51,7 +51,8 @@ async function* history(gathering: Gathering): AsyncGenerator<Uint8Array> {
   const { query, seen, failures, signal } = gathering;
   const selected = await withContainers(gathering);
   const tasks = selected.slice(0, MAX_TASKS);
-  // With `follow`, the remaining tasks are read later, as the logs of other tasks end.
+  // Report the tasks beyond `MAX_TASKS` as left out, except with `follow`, which reads them later
+  // as other logs end.
   for (const { ID } of query.follow ? [] : selected.slice(MAX_TASKS)) {
     failures.set(ID, leftOut(selected.length));
   }

@@ -8,7 +8,9 @@ export interface LogLine {
   readonly stream: number;
   /** RFC 3339 with nanoseconds and fixed width, so that string order equals time order. */
   readonly time: string;
-  /** What the task's log driver adds to the line, as `key=value,…`; mostly empty. */
+  /**
+   * The attributes that the task's log driver adds to the line, as `key=value,…`; usually empty.
+   */
   readonly details: Uint8Array;
   /** Includes the newline, if there was one. */
   readonly message: Uint8Array;

@@ -24,7 +24,7 @@ export function clusterInfoJson(cluster: Cluster): Record<string, unknown> {
     },
     TLSInfo: {
       TrustRoot: cluster.RootCA.CACert,
-      // During a root rotation, the issuer is already the new root, as in Docker.
+      // During a root CA rotation, the issuer fields already describe the new root, as in Docker.
       ...(issuer
         ? { CertIssuerSubject: issuer.Subject, CertIssuerPublicKey: issuer.PublicKey }
         : {}),

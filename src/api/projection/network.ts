@@ -30,8 +30,8 @@ export function networkJson(network: Network): Record<string, unknown> {
 }
 
 /**
- * Formats IPAM options as Docker shows them inside a task. There, the fields `IPRange` and `Config`
- * of the `/networks` routes are named `Range` and `Configs`.
+ * Formats IPAM options as Docker shows them inside a task. Two field names differ from the
+ * `/networks` routes: `IPRange` becomes `Range`, and `Config` becomes `Configs`.
  */
 function ipamJson({ Driver, Options, Config }: IPAMOptions, driver?: object): Json {
   return withoutEmpty({

@@ -52,7 +52,7 @@ export function serviceJson(service: Service): Json {
 
 /**
  * The last runs of a scheduled service and the time of its next run. These are fleet extensions to
- * Docker's API. The expression is empty for a job whose schedule was removed.
+ * Docker's API. `Expression` is empty for a job whose schedule was removed.
  */
 function scheduleJson({ Spec, Schedule: status }: Service): Json {
   if (!status) return {};

@@ -37,9 +37,8 @@ export function clusterWarnings(): Warnings {
 }
 
 /**
- * Warns if the number of managers is even. Docker only warns when there are exactly two. For
- * example, four managers tolerate only one failure, the same as three, so the fourth manager just
- * adds a machine that can fail.
+ * Warns if the number of managers is even, because the last manager adds no fault tolerance: four
+ * managers tolerate one failure, the same as three. Docker only warns when there are exactly two.
  */
 function managerWarnings(voters: number, reachable: number): string[] {
   return voters > 0 && voters % 2 === 0 ? [toleranceSentence(voters, reachable)] : [];

@@ -112,7 +112,8 @@ Deno.test("a certificate is overdue by its own lifetime, not by the lifetime of 
   // valid for only one day.
   assert.deepEqual(sentences(NOW - DAY / 2, NOW + DAY / 2), []);
   assert.equal(sentences(NOW - 0.9 * DAY, NOW + 0.1 * DAY).length, 1);
-  // A node renews between day 45 and day 72, so there is no warning before day 72.
+  // A node renews a 90-day certificate between day 45 and day 72, so there is no warning before day
+  // 72.
   assert.deepEqual(sentences(NOW - 71 * DAY, NOW + 19 * DAY), []);
   assert.equal(sentences(NOW - 73 * DAY, NOW + 17 * DAY).length, 1);
   // For certificates that an older version issued, only the expiry is known.

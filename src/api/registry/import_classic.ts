@@ -37,7 +37,9 @@ export async function importClassic(
         const known = await findStored(parts, [...kept, ...layer.knownAs], stopped);
         const blob = known ?? await storeFile(parts, name, layer.pack(stopped));
         if (!known) sent++;
-        // Other images may use the layer's first version, so a kept version must not replace it.
+        // `remember` sets the preferred version of the layer for later imports. If the version was
+        // picked only because the tag's current image has it, leave the preference unchanged: other
+        // images may use the preferred version.
         layer.remember(kept.includes(blob.Digest) ? layer.knownAs[0]! : blob.Digest);
         blobs.set(layer.id, blob);
       }
@@ -53,9 +55,10 @@ export async function importClassic(
 }
 
 /**
- * Returns the digests of the files of the image that has the tag now. The cluster can have a layer
- * in two versions, compressed by fleet and by the engine. Switching to the other version would give
- * an unchanged image a new digest, and its tasks would be replaced.
+ * Returns the digests of the files of the image that the tag currently points to, so that the
+ * import can reuse them. The cluster can hold two versions of a layer: one compressed by fleet, the
+ * other by the engine. Switching versions would give an unchanged image a new digest, and its tasks
+ * would be replaced.
  */
 async function currentFiles(
   { files, cluster }: RegistryParts,
@@ -70,7 +73,8 @@ async function currentFiles(
     const { blobs } = readManifest(await whole(bytes, MAX_MANIFEST_BYTES), found.MediaType);
     return new Set(blobs.map(({ Digest }) => Digest));
   } catch {
-    // An import must be able to replace an image that is lost, or that this node may not read.
+    // Ignore the error, so that an import can still replace an image that is lost or that this node
+    // may not read.
     return new Set();
   }
 }

@@ -45,9 +45,9 @@ export async function importPacked(
 }
 
 /**
- * Returns the manifest that gets the tag, and the manifests that it lists. An engine that has
- * pulled a multi-platform image has the index, but only the layers of its own platform. In that
- * case, this platform's manifest gets the tag, as in `docker push`.
+ * Returns the manifest to tag (`top`) and, if it is an index, the manifests that it lists. After
+ * pulling a multi-platform image, an engine has the index but only the layers of its own platform.
+ * In that case, `top` is that platform's manifest, as in `docker push`.
  * @throws Error if the engine must decide what to push
  */
 async function manifestsToStore(
@@ -65,7 +65,8 @@ async function manifestsToStore(
   }
   if (listed.length === top.manifests.length) return { top, listed };
   const runnable = listed.filter((manifest) => !isAttestation(manifest));
-  // If the cluster has the whole index, one platform must not replace it.
+  // Fall back to a single platform's manifest only if exactly one is runnable and the cluster does
+  // not already have the whole index.
   if (runnable.length !== 1 || await cluster.size(top.digest, signal) !== undefined) {
     throw new Error("platforms of the image are missing");
   }
@@ -84,7 +85,7 @@ async function completeManifest(image: PackedImage, digest: string): Promise<Man
   return { ...manifest, digest, bytes };
 }
 
-/** Whether the manifest holds statements about an image, such as its provenance. */
+/** Whether the manifest is an attestation, such as provenance data, instead of a runnable image. */
 const isAttestation = ({ bytes }: Manifest): boolean =>
   new TextDecoder().decode(bytes).includes('"application/vnd.in-toto+json"');
 

@@ -9,7 +9,10 @@ import { bodyOf, whole } from "./bytes.ts";
 import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";
 
-/** Downloading a smaller file takes less time than offering it. */
+/**
+ * The smallest layer that `offerLayers` offers to the engine. For a smaller layer, a normal
+ * download is faster.
+ */
 const MIN_OFFER_BYTES = 1024 * 1024;
 
 interface ManifestPath {
@@ -38,12 +41,15 @@ export async function getManifest(
   if (method === "HEAD") return new Response(null, { headers });
   const pieces = isHere ? files.read(found.Digest) : cluster.read(found.Digest, 0, signal);
   const bytes = await whole(pieces, MAX_MANIFEST_BYTES);
-  // The offer only saves time, so the pull goes on without it.
+  // Ignore a failure: `offerLayers` only saves time, and the pull works without it.
   await offerLayers(parts, found, bytes, signal).catch(() => {});
   return new Response(bytes, { headers });
 }
 
-/** Offers the engine the large layers of a manifest that are on this node's disk. */
+/**
+ * Lets the pulling engine use the manifest's large layers straight from this node's disk, without
+ * downloading them.
+ */
 async function offerLayers(
   { files, local }: RegistryParts,
   manifest: FoundImage,
@@ -128,8 +134,8 @@ async function collect(
 ): Promise<Pick<PushedImage, "Blobs" | "Manifests">> {
   const Manifests: string[] = [];
   const Blobs = [...blobs];
-  // If an index entry is not a manifest that the cluster knows, treat the entry as a blob. The
-  // index of a build cache lists layers where other indexes list manifests.
+  // If an index entry is not a manifest that the cluster knows, treat the entry as a blob. This
+  // happens for a build cache, whose index lists layers instead of manifests.
   for (const part of manifests) {
     if (await cluster.find(name, part.Digest, signal)) Manifests.push(part.Digest);
     else Blobs.push(part);

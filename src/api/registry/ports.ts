@@ -52,8 +52,8 @@ export interface LocalImages {
   /** @throws FleetError unimplemented if only the engine can read this image */
   open(reference: string, signal: AbortSignal): Promise<LocalImage | PackedImage>;
   /**
-   * Lets an engine that is pulling `manifest` use this node's files of the `layers` without
-   * downloading them, if its image store allows that. Never fails.
+   * While the engine pulls `manifest`, lets it take `layers` straight from this node's disk instead
+   * of downloading them. This works only if the engine's image store allows it. Never fails.
    */
   offer(manifest: string, layers: readonly string[], signal: AbortSignal): Promise<void>;
 }

@@ -293,7 +293,7 @@ Deno.test("an import keeps the version of a layer that the tag has now", async (
   own.set(first, byFleet);
   assert.notEqual(await importAs("2"), before);
   assert.equal(await importAs("1"), before);
-  // The image with the other tag still needs the first version.
+  // The layer's preferred version must stay `first`, because the image with tag 2 uses it.
   assert.deepEqual(image.remembered, { base: first });
 });
 

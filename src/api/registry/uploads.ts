@@ -84,8 +84,8 @@ async function endUpload(
 }
 
 /**
- * Stores a file of repository `name` in the same way as an upload by the engine.
- * `source` is given if the bytes come from a file of the engine.
+ * Stores a file in repository `name`, as if the engine had uploaded it. If `bytes` are read from a
+ * file in the engine's image store, `source` gives that file's path and digest.
  * @throws FleetError invalid if the bytes do not match the source's digest
  */
 export async function storeFile(

@@ -14,9 +14,9 @@ function isCalled(table: TableName, object: Objects[TableName], name: string): b
 }
 
 /**
- * Filters out nodes that match `name` only by a host name that they released when they left,
- * because another machine may use that name now. If no match would remain, returns `found`
- * unchanged.
+ * A node that has left releases its host name, and another machine may take that name. This
+ * function drops the nodes that match `name` only by a released host name. If no node would remain,
+ * it returns `found` unchanged.
  */
 function withoutLeft<T extends TableName>(found: Objects[T][], name: string): Objects[T][] {
   const here = found.filter((object) => {

@@ -26,9 +26,9 @@ interface Known {
   readonly digest: string;
   readonly atMs: number;
   /**
-   * The digests of this image that services were using when the registry was queried. If a service
-   * uses neither one of these nor the cached `digest`, its image may be newer than the cached
-   * answer, so the registry is queried again.
+   * The digests of this image that services were using when the registry was queried. A service
+   * whose digest is neither in this list nor equal to `digest` may be newer than the cached answer,
+   * so it triggers a new query.
    */
   readonly seen: readonly string[];
 }
@@ -61,8 +61,8 @@ export class NewerImages {
     const [, image, digest = ""] = PINNED.exec(used) ?? [];
     if (image === undefined) return {};
     const newest = this.#kept(image, digest) ?? await this.#ask(image, [digest], api, signal);
-    // Return the name of the image that was checked, because the service may have been updated
-    // during the registry lookup.
+    // Return the image's name, not just `true`, so that the caller knows which image was checked:
+    // the service may have been updated during the registry lookup.
     return newest === undefined || newest === digest ? {} : { image };
   }
 
@@ -99,9 +99,9 @@ export class NewerImages {
   }
 
   /**
-   * Returns the newest digest of `image` from the cache. `digest` is the digest that a service uses
-   * now. Returns undefined if the cache entry has expired, or if the entry does not know the
-   * service's digest, because the service's image may then be newer than the cached answer.
+   * Returns the newest digest of `image` from the cache, or undefined if the entry has expired.
+   * `digest` is the digest that a service uses now. If the entry has never seen `digest`, the
+   * service's image may be newer than the cached answer, so the result is undefined too.
    */
   #kept(image: string, digest: string): string | undefined {
     const known = this.#known.get(image);

@@ -124,8 +124,8 @@ export interface VolumeRow {
   readonly id: string;
   readonly v: number;
   /**
-   * Each entry names a `node` on which a task started with an outdated copy of the volume. The
-   * field `data` names the node that had the newer copy.
+   * The nodes on which a task started with an outdated copy of the volume. In each entry, `node` is
+   * the task's node and `data` is the node that had the newer copy.
    */
   readonly without: readonly { readonly node: string; readonly data: string }[];
   /** The error of the volume's last copy or backup; empty if neither failed. */

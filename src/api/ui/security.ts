@@ -110,8 +110,8 @@ export function isSameOrigin({ headers, url }: Request): boolean {
 }
 
 /**
- * Routes of the agent's API that both operators and read-only users can read. `mayPass` refuses
- * every route that is in none of `READ`, `READ_TO_CHANGE` and `CHANGE`.
+ * Routes of the agent's API that both operators and read-only users can read. `mayPass` allows only
+ * the routes listed in `READ`, `READ_TO_CHANGE` or `CHANGE`.
  */
 const READ = [
   /^\/services(\/[^/]+(\/logs)?)?$/,

@@ -159,8 +159,8 @@ export class UiSessions {
   }
 
   /**
-   * Ends an account's sessions on this manager, except those in `sessions`, which are still valid
-   * in the cluster.
+   * Ends an account's sessions on this manager, but keeps those in `sessions`. That set lists the
+   * sessions that are still valid in the cluster.
    */
   keepOnly(account: string, sessions: ReadonlySet<string>): void {
     for (const { id, person } of [...this.#sessions.values()]) {

@@ -113,8 +113,9 @@ export class SignOns<Begun> {
       (text(claims["preferred_username"]) || text(claims["email"]) || subject);
     const rule = ruleFor(signOn, claims);
     if (!rule && user) {
-      // Disable the account instead of removing it: without an account, a client certificate with
-      // this name would have all rights.
+      // Disable the account instead of removing it. A client certificate that matches no account
+      // has all rights, so removing the account would give all rights to a certificate with this
+      // name.
       const args = updateArgs(user, { Disabled: true });
       await this.#backend.call("user.update", args, signal, ACTOR);
       throw new FleetError("forbidden", `${signOn.Name} no longer gives ${name} a role here`);

@@ -80,8 +80,8 @@ export class AddressPool {
   }
 
   /**
-   * Records that `owner` holds the address. If {@link take} has not reached this address yet, its
-   * search for a free address will continue after it.
+   * Records that `owner` holds the address. If the address lies ahead of where {@link take}
+   * searches next, the search skips forward to the following address.
    */
   claim(address: string, owner: string): void {
     const value = ipv4ToInt(address);

@@ -12,8 +12,8 @@ import { gatewayOwner, sortedById, taskOwner, vipOwner } from "./claims.ts";
 import { occupiesNode, Room } from "./room.ts";
 
 /**
- * One allocation pass over all objects. An address that the pass assigns counts as used until the
- * end of the pass.
+ * One allocation pass over all objects. An address that the pass assigns is reserved only until the
+ * pass ends.
  */
 export class AllocationPass {
   readonly #view: View;
@@ -21,7 +21,8 @@ export class AllocationPass {
   readonly #nowMs: number;
   readonly #taken: (() => void)[] = [];
   /**
-   * The services that wait for a virtual address. Maps each service's id to the full network's id.
+   * The services that wait for a virtual address. Maps each service's id to the id of the network
+   * that has run out of addresses.
    */
   readonly #waiting = new Map<string, string>();
   /**
@@ -54,8 +55,8 @@ export class AllocationPass {
         if (kept.some(({ NetworkID }) => NetworkID === networkId)) continue;
         const isRoom = this.#free(networkId) > this.#roomForNodes().kept(networkId);
         const address = isRoom ? this.#take(networkId, vipOwner(service)) : undefined;
-        // If the routing mesh's network is full, the service goes ahead without a virtual address
-        // there. It has no need to wait, because no packets are ever sent to that address.
+        // A service waits if a network has no virtual address left for it. The exception is the
+        // routing mesh's network, because no packets are ever sent to a virtual address there.
         if (address === undefined) {
           if (networkId !== this.#mesh) this.#waiting.set(service.ID, networkId);
         } else vips.push({ NetworkID: networkId, Addr: this.#withLength(networkId, address) });
@@ -268,8 +269,8 @@ function awaitingSuccessor(view: View): (task: Task) => boolean {
     if (ServiceID === undefined || !isTerminal(Status.State)) return false;
     const node = view.get("node", NodeID ?? "");
     if (node?.Status.State === "down" || node?.Spec.Availability === "drain") return false;
-    // `unseen` is true if the orchestrator has not yet reacted to the end of the task. It is false
-    // for a job's task that completed successfully, because such a task is never replaced.
+    // `unseen` means that the task has ended and the orchestrator has not reacted yet. A job's task
+    // that completed successfully does not count, because it is never replaced.
     const unseen = compareStates(DesiredState, "running") <= 0 ||
       (DesiredState === "complete" && Status.State !== "complete");
     return unseen || replaced.has(ID);

@@ -118,12 +118,13 @@ const MAX_BLOCKED_KEYS = 1_000;
 const BLOCK_GRACE_MS = 7 * 24 * 3_600_000;
 
 /**
- * Blocks a node's old key until its certificate has expired. From now on, the node's older
- * certificates are also refused unless their keys are listed in `CertificateKeys`.
+ * Retires a node's old key `keyId`: blocks it until its certificate has expired. From now on, a
+ * certificate older than the node's newest one is accepted only if its key is listed in
+ * `CertificateKeys`.
  *
- * `ownKeyId` is the key that the node currently uses. All listed keys older than that are blocked
- * too, because someone with a copy of the retired key may have obtained certificates for them.
- * Newer keys stay valid, because a renewal may be in progress.
+ * `ownKeyId` is the key that the node currently uses. All listed keys older than `ownKeyId` are
+ * blocked too, because someone with a copy of the retired key may have obtained certificates for
+ * those keys. Newer keys stay valid, because a renewal may be in progress.
  * @throws FleetError conflict for the newest key, which the node needs to reconnect
  */
 export function retireKey(
@@ -146,8 +147,8 @@ export function retireKey(
   const blocked = Object.entries(cluster.BlockedKeys ?? {})
     .filter(([, until]) => Date.parse(until) > nowMs)
     .sort(([, a], [, b]) => Date.parse(b) - Date.parse(a)).slice(0, MAX_BLOCKED_KEYS - gone.size);
-  // If keys other than `keyId` are blocked too, their expiry times are unknown here. Use the expiry
-  // of the node's newest certificate, which outlasts all the others.
+  // Only the expiry time of `keyId` is known here. If other keys are blocked with it, use the
+  // expiry time of the node's newest certificate, which outlasts all the others.
   const lastMs = gone.size === 1 ? 0 : Date.parse(node.CertificateExpiry ?? "") || 0;
   const until = timeText(Math.max(notAfterMs, lastMs) + BLOCK_GRACE_MS);
   tx.update("cluster", {

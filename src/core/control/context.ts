@@ -13,8 +13,8 @@ export interface ControlContext {
   /** The W3C trace context of the request; absent when tracing is off. */
   readonly trace?: string;
   /**
-   * The new root CA certificate, if this request needed an external CA to cross-sign it before the
-   * transaction began.
+   * The new root CA certificate, cross-signed by an external CA before the transaction began. Set
+   * only for requests that need such a certificate.
    */
   readonly prepared?: PreparedRoot;
   /** The members of the raft group as the leader sees them. */

@@ -46,8 +46,8 @@ export function settleDomains(
     }
     ensureProxy({ tx, newId }, spec, id);
   } catch (error) {
-    // A problem with Traefik labels is only a warning: services with such labels worked before
-    // fleet began to read them, and must keep working.
+    // A problem with Traefik labels is only a warning, because a service with such labels must stay
+    // deployable even if fleet cannot use the labels.
     if (isOwn || !(error instanceof FleetError)) throw error;
     return {
       stored: {},
@@ -62,9 +62,9 @@ export function settleDomains(
  * Removes fleet's proxy to free ports 80 and 443 if `spec` publishes either of them. The proxy
  * stays if any service has the label `fleet.domain`.
  *
- * Domains that come from Traefik labels do not keep the proxy in place, and are removed with it.
- * The reason is that `spec` may be Traefik itself: Docker's client creates a stack's services in
- * any order, so Traefik can be created after the services that it routes to.
+ * Domains from Traefik labels are removed along with the proxy, because `spec` may be Traefik
+ * itself. Docker's client creates a stack's services in any order, so the services with Traefik
+ * labels may have started fleet's proxy before Traefik is created.
  */
 export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, id: string): void {
   const cluster = clusterOf(tx);

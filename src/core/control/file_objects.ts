@@ -19,7 +19,7 @@ export function createFileObject(
   const driver = kind === "secret" ? (spec as SecretSpec).Driver : undefined;
   if (driver) {
     if (!driver.Name) throw new FleetError("invalid", "secret driver must have a name");
-    // Docker's error for a plugin that is not installed; fleet runs no plugins.
+    // fleet runs no plugins, so answer with Docker's error for a plugin that is not installed.
     throw new FleetError("internal", `plugin "${driver.Name}" not found`);
   } else checkData(kind, spec.Data ?? "");
   const templating = spec.Templating?.Name;

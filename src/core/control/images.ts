@@ -25,11 +25,11 @@ const NAME = /^[a-z0-9._/-]{1,255}$/;
 const TAG = /^[\w][\w.-]{0,127}$/;
 
 /**
- * Records an image that a node has stored, and points the tag at that image. A worker may not move
- * a tag away from an image that was pushed on another node. Otherwise, services that use the tag
- * would run the worker's image after their next update.
- * @throws FleetError invalid; forbidden if a worker tries to move such a tag; conflict when a limit
- * is reached; unavailable while a manager is too old to support images
+ * Records an image that a node has stored, and points the tag at that image. A worker may not
+ * overwrite a tag whose current image was pushed on another node, because services that use the tag
+ * would then run the worker's image after their next update.
+ * @throws FleetError invalid; forbidden if a worker tries to overwrite such a tag; conflict when a
+ * limit is reached; unavailable while a manager is too old to support images
  */
 export function putImage(
   { tx, newId }: ControlContext,
@@ -59,8 +59,8 @@ export function putImage(
       throw new FleetError("conflict", `image ${image.Name} has ${MAX_TAGS} tags already`);
     }
     const Nodes = [...new Set([...current.Nodes, nodeId])].sort();
-    // Pushing identical content does not make a worker the image's owner. If it did, the worker
-    // could then replace the image.
+    // A worker that pushes an identical image does not become its owner (`PushedOn`). As the owner,
+    // the worker could replace the image.
     const PushedOn = node.Role === "worker" ? current.PushedOn ?? nodeId : nodeId;
     tx.update("image", { ...current, Tags, Nodes, PushedOn });
     return { id: same.ID };

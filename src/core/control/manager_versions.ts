@@ -3,9 +3,9 @@ import { nodeName } from "../../model/node.ts";
 import type { View } from "../../model/view.ts";
 
 /**
- * Throws if any manager runs a version of fleet that does not support volumes. Such a manager would
- * halt on a log entry that it does not know. The same check guards other features that this version
- * lacks, such as domains and accounts. `what` is the feature's name in the error message.
+ * Throws if any manager is too old to support volumes, because that manager would halt on an
+ * unknown log entry. Such a manager also lacks other features, such as domains and accounts, so
+ * those features use the same check. `what` is the feature's name in the error message.
  * @throws FleetError unavailable
  */
 export function checkVolumeManagers(view: View, what = "volumes"): void {

@@ -28,7 +28,7 @@ export interface ControlMethods {
       /** The source of the pull credentials when the new spec has none. */
       registryAuthFrom?: "spec" | "previous-spec";
       rollback?: "previous";
-      /** The order in which this update replaces tasks. Later updates use the order in the spec. */
+      /** Overrides the spec's update order, for this update only. */
       order?: UpdateOrder;
     };
     result: { warnings: string[] };

@@ -79,10 +79,9 @@ export function createNetwork(
 }
 
 /**
- * Creates the routing mesh's network if it does not exist. This function is first called after the
- * cluster's first node has reported its machine's networks, so that the chosen subnet overlaps with
- * none of them. If a user removes the mesh's network, it is created again the next time a port is
- * published.
+ * Creates the routing mesh's network if it does not exist. The first call comes after the cluster's
+ * first node has reported its host networks, so the chosen subnet avoids those networks. If a user
+ * removes the mesh's network, it is created again the next time a port is published.
  */
 export function ensureIngress(tx: ControlContext["tx"], newId: () => string): void {
   if ([...tx.all("network")].some(({ Spec }) => Spec.Ingress)) return;
@@ -250,9 +249,9 @@ export function networkUsers(view: View, networkId: string): string[] {
 }
 
 /**
- * Whether a task is stopping. Such a task does not block the removal of a network. If the network
- * is removed, the task loses its connections to other nodes, and only the engine's local network
- * remains until the container is gone.
+ * Whether a task is stopping. A stopping task does not block the removal of its network. The
+ * removal cuts the task off from other nodes, but the engine's local network remains until the
+ * container is gone.
  */
 function isGoing(view: View, { DesiredState, ServiceID }: Task): boolean {
   return compareStates(DesiredState, "complete") > 0 ||
@@ -260,8 +259,8 @@ function isGoing(view: View, { DesiredState, ServiceID }: Task): boolean {
 }
 
 /**
- * Attaches a standalone container to an attachable network. The attachment is a task on the
- * container's node, which ends when the container is gone.
+ * Attaches a standalone container to an attachable network. The attachment is stored as a task on
+ * the container's node. That task ends when the container is gone.
  */
 export function attachContainer(
   { tx, newId, nowMs }: ControlContext,

@@ -9,9 +9,8 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 
 /**
- * Builds the service's endpoint. If the spec gives no published port number for an ingress port,
- * the port keeps its previous number if that is still free, and otherwise gets the first free
- * number.
+ * Builds the service's endpoint. An ingress port without a published number in the spec keeps its
+ * previous number, if that is still free. Otherwise it gets the first free number.
  * @throws FleetError invalid for ports that the cluster itself uses, unavailable when no port is
  * free
  */

@@ -76,7 +76,8 @@ function check(spec: RepoSpec, secrets: ControlArgs<"repo.create">["secrets"]): 
     refuse("the time between two checks must be between 10 seconds and 24 hours");
   }
   const isSsh = isOverSsh(URL);
-  // The user name in a URL is often a token, and all users of the cluster can read the URL.
+  // Refuse a URL with a user name, unless a token is given separately. That name is often a token,
+  // and all users of the cluster can read the URL.
   if (!isSsh && secrets.Token === undefined && /^https?:\/\/[^/]*@/.test(URL)) {
     refuse("the address has a login: leave out what is before the @, or add --token-file");
   }
@@ -142,8 +143,8 @@ export function recordLook(
   const [here, left] = [true, false].map((isHere) =>
     known.filter(({ Folder }) => (Folder !== undefined) === isHere)
   );
-  // Truncating the list can only drop stacks that were deleted from the repository. Those stacks
-  // come last, and the leader refuses a repository that contains more than `MAX_STACKS` stacks.
+  // The leader refuses a repository with more than `MAX_STACKS` stacks, so all current stacks
+  // (`here`) fit. Truncation can only drop stacks that were deleted from the repository (`left`).
   const Stacks = [...here!, ...left!].slice(0, MAX_STACKS)
     .sort((a, b) => a.Name < b.Name ? -1 : 1);
   const next: Repo = {

@@ -160,10 +160,10 @@ function settle(view: View, spec: ServiceSpec): ServiceSpec {
 }
 
 /**
- * Keeps the service's current replica count, instead of the count in `spec`, if the cluster
- * controls that count. This applies to autoscaled services. It also applies to a swarm-cronjob
- * service while a run is in progress, because the compose file of such a service specifies 0
- * replicas.
+ * Keeps the service's current replica count, instead of the count in `spec`, in two cases:
+ * - The service is autoscaled.
+ * - The service has swarm-cronjob labels and a run is in progress. Its compose file specifies 0
+ *   replicas, which would stop the run.
  */
 function keepReplicas(spec: ServiceSpec, { Spec, Schedule }: Service): ServiceSpec {
   // With the `STOPPED` label, 0 replicas means that a user stopped the service. Without the label,

@@ -315,7 +315,7 @@ function meantName(name: string): string {
         .normalize("NFC");
     }
   } catch {
-    // The codes are not valid UTF-8, so the name needs no decoding.
+    // The character codes do not form valid UTF-8 bytes, so the name is already decoded.
   }
   return name.normalize("NFC");
 }

@@ -99,7 +99,8 @@ Deno.test("scheduled backups never save an empty volume in place of lost data", 
   endJob(context, { name: "db_data", id, result: { Snapshot: "87654321" } });
   backUp(context);
   assert.equal(volume().LastBackup!.Problem, undefined);
-  // After a restore of the cluster, a user must accept the data again: the machines may be new.
+  // After the cluster is restored from a backup, the machines may be new ones. Scheduled backups
+  // therefore fail until a user accepts the data again.
   doubtVolumes(tx);
   backUp(context);
   assert.match(volume().LastBackup!.Problem!, /fleet volume restore db_data/);

@@ -136,8 +136,8 @@ function ownerOn(view: View, name: string, nodeId: string): string | undefined {
 }
 
 /**
- * True if a replica would use the volume's data on `nodeId` at its next start. Other nodes can have
- * different data of the same volume.
+ * True if a replica would use the volume's data on `nodeId` at its next start. Other nodes can hold
+ * different data under the same volume name.
  */
 function isHome(view: View, name: string, nodeId: string): boolean {
   const volume = findVolume(view, name);

@@ -62,8 +62,9 @@ export function reportVolumes(
 }
 
 /**
- * Returns `place`, updated to record that the slots of `tasks` now use the volume's data there. If
- * one of these slots had been using data on another node, sets `NewerOn` to that node's id.
+ * Returns `place` (the record of the volume's data on one node) with the slots of `tasks` added as
+ * users. If one of these slots had been using data on another node, sets `NewerOn` to that node's
+ * id.
  */
 function seen(
   { tx }: ControlContext,
@@ -109,9 +110,9 @@ function dropPlace({ tx }: ControlContext, volume: Volume, nodeId: string): void
     // Clear `BackupOf`, because the existing backups belong to the data that was removed. A new
     // volume with the same name will hold unrelated data.
     const BackupOf = volume.BackupOf === nodeId ? { BackupOf: "" } : {};
-    // A standby copy's `From` names the node with the original data. Clear `From` where that data
-    // is gone: on the dropped node and, once no node has the volume, on nodes that were removed
-    // from the cluster earlier.
+    // A standby copy's `From` names the node with the original data. Clear `From` if it names the
+    // dropped node. Once no node has the volume, also clear it if it names a node that is no longer
+    // in the cluster.
     const isGone = (id: string) => id === nodeId || (Places.length === 0 && !tx.get("node", id));
     const Copies = (volume.Copies ?? []).map((copy) =>
       isGone(copy.From) ? { ...copy, From: "" } : copy
@@ -214,7 +215,10 @@ export function choosePlace(
   return first;
 }
 
-/** Scheduled backups follow the data to its new node after a move or a failover to a copy. */
+/**
+ * Returns the update of `BackupOf` that makes scheduled backups follow the data to the node `to`,
+ * after a move or a failover to a standby copy.
+ */
 export const backupsFollow = ({ BackupOf }: Volume, from: string, to: string) =>
   BackupOf === from ? { BackupOf: to } : {};
 

@@ -95,8 +95,8 @@ function sameForNode(a: Assignment, b: Assignment): boolean {
 
 function sameTask(a: Task, b: Task): boolean {
   if (a.DesiredState !== b.DesiredState || !sameValue(a.Spec, b.Spec)) return false;
-  // A service's task keeps its addresses. A standalone container can get a new address each time
-  // it starts.
+  // Compare addresses only for a standalone container, which can get a new address each time it
+  // starts. A service's task keeps its addresses.
   return !a.Spec.NetworkAttachmentSpec || sameValue(a.NetworksAttachments, b.NetworksAttachments);
 }
 

@@ -90,7 +90,10 @@ interface Waiting {
   machine?: {
     /** Monotonic time after which answered probes no longer extend the grace period. */
     readonly untilMs: number;
-    /** Monotonic time at which to mark the node `unknown`, provided its machine answers. */
+    /**
+     * Monotonic time at which to mark the node `unknown` if its agent is still disconnected but its
+     * machine answers probes.
+     */
     readonly knownMs: number;
     answers: boolean;
     /** Unanswered probes since the last answer. */
@@ -203,8 +206,8 @@ export class Sessions {
   }
 
   /**
-   * True if the node that `change` affects has reconnected. A change from {@link expire} or
-   * {@link takeOver} is then outdated.
+   * True if `change` affects a node that has reconnected, or one of that node's tasks. If the
+   * change came from {@link expire} or {@link takeOver}, it is then outdated.
    */
   isBack(change: Change): boolean {
     if (change.op === "remove") return false;

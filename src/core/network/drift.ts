@@ -5,10 +5,9 @@ import { describeOperation, planOperations } from "./operations.ts";
 import type { Operation, Plan } from "./operations.ts";
 
 /**
- * Returns a description of each planned operation that repairs drift. Drift is any change that
- * another program has made since the last check, and `known` is the node's state after that check.
- * Operations that would be needed even without drift are omitted, because they only apply changes
- * from the managers.
+ * Describes each planned operation that repairs drift, that is, a change made by another program
+ * since the last check. `known` is the node's state after that check. Operations that only apply
+ * changes from the managers are omitted.
  */
 export function repairsOf(
   { operations }: Plan,

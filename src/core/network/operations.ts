@@ -182,7 +182,8 @@ function* networkOperations(
   const kept = engine !== undefined && isSame(engine, network) && (!open || engine.open === true);
   const fresh = !kept || !bridge;
   if (!kept) {
-    // A bridge without an engine network is a leftover: the engine creates both together.
+    // Remove the old engine network, and its bridge with it. A bridge without an engine network is
+    // a leftover and must be removed directly.
     if (engine) {
       const { engineId, name } = engine;
       yield { op: "remove-engine-network", engineId, name, network: network.id };

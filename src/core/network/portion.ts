@@ -58,8 +58,8 @@ function isRemoval(group: OperationGroup, groups: readonly OperationGroup[]): bo
 }
 
 /**
- * Returns keys for recognizing the group in later plans: its network id, or the ids of the engine
- * networks that it removes.
+ * Returns the keys that identify a group of operations across plans: the id of the group's network
+ * or, if it has none, the ids of the engine networks that it removes.
  */
 export function subjectsOf({ network, operations }: OperationGroup): string[] {
   if (network !== undefined) return [network];

@@ -23,8 +23,8 @@ export function isDirty(service: Service, task: Task, node: Node | undefined): b
   if (lacksMesh(service, task)) return true;
   const constraints = wanted.Placement?.Constraints ?? [];
   if (sameList(constraints, task.Spec.Placement?.Constraints ?? [])) return false;
-  // A task that still waits for a node must be replaced. The scheduler reads the constraints from
-  // the task's own spec, and would otherwise use the old constraints.
+  // The constraints have changed, so replace a task that still waits for a node. Otherwise the
+  // scheduler would place it by the old constraints in the task's own spec.
   if (!node || compareStates(task.Status.State, "assigned") < 0) {
     return !isTerminal(task.Status.State);
   }

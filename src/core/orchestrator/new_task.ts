@@ -48,8 +48,8 @@ export function newTask(
       }];
     },
   );
-  // The mesh's network comes last, so that the container's network mode is one of the service's own
-  // networks.
+  // The first network becomes the container's network mode. Put the routing mesh's network last, so
+  // that the service's own networks take precedence.
   const ingress = ingressOf(view, service);
   const attachments = ingress
     ? [...own, { NetworkID: ingress.ID, Name: ingress.Spec.Name ?? "" }]

@@ -81,9 +81,10 @@ function runKey(task: Task): string {
 }
 
 /**
- * Whether a task can be deleted. It must be marked for removal, unless it is an orphaned task of a
- * deleted service. A marked task can be deleted if it has ended, if it was never assigned, or if
- * its node is down or removed.
+ * Whether a task can be deleted. This is true for:
+ * - a task that is marked for removal and has ended, was never assigned, or is on a down or removed
+ *   node;
+ * - an unmarked task that is orphaned and whose service was deleted.
  */
 function mayForget({ view }: Situation, service: Service | undefined, task: Task): boolean {
   if (task.DesiredState !== "remove") return task.Status.State === "orphaned" && !service;
@@ -95,8 +96,8 @@ function mayForget({ view }: Situation, service: Service | undefined, task: Task
 function isHistory(service: Service | undefined, task: Task): boolean {
   const { State } = task.Status;
   if (service && isJobMode(modeOf(service.Spec)) && isTerminal(State)) {
-    // A task is history if its run is no longer kept. This applies even to a completed task, for
-    // which `isWanted` is still true.
+    // An ended task is history once its run is no longer kept. This includes completed tasks, even
+    // though `isWanted` is true for them.
     if (!isOfKeptRun(service, task)) return true;
     if (State === "complete") return false;
   }

@@ -8,8 +8,8 @@ import type { Task } from "../../model/task.ts";
 const BACKOFF_FACTOR = 2;
 const BACKOFF_LIMIT_MS = 5 * 60_000;
 /**
- * The number of consecutive restarts before the backoff starts. The backoff is held back because
- * most failures are not crash loops.
+ * The number of consecutive restarts that get no backoff, because most failures are not crash
+ * loops.
  */
 const BACKOFF_FREE_RESTARTS = 5;
 /** The backoff grows from this delay if the policy's own delay is shorter. */

@@ -122,8 +122,8 @@ function hasSecondTurn(draft: Draft, { fresh, stale }: Stage): boolean {
 
 /**
  * Returns the time at which the slot's replacement began to run or failed, in milliseconds since
- * 1970, or 0 if neither has happened. From this time, the slot still counts towards the update's
- * parallelism until the update delay has passed.
+ * 1970, or 0 if neither has happened. The update delay starts at this time. Until the delay ends,
+ * the slot counts towards the update's parallelism.
  */
 function replacedAtMs(draft: Draft, stage: Stage): number {
   const later = stage.fresh.filter((task) => isReplacement(task) || isSecondTry(draft, task))

@@ -4,8 +4,8 @@ import type { Task } from "../../model/task.ts";
 import type { Draft } from "./draft.ts";
 
 /**
- * Limits the entries for skipped or missed runs in a job's history. A history that keeps N started
- * runs holds at most N times this many such entries.
+ * The number of entries for skipped or missed runs that a job's history may hold for each started
+ * run that it keeps.
  */
 const REMARKS_PER_RUN = 2;
 
@@ -57,9 +57,11 @@ export function replaceOpenRuns(
 }
 
 /**
- * Trims a job's run history. Keeps all runs in progress, the last `keep` runs that started, and the
- * most recent entries for skipped or missed runs. Once more than `keep` runs have started, skipped
- * or missed entries from before those last `keep` runs are dropped.
+ * Trims a job's run history. Keeps:
+ * - all runs in progress;
+ * - the last `keep` runs that started;
+ * - the most recent entries for skipped or missed runs. If more than `keep` runs have started, only
+ *   entries after the oldest of the last `keep` runs qualify.
  */
 export function trimmedRuns(
   runs: readonly ScheduledRun[],

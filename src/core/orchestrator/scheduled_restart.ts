@@ -14,8 +14,7 @@ import type { Slot } from "./slots.ts";
  * Starts a scheduled run of a service that is not a job. All of its tasks are replaced, as in a
  * forced update. The returned `index` is the new spec version.
  *
- * If the service already has a `PreviousSpec`, it is not overwritten with the current spec. The
- * restart runs the current spec again, so rolling back to the current spec would change nothing.
+ * An existing `PreviousSpec` is kept, so that a rollback still undoes the last real update.
  */
 export function restartedOnSchedule(
   service: Service,
@@ -101,16 +100,15 @@ export function lastBeforeRestart(service: Service, tasks: readonly Task[]): Tas
 }
 
 /**
- * True if the current scheduled run had to stop tasks that were still running, which shows that the
- * service is long-running. Such a run is complete as soon as its new tasks are running. Waiting for
- * them to exit would block all later runs.
+ * True if the current scheduled run had to stop tasks that were still running. The service is then
+ * long-running, so the run is complete as soon as its new tasks are running. Waiting for them to
+ * exit would block all later runs.
  *
- * This inference only holds for the overlap policy "skip". That policy skips a run rather than
- * interrupt tasks that will exit on their own.
+ * Only true for the overlap policy "skip". That policy never interrupts tasks that will exit on
+ * their own, so a stopped task must be long-running.
  *
- * Always false for the restart condition "none", because such tasks are expected to exit and the
- * run must wait for them. With that condition, only the first run after the service is created can
- * stop a running task.
+ * Always false for the restart condition "none", whose tasks are expected to exit: the run must
+ * wait for them. With that condition, only the service's first run can stop a running task.
  */
 function hasStopped(service: Service, slots: readonly Slot[]): boolean {
   if (restartPolicyOf(service.Spec).Condition === "none") return false;

@@ -159,7 +159,10 @@ function stopRollout(draft: Draft, action: string, { ID }: Task): void {
   }
 }
 
-/** Starts an automatic rollback, after which there is no previous spec to roll back to. */
+/**
+ * Starts an automatic rollback to `spec`. Clears `PreviousSpec`, so the rollback cannot itself be
+ * rolled back.
+ */
 function rollBack(draft: Draft, spec: Service["Spec"], message: string): void {
   const { PreviousSpec: _, PreviousSpecVersion: previous, Domains: __, ...rest } = draft.service;
   const { view } = draft.situation;

@@ -4,7 +4,10 @@
  */
 const CAPACITY = 3_200;
 const REFILL_PER_SECOND = 5;
-/** A successful join is cheap, because a whole rack behind one address may join at once. */
+/**
+ * The credits charged for a successful join. The cost is low because a whole rack of machines may
+ * join at once from one address.
+ */
 const COST_ADMITTED = 1;
 /**
  * The credits charged for a refused join attempt. At this cost, a source address can try 64 wrong
@@ -12,7 +15,10 @@ const COST_ADMITTED = 1;
  * connections that one source may open.
  */
 const COST_REFUSED = 50;
-/** The maximum number of tracked sources. A source with full credit need not be remembered. */
+/**
+ * The maximum number of tracked source addresses. Sources with full credit are evicted first,
+ * because a new bucket starts full anyway.
+ */
 const MAX_SOURCES = 4_096;
 
 interface Account {

@@ -50,12 +50,11 @@ export function daysLeft(notAfterMs: number, nowMs: number): number {
 }
 
 /**
- * Returns the expiry warning that applies now: the smallest number of days in {@link WARNING_DAYS}
- * that the certificate's remaining life has dropped to. The caller remembers the result and warns
- * whenever it changes.
+ * Returns the expiry warning that applies now: the lowest threshold in {@link WARNING_DAYS} that
+ * the certificate's remaining life has reached. The caller remembers the result and warns whenever
+ * it changes.
  *
- * Returns undefined if no threshold has been reached, or if the normal period for renewal has not
- * ended yet, because until then nothing is wrong.
+ * Returns undefined if no threshold has been reached, or if the renewal is not overdue yet.
  */
 export function expiryWarning(life: Life, nowMs: number): number | undefined {
   if (nowMs <= renewalTime(life, 1)) return undefined;

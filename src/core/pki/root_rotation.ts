@@ -86,8 +86,8 @@ export function rotateRoot(
     const state = nodeRootState(node, wanted, nowMs);
     // A node that left gets the new root when it joins again.
     if (state === "done" || hasLeft(node)) continue;
-    // Outside a rotation, do not ask a node to renew just because its certificate is still unknown.
-    // The node reports the certificate in its first session.
+    // Outside a rotation, skip a node that has not reported its certificate yet, instead of asking
+    // it to renew. The node will report the certificate in its first session.
     if (!cluster.RootCA.Rotation && node.Description?.TLSInfo === undefined) continue;
     open++;
     if (state === "waiting") waiting.push(node);

@@ -88,7 +88,8 @@ Deno.test("the rotation ends when all nodes have certificates from the new root"
   assert([...byId.values()].every(({ RenewCertificate }) => RenewCertificate));
   assert.deepEqual(step(), { changes: [] });
   for (const id of ["n1", "n2"]) issue(byId, id, B);
-  // An issued certificate may not be installed yet, so the node may still use the old one.
+  // The rotation does not end yet. The nodes have been issued new certificates, but may still be
+  // using the old ones.
   assert.equal(step().changes.length, 0);
   for (const id of ["n1", "n2"]) tell(byId, id, B);
   step();
@@ -99,7 +100,8 @@ Deno.test("the rotation ends when all nodes have certificates from the new root"
   assert.deepEqual(RootCA.Issuer, B);
   assert.match(RootCA.JoinTokens.Worker, /^SWMTKN-1-b{50}-/);
   assert.match(RootCA.JoinTokens.Manager, /^SWMTKN-1-b{50}-/);
-  // The tokens of `fleet token create` contained the old root's digest, so they are gone.
+  // The tokens issued by `fleet token create` are deleted, because they contain the old root's
+  // digest.
   assert.equal(IssuedTokens, undefined);
   assert.deepEqual(step(), { changes: [] });
 });
@@ -129,8 +131,8 @@ Deno.test("a rotation does not wait for a node that left, but for one that is on
     assert.equal(here.cluster().RootCA.CACert, "a");
   };
   waitsFor({ Status: { State: "ready" } });
-  // After the cluster is recovered from one manager's data, a worker can return with its old
-  // certificate.
+  // A down node with `MayReturn` also delays the rotation: after a recovery from one manager's
+  // data, a worker can come back with its old certificate.
   waitsFor({ Status: { State: "down" }, MayReturn: true });
 });
 

@@ -6,10 +6,11 @@ import type { ConfChange, ConfState, Entry } from "./types.ts";
 
 /**
  * Membership changes, one member at a time (dissertation §4.1 to §4.2). As in etcd, a change takes
- * effect when its entry is applied. Two rules make this safe: the leader proposes a change only
- * after it has applied the previous change, and a member does not campaign while a committed change
- * is unapplied. An append with a new change therefore also carries a commit index that covers the
- * previous change, and the receiver persists both in one write.
+ * effect when its entry is applied. Two rules make this safe:
+ * - The leader proposes a change only after it has applied the previous change. The append with the
+ *   new change therefore carries a commit index that covers the previous change, and the receiver
+ *   persists both in one write.
+ * - A member does not campaign while a committed change is unapplied.
  */
 
 /**

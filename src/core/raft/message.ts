@@ -36,9 +36,9 @@ export interface VoteReply extends Envelope {
    * The sender's commit index, and the term of the entry at that index. If the receiver's log has
    * this entry, the receiver learns that the entry is committed.
    *
-   * This prevents an election deadlock. Suppose that A and B are the voters, that B is removed, and
-   * that A does not know yet that the removal is committed. A then still asks for B's vote, which B
-   * refuses because B's log is longer.
+   * This prevents an election deadlock. Suppose that voter B is removed, and the only other voter,
+   * A, does not know that the removal is committed. A still asks for B's vote, and B refuses
+   * because its log is longer. From B's reply, A learns that it no longer needs that vote.
    */
   readonly commit: number;
   readonly commitTerm: number;

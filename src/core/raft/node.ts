@@ -42,8 +42,8 @@ export class RaftNode {
   #softState: SoftState;
   #regressedReported = false;
   /**
-   * The Ready that `ready()` has returned and `advance()` has not yet completed, if any. Holds the
-   * Ready's term and those of its membership changes that are not applied yet.
+   * Set between `ready()` and `advance()`. Holds the current Ready's term and its membership
+   * changes that are not applied yet.
    */
   #outstanding: { readonly term: number; readonly conf: Entry[] } | undefined;
 

@@ -46,9 +46,9 @@ export interface Ready {
   /** Present only if the hard state has changed since the previous Ready. */
   readonly hardState?: HardState;
   /**
-   * Whether the writes in step 2 of {@link Ready} must be synced to disk. If only the commit index
-   * has changed, no sync is needed, unless the new index commits a membership change. If that index
-   * were lost in a crash, this member could end up waiting for the vote of a removed member.
+   * Whether the writes in step 2 of {@link Ready} must be synced to disk. A change to the commit
+   * index alone needs a sync only if it commits a membership change. Losing that commit in a crash
+   * could leave this member waiting for the vote of a removed member.
    */
   readonly mustSync: boolean;
   readonly entries: readonly Entry[];

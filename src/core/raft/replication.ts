@@ -152,9 +152,9 @@ function heartbeatPeriod(s: RaftState): number {
 }
 
 /**
- * Returns the number of ticks until the next heartbeat. If a quorum check is due before then, the
- * check is delayed until the heartbeat. The check only matters when a member is silent. In that
- * case the leader uses the short heartbeat interval, so the delay is small.
+ * Returns the number of ticks until the next heartbeat. A quorum check that is due earlier waits
+ * for that heartbeat. The delay is harmless: the check only matters when a member is silent, and
+ * the heartbeat interval is then short.
  */
 export function leaderIdleTicks(s: RaftState): number {
   return s.progress.size === 1 ? Infinity : heartbeatPeriod(s) - s.heartbeatElapsed;
@@ -302,10 +302,9 @@ export function sendTimeoutNow(s: RaftState, to: RaftId): void {
 }
 
 /**
- * Makes a leader that was removed from the group step down, once a majority of the remaining voters
- * know that the removal is committed. If the leader stepped down earlier, the voters might wait for
- * its vote for ever. Among the voters that know, the one with the longest log is asked to take over
- * at once.
+ * Makes a removed leader step down once a majority of the remaining voters know that the removal is
+ * committed. Until then, the voters still count it as a member, and an election might wait for its
+ * vote for ever. The leader asks the informed voter with the longest log to take over at once.
  */
 function maybeResign(s: RaftState): void {
   if (s.resigning === 0) return;

@@ -60,8 +60,8 @@ export class RaftState {
   pendingConfIndex = 0;
   uncommittedBytes = 0;
   /**
-   * If this member is a leader that was removed from the group but has not stepped down yet, the
-   * index of the log entry that removed it. Otherwise 0.
+   * The index of the log entry that removed this leader from the group. It is 0 unless the leader
+   * was removed and has not stepped down yet.
    */
   resigning = 0;
   /**

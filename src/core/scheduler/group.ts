@@ -199,10 +199,9 @@ export class PlacementGroup {
 const LEAVING: Refusal = { what: "leaving", say: () => "1 node is the one that the task leaves" };
 
 /**
- * Subtracts task `old` from the node's load (`sign` is -1), or adds it back (`sign` is 1). While
- * the scheduler places `task`, which replaces `old`, it ignores `old` when it spreads tasks over
- * the nodes. If `task` starts only after `old` has stopped, `task` may also use the resources and
- * ports that `old` holds.
+ * Subtracts `old`, the task that `task` replaces, from the node's load (`sign` is -1), or adds it
+ * back (`sign` is 1). The scheduler thus ignores `old` when it spreads tasks over the nodes. If
+ * `task` waits for `old` to stop, the resources and ports of `old` also count as free.
  */
 function discount(info: NodeInfo, task: Task, old: Task, sign: 1 | -1): void {
   info.countWanted(old, sign);

@@ -190,7 +190,8 @@ export class NodeInfo {
     }
     const key = versionKey(task);
     const times = this.#failures.get(key) ?? [];
-    // If only this node is at fault, one failure is enough to prefer other nodes.
+    // If only this node is at fault, record the failure `MANY_FAILURES` times, so that the
+    // scheduler prefers other nodes at once.
     for (let left = isOfNodeAlone(task) ? MANY_FAILURES : 1; left > 0; left--) times.push(atMs);
     while (times.length > MAX_FAILURES_KEPT) times.shift();
     this.#failures.set(key, times);

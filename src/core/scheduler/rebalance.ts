@@ -142,7 +142,7 @@ function movable(info: NodeInfo, serviceId: string): Task | undefined {
     if (task.Status.State !== "running" || compareStates(task.DesiredState, "running") !== 0) {
       continue;
     }
-    // Each task moves at most once in a plan.
+    // Skip a task that this plan has already moved here. Such a task still has its old `NodeID`.
     if (task.NodeID !== info.node.ID) continue;
     if (
       !found || task.CreatedAt > found.CreatedAt ||

@@ -90,7 +90,8 @@ async function loadWith(
   const file = { ...merged, services: active(merged.services, options.profiles ?? []) };
   checkReferences(file, loader.fail, loader.note);
   noteRestarts(file, loader.note);
-  // Without interpolation the specs are incomplete, so they are not checked.
+  // List the unset variables for the messages below. The specs are checked only if interpolation is
+  // on, because otherwise they are incomplete.
   const unset = [...loader.unset].sort().join(", ");
   if (options.interpolate !== false) {
     checkSpecs(options.stack ?? file.name, file, (path, message) =>
@@ -137,15 +138,15 @@ class Loader {
 
   /**
    * Reads the compose files and merges them in order, so that later files override earlier ones.
-   * The result may in turn be overridden by files outside `texts`. `cleared` lists the key paths
-   * that those other files reset.
+   * `cleared` lists the key paths that are reset by files outside `texts`, which the caller merges
+   * over the result.
    */
   async readAll(texts: readonly ComposeText[], cleared: readonly Path[] = []): Promise<StackFile> {
     const sources = texts.map(({ name, text }) => this.#source(name, text));
     let merged: StackFile | undefined;
     for (const [i, source] of sources.entries()) {
-      // If a later compose file resets a key, drop that key from this compose file before reading
-      // it. This avoids opening a file, such as an env file, that only the dropped key refers to.
+      // Before reading a compose file, drop the keys that a later file resets. Otherwise a reset
+      // key such as `env_file` would still cause its file to be opened.
       const later = [...sources.slice(i + 1).flatMap((one) => one.cleared), ...cleared];
       const file = await this.#read({ ...source, root: withoutPaths(source.root, later) }, later);
       merged = merged ? mergeFiles([withoutPaths(merged, source.cleared), file]) : file;
@@ -245,9 +246,9 @@ class Loader {
   }
 
   /**
-   * Saves the value of an included project's variable that holds the data of a secret or config.
-   * The value must be saved now because the data is needed later, when the included project's
-   * variables are no longer in scope.
+   * Saves the value of a variable from which an included project takes the data of a secret or
+   * config. That data is needed later, when the included project's variables are no longer in
+   * scope.
    */
   #keepVariable(at: Cursor, name: string, included: Lookup): void {
     const value = included(name);

@@ -15,9 +15,10 @@ const NOWHERE = "/the-folder-of-the-file";
 /** Maximum number of `..` segments that a relative path can have and still be recognised. */
 const MAX_UP = 32;
 /**
- * Name of a placeholder folder. A pasted file is treated as if it were `MAX_UP` such folders deep.
- * Each `..` in a relative path removes one level, so the resolved path shows how many `..` segments
- * the user wrote. This name must not be a prefix of a real folder's name.
+ * Name of a placeholder folder. A pasted file is treated as if it were inside `MAX_UP` nested
+ * folders with this name. Each `..` in a relative path removes one of them, so the resolved path
+ * shows how many `..` segments the user wrote. This name must not be a prefix of a real folder's
+ * name.
  */
 const ABOVE = "/the-folder-above";
 const FOLDER = `${NOWHERE}${ABOVE.repeat(MAX_UP)}`;

@@ -16,8 +16,8 @@ export interface Source {
   readonly name: string;
   readonly root: Values;
   /**
-   * The paths that are tagged `!reset` or `!override`. Any values that these paths inherit from
-   * earlier files or through `extends` are discarded.
+   * The key paths (such as `services.web.ports`) that are tagged `!reset` or `!override`. These
+   * keys inherit no value from earlier files or through `extends`.
    */
   readonly cleared: readonly Path[];
   /**

@@ -124,8 +124,9 @@ export class Transaction implements View {
   }
 
   /**
-   * The objects of `base` as this transaction sees them: first the unchanged ones, then the changed
-   * ones for which `belongs` is true.
+   * Applies this transaction's changes to `base`, the result of a query on the base view. Yields
+   * the objects of `base` that are unchanged, then the new and changed objects that match the
+   * query. `belongs` tests whether an object matches.
    */
   *#current<T extends "node" | "task">(
     table: T,

@@ -8,7 +8,10 @@ import { Transaction } from "./transaction.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 
-/** Commits the changes that `change` makes, encoded and decoded as in the log. */
+/**
+ * Runs `change` in a transaction and commits it. The changes are encoded and decoded on the way, as
+ * in the raft log.
+ */
 function commit(store: MemoryStore, change: (tx: Transaction) => void): void {
   const tx = new Transaction(store, NOW);
   change(tx);

@@ -66,8 +66,8 @@ export interface Executor {
   /** Ids of this cluster's tasks that still have any resources on this node. */
   taskIds(signal: AbortSignal): Promise<string[]>;
   /**
-   * Ids of this cluster's tasks that have a running container. An executor omits this method if
-   * nothing but fleet can start its containers.
+   * Ids of this cluster's tasks that have a running container. Only needed if users or other
+   * programs can start the executor's containers.
    */
   runningTaskIds?(signal: AbortSignal): Promise<string[]>;
   /**

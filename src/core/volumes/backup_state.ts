@@ -42,14 +42,14 @@ export function isStopped(volume: Volume, task: Task): boolean {
   const { Job } = volume;
   if (Job?.Phase !== "stop") return false;
   if (task.NodeID === undefined || task.NodeID === Job.NodeID) return true;
-  // A restore also stops tasks on other nodes if they will use the restored data afterwards.
+  // A restore also stops those tasks on other nodes that will use the restored data afterwards.
   return Job.Kind === "restore" && restoredSlots(volume, Job.NodeID).includes(slotName(task));
 }
 
 /**
  * Returns the slots that will use the data restored on the node `nodeId`. A slot is included if it
- * last used the volume on that node, or if its service has a single replica. Other replicas keep
- * their own data.
+ * last used the volume on that node, or if no other slot of its service has used the volume. Other
+ * replicas keep their own data.
  */
 export function restoredSlots({ Places }: Pick<Volume, "Places">, nodeId: string): string[] {
   const uses = Places.flatMap(({ NodeID, Users = [] }) =>

@@ -36,9 +36,9 @@ export const hasOwnHistories = (view: View, volume: Volume): boolean =>
   nodesInUse(view, volume).length > 1;
 
 /**
- * True if retention rules apply to each node's snapshots separately, which is the case when nodes
- * hold different data for the volume. The check includes nodes that are down, because their
- * snapshots are the most important to keep.
+ * True if retention rules apply to each node's snapshots separately. They do if several nodes hold
+ * data for the volume, or if a task without a slot (as in a global service) uses it. Nodes that are
+ * down count too, because their snapshots are the most important to keep.
  */
 export function isCountedApart(view: View, { ID: name, Places }: Volume): boolean {
   const known = Places.filter(({ NodeID }) => view.get("node", NodeID) !== undefined);
@@ -85,7 +85,7 @@ export function dueBackups(view: View, nowMs: number): string[] {
  * The node to back up: `nodeId` if given, otherwise the node on which tasks use the volume or last
  * used it.
  * @throws FleetError invalid if tasks use the volume on several nodes
- * @throws FleetError not-found if the given node, or every node, lacks the volume
+ * @throws FleetError not-found if the given node lacks the volume, or if no node has it
  */
 export function backupNode(view: View, volume: Volume, nodeId?: string): string {
   const places = volume.Places.filter(({ NodeID }) => view.get("node", NodeID) !== undefined)
@@ -108,9 +108,10 @@ export function backupNode(view: View, volume: Volume, nodeId?: string): string 
 }
 
 /**
- * Chooses the node on which to restore a volume. The first choice is the node on which tasks use
- * the volume. The second is the node whose copy of the volume was used most recently. Failing that,
- * any node with access to the backup repository is a candidate.
+ * Chooses the node on which to restore a volume. In order of preference:
+ * 1. the node on which tasks use the volume
+ * 2. the node that holds the volume's most recently used data
+ * 3. any node with access to the backup repository
  * @throws FleetError invalid if there are several candidates or none
  */
 export function restoreNode(view: View, name: string): string {

@@ -114,10 +114,12 @@ export function dueTakeOvers(view: View, nowMs: number): { volume: string; nodeI
 }
 
 /**
- * The best copy of the volume's most recently used data. The copy's node must be ready, and must
- * also have the other volumes that the same tasks use. Candidates are ranked by how many of the
- * tasks may run on the node, then by how many of the other volumes are already in use there, then
- * by how recent the copies are.
+ * Chooses the copy to fail over to, among the copies of the volume's most recently used data. The
+ * copy's node must be ready, and must also have the other volumes that the same tasks use. Prefers,
+ * most important first:
+ * 1. the node on which most of these tasks may run
+ * 2. the node on which most of the other volumes are already in use
+ * 3. the node with the most recent copies
  *
  * This ranking picks the same node for all volumes of a service. If the volumes were split between
  * nodes, the service could not start, even after the lost node returned.
@@ -145,9 +147,8 @@ export function usableCopy(view: View, volume: Volume): VolumeCopy | undefined {
 }
 
 /**
- * True if at least one of the volume's tasks may run on the copy's node, or if no task uses the
- * volume. In any other case a failover to this copy is useless, because it would put the data on a
- * node where no task can use it.
+ * True if a failover to this copy is useful: at least one of the volume's tasks may run on the
+ * copy's node. Also true if no task uses the volume.
  */
 function mayUse(view: View, { ID }: Volume, { NodeID, From }: VolumeCopy): boolean {
   return usersOn(view, ID, From).length === 0 || usersFor(view, ID, From, NodeID) > 0;

@@ -20,8 +20,8 @@ export interface Home {
 
 /**
  * Whether a task may only start on the node that has its data. The service's label decides. Without
- * a label, the cluster's policy applies, except that a task whose volume has copies always stays
- * with its data: a user who set up copies never wants the task to start without the data.
+ * a label, the result is true if the cluster's policy is `stay`, or if copies are set up for one of
+ * the task's volumes. A user who set up copies never wants the task to start without the data.
  */
 export function staysWithData(view: View, task: Task): boolean {
   const label = view.get("service", task.ServiceID ?? "")?.Spec.Labels?.[VOLUMES_LABEL];
@@ -75,17 +75,16 @@ export function homeIn(view: View, volume: Volume, slot: string): Home | undefin
 }
 
 /**
- * True if there is a copy of the volume's data from the given node. If so, the cluster keeps its
- * record of the node's data even after the node is removed.
+ * True if the volume has a copy whose source is the node `nodeId`. While such a copy exists, the
+ * cluster keeps its record of that node's data, even after the node is removed.
  */
 export const hasCopyOf = ({ Copies = [] }: Volume, nodeId: string): boolean =>
   Copies.some(({ From }) => From === nodeId);
 
 /**
  * True if the volume's original data is lost and only copies remain. The volume then fails over to
- * a copy at once. A copy's `From` field names its source node, and is empty once the source's data
- * is lost. If a user discarded the data with a reset instead, the copies keep their `From` and
- * there is no failover.
+ * a copy at once. The loss is recorded by clearing `From` (the source node) in the copies. A reset
+ * by a user also discards the data, but it leaves `From` set and so causes no failover.
  */
 export const isOnlyCopied = (volume: Volume | undefined): boolean =>
   volume?.CopyPlan !== undefined && volume.Places.length === 0 && hasCopyOf(volume, "");

@@ -114,9 +114,9 @@ export class AttachedContainers {
       soon = LOOKS_PER_EVENT;
       this.#wake();
     };
-    // While the node has attachments, each check lists all containers, which is slow. In that
-    // state, ignore events from containers without a known attachment, such as the frequent events
-    // from service containers.
+    // While the node has attachments, each check lists all containers, which is slow. So only
+    // events from attached containers trigger a check then. The frequent events from service
+    // containers are ignored.
     const unwatch = look.onChange((id) => {
       if (id === undefined || this.#isIdle || this.#known.has(id)) ring();
     });

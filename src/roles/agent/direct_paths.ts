@@ -40,10 +40,10 @@ const REST_MS = 1_000;
 const MAX_UNPLUGGED = 1_000;
 
 /**
- * Maintains the shortcut between containers on different nodes (`nftables/direct.ts`). Traffic also
- * works without the shortcut, just more slowly, so updates run in the background. The only urgent
- * case is a removed veth pair: the shortcut keeps sending packets to the removed pair, where they
- * are lost, even if the container already has a new pair.
+ * Maintains the shortcut: nftables rules that let packets between containers on different nodes
+ * bypass the bridge (`nftables/direct.ts`). Traffic also works without the shortcut, just more
+ * slowly, so updates run in the background. Only the removal of a veth pair is urgent. Until the
+ * rules are updated, they send packets to the removed pair, even if the container has a new pair.
  */
 export class DirectPaths {
   readonly #options: DirectPathsOptions;

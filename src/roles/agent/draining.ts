@@ -42,16 +42,16 @@ const OUT_TIMEOUT_MS = 20_000;
 const LOOK_EVERY_MS = 100;
 /**
  * How long to wait for conntrack to drop the entries of a task's closed connections. That normally
- * takes about a second. If the container is removed while the entries exist, the engine's cleanup
- * may break the same clients' connections to other tasks (see `nftables/memory.ts`).
+ * takes about a second. If entries remain when the container is removed, the engine deletes them.
+ * In doing so, it may break a client's new connection to another task (see `nftables/memory.ts`).
  */
 const FORGOTTEN_TIMEOUT_MS = 2_000;
 const FORGOTTEN_LOOK_EVERY_MS = 300;
 /**
- * The managers confirm when no node sends new connections to a task any more. The agent stores up
- * to this many confirmations, and drops them all when it reaches the limit. They are stored because
- * a confirmation may arrive before the order to stop the task, and is needed again if a failed stop
- * is retried.
+ * Maximum number of stored drain confirmations; at this limit, all are dropped. A confirmation is
+ * the managers' message that no node sends new connections to a task any more. The agent stores it
+ * because it may arrive before the order to stop the task, and is needed again if a failed stop is
+ * retried.
  */
 const MAX_KEPT = 1_000;
 

@@ -6,8 +6,8 @@ import type { Executor } from "../../core/task/controller.ts";
 import type { Worker } from "./worker.ts";
 
 /**
- * Delay between a container's start and the check for restarted containers of ended tasks. The
- * delay lets one check cover a burst of starts.
+ * After a container starts, the agent waits this long before it checks whether containers of ended
+ * tasks are running again. The delay lets one check cover a burst of starts.
  */
 const GATHER_MS = 250;
 /** Pause after a failed check. */

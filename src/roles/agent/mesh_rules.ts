@@ -38,15 +38,15 @@ export interface RulesHost {
 }
 
 /**
- * A placeholder for the ruleset listing, used after the rules were patched without being listed
- * again. The listing is skipped because it is slow when there are many rules.
+ * Stands in for the listing of the nftables ruleset after a partial update. The rules are not
+ * listed again after such an update, because listing many rules is slow.
  */
 export const NOT_LISTED = "not listed";
 
 /**
- * After a task's address is removed, its conntrack entries are deleted again at this many audits
- * (periodic checks of the kernel's state). By the last of these audits, clients have given up or
- * found another task.
+ * The number of audits (periodic checks of the kernel's state) that repeat the deletion of a
+ * removed task's conntrack entries. By the last of these audits, clients have given up or found
+ * another task.
  */
 const LOOKS_AFTER = 12;
 
@@ -68,8 +68,8 @@ export class MeshRules {
    */
   #balanced: ReadonlySet<string> | undefined;
   /**
-   * Maps the address of each removed task to the number of remaining audits (periodic checks of the
-   * kernel's state) that will delete the address's conntrack entries again.
+   * Addresses of recently removed tasks. Each audit (a periodic check of the kernel's state)
+   * deletes their conntrack entries again. The value is the number of audits left for the address.
    */
   readonly #out = new Map<string, number>();
 
@@ -134,10 +134,10 @@ export class MeshRules {
   }
 
   /**
-   * Shortens the conntrack timeout for finished connections to tasks. When the engine removes a
-   * container, it deletes the container's conntrack entries. If a client has meanwhile reused the
-   * port of a finished connection, the engine would delete the new connection's entry and break
-   * that connection. See `nftables/memory.ts`.
+   * Shortens the conntrack timeout for finished connections to tasks, to avoid a race. When the
+   * engine removes a container, it deletes the container's conntrack entries by client address and
+   * port. If a client has just reused its port for a connection to another task, the engine deletes
+   * the new entry and breaks that connection. See `nftables/memory.ts`.
    */
   async #shortenMemory(script: string, again: boolean, signal: AbortSignal): Promise<void> {
     if (!this.#canShorten || (script === this.#memoryScript && !again)) return;

@@ -56,7 +56,7 @@ interface Loop {
   onWorkLeft(): void;
 }
 
-/** The figures and problems of the passes so far. */
+/** Counters and port problems from the passes so far, for display to users. */
 interface PassReport {
   readonly mesh: MeshKind | undefined;
   readonly drift: number;
@@ -97,8 +97,8 @@ export class NetworkPasses {
   /** Networks deferred to a later pass, because each pass creates only a few networks. */
   #queued: ReadonlySet<string> = new Set();
   /**
-   * The failed work, in the order of its retries. Each id names a network that could not be set up,
-   * or an engine network that could not be removed.
+   * Ids of the networks that could not be set up and of the engine networks that could not be
+   * removed, in the order in which they are retried.
    */
   #failed: ReadonlySet<string> = new Set();
   /** When a pass last completed, in monotonic milliseconds. */
@@ -117,7 +117,7 @@ export class NetworkPasses {
   #relayProblems: ReadonlyMap<string, string> = new Map();
   #portClashes: ReadonlyMap<string, string> = new Map();
   #mtuKnown: number | undefined;
-  /** The bridge of the ingress network that was last opened to outside connections. */
+  /** The ingress network's bridge, as last passed to `openMesh` to allow outside connections. */
   #mesh: string | undefined;
   /** The probe of the paths to other nodes, while one runs. */
   #looking: Promise<void> | undefined;
@@ -194,7 +194,8 @@ export class NetworkPasses {
     const picture = this.#loop.wanted();
     const known = this.#observed;
     const fresh = known === undefined;
-    // A node without networks and leftovers needs no pass, unless old problems must be cleared.
+    // Skip the pass if the node needs no networks, has none left to remove, and has no old problems
+    // to clear.
     if (known === undefined && picture.networks.size === 0 && this.#problems.size === 0) {
       const found = await host.observe(signal, this.#leaving);
       if (

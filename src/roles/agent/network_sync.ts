@@ -65,8 +65,8 @@ export class NetworkSync {
   /** Callback to run when the kernel is set up for the newest state; cleared once it has run. */
   #done: (() => void) | undefined;
   /**
-   * The number of passes that found published ports which a task is about to release. It sets the
-   * backoff for rechecking those ports, and is reset whenever the managers send new assignments.
+   * The backoff exponent for rechecking published ports that a task is about to release. Grows by
+   * one with each pass that finds such ports, and is reset when the managers send new assignments.
    */
   #passingLooks = 0;
   #wake: () => void = () => {};
@@ -214,7 +214,8 @@ export class NetworkSync {
       const isPassing = this.#passes.results().passingPorts.size > 0;
       const portsMs = isPassing ? PORTS_RETRY_MS * 2 ** this.#passingLooks++ : Infinity;
       const restMs = Math.min(retry ? retryMs : auditMs, portsMs);
-      // The signal only interrupts a rest that has begun, so check for a stop during the pass.
+      // An abort only interrupts a `#rest` that has already begun. So check here whether the signal
+      // was aborted during the pass.
       if (signal.aborted) return;
       await this.#rest(this.#isUsed() || retry ? restMs : Infinity);
       if (retry || isPassing) this.#changed = true;

@@ -9,8 +9,8 @@ export interface TakenLook {
   /** Messages about the ports on which another program listens, by `protocol/port`. */
   readonly problems: ReadonlyMap<string, string>;
   /**
-   * The subset of {@link problems} where the listener is a task on this node that publishes the
-   * port in host mode. Such a task is being replaced, so its port will be free soon.
+   * The keys of {@link problems} whose port is held by a task on this node, in host mode. That task
+   * is being replaced, so the port will be free soon.
    */
   readonly passing: ReadonlySet<string>;
 }

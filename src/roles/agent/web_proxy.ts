@@ -46,8 +46,8 @@ export class WebProxy {
   #certificates = new Map<string, string>();
   #isTold = false;
   /**
-   * Counts the changes to the desired state. {@link #applied} counts those that have reached the
-   * proxy or have failed.
+   * The number of changes to the desired state so far. {@link #applied} is how many of these
+   * changes the proxy has applied or failed to apply.
    */
   #wanted = 0;
   #applied = 0;

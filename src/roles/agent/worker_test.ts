@@ -10,7 +10,7 @@ import type { Task } from "../../model/task.ts";
 import { MemoryTaskStore } from "./task_store.ts";
 import { Worker } from "./worker.ts";
 
-/** A worker whose agent can be restarted on the same node. */
+/** A test setup that holds a worker and can simulate a restart of the agent. */
 class Bench {
   readonly clock = new ManualClock();
   readonly executor = new FakeExecutor();

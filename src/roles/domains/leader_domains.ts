@@ -18,8 +18,8 @@ const LOOK_EVERY_MS = 60_000;
 const START_MS = 2 * 60_000;
 const START_LOOK_MS = 3_000;
 /**
- * A failed certificate order is retried ahead of schedule when the proxies become reachable at its
- * host name. At least this much time must have passed since the last recorded attempt.
+ * Minimum time between the last recorded attempt and an early retry. A failed certificate order is
+ * retried early when the proxies become reachable at its host name.
  */
 const EARLY_MS = 12 * 60_000;
 /** How often certificate authorities are asked whether a certificate has to be renewed early. */

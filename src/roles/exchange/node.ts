@@ -174,7 +174,8 @@ export class NodeExchanges {
   }
 
   /**
-   * Counts an exchange towards its limit. Call the returned function when the exchange ends.
+   * Counts an exchange towards the limit on concurrent exchanges; followed logs have a separate
+   * limit. Call the returned function when the exchange ends.
    * @throws FleetError unavailable
    */
   #counted(path: string): () => void {

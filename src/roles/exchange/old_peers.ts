@@ -14,7 +14,7 @@ import type { RpcStream } from "../../model/rpc.ts";
 
 /** Size limit of one message; longer data is split. */
 const PIECE_BYTES = 32 * 1024;
-/** Requests that must be sent to 0.1 nodes without a method and headers. */
+/** Paths for which 0.1 nodes must not get the `exchange` field (the method and headers). */
 const WITHOUT_HEAD = /^(logs|json|top|stats)(\?|$)/;
 
 /**

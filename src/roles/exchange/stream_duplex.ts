@@ -45,7 +45,7 @@ export class StreamDuplex implements Duplex {
   }
 
   async write(bytes: Uint8Array): Promise<number> {
-    // A copy, because the caller may reuse its buffer before the message has been sent.
+    // Copy the bytes, because the caller may reuse its buffer before the message has been sent.
     const piece = bytes.slice(0, PIECE_BYTES);
     await this.#stream.send(piece);
     return piece.length;
@@ -71,7 +71,7 @@ export class StreamDuplex implements Duplex {
     try {
       while (!(await this.#messages.next()).done);
     } catch {
-      // An error ends the stream too.
+      // Ignore the error: it also means that the stream has ended.
     }
   }
 }

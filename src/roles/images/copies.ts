@@ -18,9 +18,9 @@ const RETRY_MS = 60_000;
  */
 const CHECK_MS = 60_000;
 /**
- * If an image needs another copy and only nodes in the state `unknown` could store it, a push waits
- * this long for those nodes to reconnect. The wait must cover a leader change: when the leader's
- * disk is full, nodes need up to 20 seconds to switch to a new leader.
+ * How long a push waits for nodes in the state `unknown` to reconnect, if the image needs another
+ * copy and no other node can store it. The wait must cover a leader change, which takes nodes up to
+ * 20 seconds when the leader's disk is full.
  */
 const AWAIT_NODES_MS = 30_000;
 const MAX_FAILURES = 1_000;

@@ -40,7 +40,10 @@ import { ImageCopies } from "./copies.ts";
 import { EarlyCopies } from "./early_copies.ts";
 import type { CopiesOptions } from "./copies.ts";
 
-/** Size of the messages that carry a file. Each fits into one frame, so nothing is reassembled. */
+/**
+ * A file is sent in messages of this size. Each message fits into one frame, so the receiver does
+ * not have to reassemble it.
+ */
 const MESSAGE_BYTES = 64 * 1024;
 type ImageMethod = "image.put" | "image.place" | "image.remove";
 
@@ -60,7 +63,10 @@ export interface LeaderImagesOptions
    * the helper fails.
    */
   readonly credentialsOf: (helper: string, registry: string) => Promise<string | undefined>;
-  /** Sends a node a request to read its image files or to store image files. */
+  /**
+   * Sends an image request to a node: either to read files from the node, or to make the node store
+   * files.
+   */
   readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
   readonly perform: <M extends ImageMethod>(
     method: M,
@@ -130,7 +136,8 @@ export class LeaderImages {
       ? this.read(peer.nodeId, digest, offset, stream.signal)
       : this.follow(peer.nodeId, upload, stream.signal);
     for await (const piece of bytes) {
-      // Queue all messages of a piece at once, so that the connection sends them in few writes.
+      // Queue all messages for this piece of the file at once, so that the connection sends them in
+      // few writes.
       const sends: Promise<void>[] = [];
       for (let at = 0; at < piece.length; at += MESSAGE_BYTES) {
         sends.push(stream.send(piece.subarray(at, at + MESSAGE_BYTES)));

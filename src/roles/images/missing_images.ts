@@ -17,9 +17,9 @@ export interface MissingImagesOptions {
 }
 
 /**
- * Fetches external images that services need but that the cluster has not stored, because no node
- * has requested them. A node makes no request if its engine already has the image, or if it is the
- * cluster's only node at the time.
+ * Fetches external images that services need but that the cluster has not stored. An image is
+ * missing if no node has requested it from the leader. That happens when the node's engine already
+ * had the image, or when the cluster had only one node.
  */
 export class MissingImages {
   readonly #options: MissingImagesOptions;

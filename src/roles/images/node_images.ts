@@ -72,8 +72,8 @@ export class NodeImages {
   }
 
   /**
-   * Returns the images that services need, and the disk usage at which a node starts to remove the
-   * unneeded images.
+   * Returns the images that services need. The result also has the disk usage threshold at which a
+   * node starts to remove unneeded images.
    */
   async needed(signal: AbortSignal): Promise<NeededImages> {
     return await this.#ask({ ask: "needed" }, signal) as NeededImages;

@@ -16,7 +16,7 @@ export interface OldImagesOptions {
   readonly remove: (imageId: string) => Promise<void>;
 }
 
-/** Removes images from the cluster that no service needs any more. */
+/** Removes images that no service needs any more from the cluster's image store. */
 export class OldImages {
   readonly #options: OldImagesOptions;
   /**

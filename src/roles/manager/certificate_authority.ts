@@ -72,7 +72,8 @@ interface Subject {
 }
 
 /**
- * Returns a certificate for `subject`, signed by the current root CA as the transaction sees it.
+ * Returns a certificate for `subject`, signed by the root CA that is current in the transaction of
+ * `context`.
  */
 type Sign = (context: ControlContext, subject: Subject) => Signed;
 
@@ -190,7 +191,7 @@ export function signLocally(
   };
 }
 
-/** The role that the token grants; the token is not used up. */
+/** Returns the role that the request's join token grants, without using up the token. */
 function wouldJoinAs(context: ControlContext, trust: Trust, request: IssueRequest): Role {
   const tx = new Transaction(context.tx, context.nowMs);
   return redeemToken({ tx, nowMs: context.nowMs }, request.token ?? "", trust.equal).role;

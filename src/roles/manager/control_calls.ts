@@ -124,9 +124,9 @@ export class ControlCalls {
   }
 
   /**
-   * Asks a majority to confirm that this manager still leads. Called before refusing a request.
-   * Refusals are not written to raft's log. Without this check, a deposed leader could refuse a
-   * request based on stale state.
+   * Asks a majority to confirm that this manager still leads. Call this before refusing a request.
+   * A refusal writes nothing to raft's log, so a deposed leader could otherwise refuse a request
+   * based on stale state without noticing.
    * @throws FleetError unavailable
    */
   async #confirmLead(term: number): Promise<void> {

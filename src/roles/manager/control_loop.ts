@@ -64,8 +64,8 @@ const FULL_PASS_MS = 60_000;
 const MANY_REFUSALS = 20;
 
 /**
- * Whether a change was refused because another writer was faster. The caller should then decide
- * again.
+ * Whether a change was refused because a concurrent write came first. The caller should then
+ * recompute its changes from the current state.
  */
 export function isLostRace(error: unknown): boolean {
   return ["out-of-sequence", "not-found", "conflict"].includes(kindOf(error));
@@ -73,9 +73,9 @@ export function isLostRace(error: unknown): boolean {
 
 /**
  * Drives one control loop: collects the keys that changed, passes them to the reconciler, and
- * commits the reconciler's changes. A key is reconciled again after a conflict, and at any time
- * that the reconciler requested. The function never returns: it throws the abort reason, or an
- * error that the loop cannot handle.
+ * commits the reconciler's changes. A key is reconciled again after a conflict, or when the
+ * reconciler's `wakeAtMs` for it arrives. The function never returns: it throws the abort reason,
+ * or an error that the loop cannot handle.
  */
 export async function runControlLoop(
   options: ControlLoopOptions,

@@ -238,9 +238,9 @@ export class DispatcherServer implements LeaderWork {
   }
 
   /**
-   * Commits the changes that `decide` returns. `decide` sees the newest state, including pending
-   * writes that are not committed yet. If it saw only committed state, it could conclude that there
-   * is nothing to do, although a pending write is about to change that.
+   * Commits the changes that `decide` returns. `decide` sees the newest state, including writes
+   * that are not committed yet. Otherwise it could miss a change that one of those writes makes
+   * necessary.
    */
   async #commit(decide: (view: View) => readonly Change[]): Promise<void> {
     await this.#options.writer.write((tx) => {
@@ -276,8 +276,8 @@ export class DispatcherServer implements LeaderWork {
   }
 
   /**
-   * Commits at most `MAX_CHANGES` changes and returns true; the caller then recomputes the rest.
-   * Returns false when there are no changes.
+   * Commits up to `MAX_CHANGES` of the changes. Returns false if `changes` is empty. Otherwise
+   * returns true, and the caller must recompute the remaining changes.
    */
   async #commitSome(changes: readonly Change[], signal: AbortSignal): Promise<boolean> {
     if (changes.length === 0) return false;

@@ -14,7 +14,10 @@ const LEADER_SILENT = "the leader did not answer in time";
 export interface LeaderCallsOptions {
   readonly dialer: RpcDialer;
   readonly clock: Clock;
-  /** Returns `here` while this manager leads. */
+  /**
+   * Returns the leader's id and address, `"here"` if this manager leads, or undefined if no leader
+   * is known.
+   */
   readonly leader: () => { readonly nodeId: string; readonly addr: string } | "here" | undefined;
   /** Builds the "no leader" error message, which lists the unreachable managers. */
   readonly noLeader: () => string;
@@ -58,8 +61,8 @@ export class LeaderCalls {
       if (connection.lost || error === connection.caller.closed.reason) {
         throw unknownOutcome(LEADER_GONE, error);
       }
-      // If `signal` is aborted, the timeout is the caller's own. Otherwise the leader failed to
-      // respond in time.
+      // If `signal` is aborted, the caller's own time limit has expired. Otherwise the leader
+      // failed to respond in time.
       if (kindOf(error) === "timeout" && !signal?.aborted) {
         throw unknownOutcome(LEADER_SILENT, error);
       }

@@ -47,7 +47,7 @@ export interface RaftInbox {
   unreachable(nodeId: string): void;
   snapshotSent(nodeId: string, ok: boolean): void;
   /**
-   * Checks that a node which has connected is a member; called before `admit`.
+   * Checks that a newly connected node is a member. Called before `admit`.
    * @throws FleetError forbidden
    */
   enquire(nodeId: string, run: Run): Promise<void>;
@@ -314,8 +314,8 @@ export class Manager {
   }
 
   /**
-   * Runs `keep`, which saves the log indexes that this member or the others have confirmed. Errors
-   * such as a full disk are only logged, because this manager also works without that information.
+   * Runs the `keep` callback, which saves the log indexes that members have confirmed. Errors such
+   * as a full disk are only logged, because this manager can work without the saved indexes.
    */
   #keepQuietly(keep: () => void): void {
     try {
@@ -398,8 +398,8 @@ export class Manager {
   }
 
   /**
-   * Reads this node's own state. If `read` throws, adds a note to the error that the state may be
-   * stale: an object that is missing here may exist by now.
+   * Reads this node's copy of the store, which may be stale. If `read` throws, the error gets a
+   * note that says so, because an object that is missing here may exist by now.
    */
   #readStale<T>(read: (view: View) => T): T {
     try {
@@ -413,7 +413,9 @@ export class Manager {
     }
   }
 
-  /** Runs a call on the leader; `here` runs it if this manager is the leader. */
+  /**
+   * Calls `route` on the leader. If this manager is the leader, runs the `here` callback instead.
+   */
   onLeader<T>(
     route: string,
     body: unknown,

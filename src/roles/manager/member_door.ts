@@ -70,7 +70,8 @@ export class MemberDoor {
   }
 
   /**
-   * Checks that a peer is a member, asking other members if the local log does not say so.
+   * Checks that a peer is a member. If the local log does not list the peer, other members may be
+   * asked to confirm it.
    * @throws FleetError forbidden; unavailable when too many peers are being checked
    */
   async enquire(id: RaftId, joinedIndex: number): Promise<void> {
@@ -112,9 +113,8 @@ export class MemberDoor {
   /**
    * Asks another manager to confirm that the peer `id` is a member. Returns the log index that the
    * answer is based on.
-   * @throws if the answer does not list `id`, or may be stale. To count as current, the answer's
-   * index must be greater than the locally applied index, and at least the index at which the local
-   * manager joined.
+   * @throws if the answer does not list `id`, or may be stale. An answer may be stale unless its
+   * index is greater than the locally applied index and at least this manager's `joinedIndex`.
    */
   async #askMember(member: Address, id: RaftId): Promise<number> {
     const { dialer, applied, joinedIndex } = this.#options;

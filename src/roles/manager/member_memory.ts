@@ -61,7 +61,10 @@ export class MemberMemory {
   /** Whether saving the record was deferred to the log's next write, so it may not be on disk. */
   #waiting = false;
 
-  /** Increments the start count on disk before any other member can learn of this start. */
+  /**
+   * Increments the start count and saves it at once, so that it is on disk before any other member
+   * learns of this start.
+   */
   constructor(storage: MemoryRecordStorage, options: { joinedIndex: number; name: string }) {
     this.#storage = storage;
     const record = storage.memory() ?? EMPTY_MEMORY;
@@ -127,9 +130,9 @@ export class MemberMemory {
   }
 
   /**
-   * Records the log index that each other member has confirmed, according to raft, and forgets the
-   * incarnations of removed members. A changed record is saved with the next log write. That write
-   * may never come, so a later call that finds nothing new saves the pending record immediately.
+   * Records the log index that each other member has confirmed, according to raft. Also forgets the
+   * incarnations of removed members. Saving a change is deferred to the next log write. Because an
+   * idle log may never be written, the next call that finds no change saves the record at once.
    */
   note(remembered: readonly (readonly [RaftId, number])[], conf: ConfState): void {
     let changed = remembered.length !== this.#confirmed.size;

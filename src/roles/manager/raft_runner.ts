@@ -373,8 +373,8 @@ export class RaftRunner implements Proposer {
       }
       this.#unwritten = ready;
       this.#ticker.enabled = false;
-      // The outcome of pending proposals is unknown: other members may already have the entries,
-      // and this log will store them once there is room.
+      // Fail the pending proposals, although they may still be committed: other members may already
+      // have the entries, and this log will store them once there is room.
       this.#failAll("this manager's disk has no space left for the log: free some space");
       this.#options.clock.after(DISK_RETRY_MS, () => this.#work());
       return false;

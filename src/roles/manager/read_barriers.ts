@@ -24,7 +24,10 @@ const ENTRIES_TIMEOUT_MS = 10_000;
 export class ReadBarriers {
   readonly #clock: Clock;
   readonly #prefix: string;
-  /** The reads that wait for their read index, by the context that identifies them in raft. */
+  /**
+   * The reads that are waiting for their read index. The key is the read's context, a string that
+   * identifies the request in raft.
+   */
   readonly #reads = new Map<
     string,
     { resolve(index: number, applied: number): void; reject(error: unknown): void }
@@ -32,7 +35,10 @@ export class ReadBarriers {
   readonly #appliedWaiters = new Set<AppliedWaiter>();
   #count = 0;
 
-  /** `prefix` begins each read's context. It must be unique to this run of this member. */
+  /**
+   * `prefix` is the start of each read's context string. It must be different each time this
+   * member's process starts.
+   */
   constructor(clock: Clock, prefix: string) {
     this.#clock = clock;
     this.#prefix = prefix;
@@ -79,7 +85,10 @@ export class ReadBarriers {
     });
   }
 
-  /** Takes the read index of a read. `applied` is the last index that this member has applied. */
+  /**
+   * Called when raft reports the read index of the read identified by `context`. `applied` is the
+   * last index that this member has applied.
+   */
   confirm(context: string, index: number, applied: number): void {
     this.#reads.get(context)?.resolve(index, applied);
     this.#reads.delete(context);

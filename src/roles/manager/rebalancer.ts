@@ -93,8 +93,8 @@ function requestFor(cluster: Cluster, nodeId: string, id: string, nowMs: number)
 }
 
 /**
- * Moves tasks for one request at a time, because simultaneous plans would ignore each other's
- * moves.
+ * Plans task moves for the open rebalance requests. Only one request at a time gets moves, because
+ * simultaneous plans would ignore each other's moves.
  */
 function fulfil(
   view: View,

@@ -85,7 +85,7 @@ export function enforcerReconciler(random: Random): Reconciler {
         for (const { ID } of view.all("node")) yield ID;
       }
       // A task can be assigned just before a move, backup or restore makes its volume unusable.
-      // Such a task must not start.
+      // Check the task's node again, so that the task does not start.
       if (change.table === "task" && change.object.Status.State === "assigned") {
         if (switching(view, change.object)) yield change.object.NodeID!;
       }
@@ -178,7 +178,10 @@ const KEEP_UNUSED_MS = 20_000;
  */
 export function supersededReconciler(): Reconciler {
   const waiting = new Map<string, { kind: FileKind; id: string }>();
-  /** When this leader first found each old version unused, in milliseconds. */
+  /**
+   * For each old version, the time in milliseconds at which this leader first noticed that it is
+   * unused.
+   */
   const unusedSince = new Map<string, number>();
   const note = (kind: FileKind, object: Secret | Config) => {
     if (isSuperseded(object)) waiting.set(`${kind} ${object.ID}`, { kind, id: object.ID });

@@ -150,8 +150,8 @@ Deno.test("an old version is kept for a while after its last use, in case a clie
   deepStrictEqual(look(30_000).changes, []);
   write((tx) => tx.remove("service", "again"));
   strictEqual(look(40_000).wakeAtMs, 60_000);
-  // Setting the clock back restarts the delay before the config is removed. The delay must not grow
-  // by the amount that the clock was set back.
+  // Setting the clock back restarts the 20 s delay before the config is removed. The jump of the
+  // clock must not be added to the delay.
   strictEqual(look(10_000).wakeAtMs, 30_000);
   deepStrictEqual(look(30_000).changes, [{ op: "remove", table: "config", id: "old" }]);
 });

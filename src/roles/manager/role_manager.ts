@@ -10,8 +10,9 @@ import type { RaftRunner } from "./raft_runner.ts";
 import type { Writer } from "./writer.ts";
 
 /**
- * How often raft's membership is compared with the nodes' roles. BUSY applies while a role change
- * is under way, RECENT for {@link RECENT_MS} after any node has changed, and QUIET otherwise.
+ * How often raft's membership is compared with the nodes' roles. `BUSY_PERIOD_MS` applies while a
+ * role change is under way. `RECENT_PERIOD_MS` applies for {@link RECENT_MS} after any node has
+ * changed. Otherwise `QUIET_PERIOD_MS` applies.
  */
 const BUSY_PERIOD_MS = 200;
 const RECENT_PERIOD_MS = 1_000;
@@ -111,8 +112,8 @@ async function settleOnce(options: RoleManagerOptions): Promise<void> {
       }
       if (node.Spec.Role === "worker" && node.Role === "manager") await demote(options, node, conf);
     } catch (error) {
-      // Continue with the other nodes. If a demotion failed, it may be unable to succeed until
-      // another node has been promoted.
+      // Continue with the other nodes: a failed demotion may only succeed after another node has
+      // been promoted.
       problems.push(error);
     }
   }

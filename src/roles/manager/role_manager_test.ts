@@ -161,7 +161,7 @@ Deno.test("roles: a demotion that has to wait for a lost manager is reported onc
   want("w1", "manager");
   await clock.advance(1_000);
   strictEqual(roleOf("w1"), "manager");
-  // With w1 as a manager, the quorum holds without m2.
+  // Once w1 has joined raft, m2 can be removed without losing the quorum.
   conf.learners.push("w1");
   match["w1"] = 1_000;
   await clock.advance(1_000);

@@ -34,8 +34,8 @@ export async function commitTraced(
 }
 
 /**
- * Records that a message has assigned tasks to a node, by adding a span to the trace of each
- * request that started some of these tasks.
+ * Traces a message that assigns `tasks` to a node. Adds one span to the trace of each request that
+ * started any of these tasks.
  */
 export function traceAssignments(
   tracer: Tracer,

@@ -28,8 +28,8 @@ const MAX_CHANGES_PER_ENTRY = 400;
 const MAX_WAITING = 10_000;
 
 /**
- * Proposing a log entry is recorded as a span in the trace of each writer that shares the entry.
- * This limits the number of such spans per entry.
+ * Maximum number of trace spans per log entry. Several writers can share an entry, and proposing it
+ * adds a span to each writer's trace.
  */
 const MAX_TRACES = 16;
 

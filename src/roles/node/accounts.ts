@@ -29,7 +29,7 @@ const KEPT_WITHOUT_ACCOUNTS_MS = 30_000;
 /** Maximum number of cached responses; the oldest are evicted first. */
 const MAX_KEPT = 1_000;
 
-/** A manager's answer to a worker. */
+/** A manager's answer when a worker looks up a client's account. */
 interface Answer {
   readonly found: FoundPerson | null;
   /** Whether the cluster has any accounts. */
@@ -130,8 +130,8 @@ export class Accounts {
   }
 
   /**
-   * Whether the cluster had no accounts when this node last looked. A file stores the answer, so
-   * that it is known after a restart, too.
+   * Whether the cluster had no accounts when this node last checked. The result is kept in a file,
+   * so that it survives a restart.
    */
   #hadNone({ identity }: AccountsNode): boolean {
     return this.#files.read(NO_ACCOUNTS) === identity.nodeId;

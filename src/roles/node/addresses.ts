@@ -164,8 +164,8 @@ export function foundersAddresses(
 
 /**
  * Returns a manager's addresses after `--force-new-cluster`: its previous addresses, unless the
- * request overrides them. If the previous data path address equalled the advertised address, it
- * follows the new advertised address by default.
+ * request overrides them. If the data path address was the same as the advertised address, it
+ * defaults to the new advertised address.
  * @throws FleetError invalid
  */
 export function recoveredAddresses(

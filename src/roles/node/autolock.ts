@@ -59,6 +59,7 @@ export function followUnlockKey(
 }
 
 /**
+ * Unlocks this node's keys with the unlock key in `text`.
  * @throws FleetError conflict when nothing is locked, unavailable when the node is in no cluster,
  * invalid for a wrong key
  */

@@ -50,8 +50,8 @@ export async function backupContent(
   identity: Identity,
   facts: { readonly version: string; readonly nowMs: number },
 ): Promise<Uint8Array> {
-  // `read` first waits until the store contains everything that any manager has acknowledged. When
-  // no majority answers, the backup contains what this manager has.
+  // Call `read` only for its wait: afterwards, the store contains every write that any manager has
+  // acknowledged. If no majority answers, the backup contains this manager's own state.
   await manager.read(() => undefined);
   const snapshot = await encodeSnapshot(manager.store.capture(), () => Promise.resolve());
   const head: BackupHead = {

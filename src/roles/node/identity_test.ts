@@ -66,7 +66,7 @@ Deno.test("a change of the trust root alone does not touch key and certificate",
   const { files, state } = disk();
   saveIdentity(files, identity);
   saveCredentials(files, credentials(1));
-  // Enough for one write and one removal.
+  // Allow two disk operations, which is enough for one write and one removal.
   state.writes = 2;
   saveCredentials(files, { ...credentials(1), caPem: "ca-2" });
   assert.equal(loadIdentity(files, trust)!.credentials.caPem, "ca-2");

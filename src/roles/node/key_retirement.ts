@@ -153,8 +153,8 @@ function renewable(trust: Trust, certPem: string, roots: string, nowMs: number) 
   try {
     return trust.verify(certPem, roots, nowMs, RENEWAL_GRACE_MS);
   } catch (error) {
-    // A certificate that is not valid yet must not count as unusable, so rethrow the error. This
-    // manager's clock may be behind, in which case the certificate soon becomes valid here.
+    // Rethrow the error for a certificate that is not valid yet. This manager's clock may be
+    // behind, so the certificate may become valid soon and must not be treated as expired.
     if (kindOf(error) !== "unauthorized" || trust.inspect(certPem).notBeforeMs > nowMs) throw error;
     return undefined;
   }

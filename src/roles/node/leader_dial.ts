@@ -20,9 +20,9 @@ export async function dialLeader(
       nodeId: string;
       addr: string;
     };
-    // The addresses can differ even if the dialled manager is the leader, so compare the node ids
-    // too. After this machine's address has changed, the node dials its own manager at the loopback
-    // address, which never equals the leader's recorded address.
+    // Compare the node ids too, because the dialled manager can be the leader even if the addresses
+    // differ. For example, after this machine's address has changed, the node dials its own manager
+    // at the loopback address.
     isLeader = leader.addr === address ||
       caller.peer.role !== "anonymous" && caller.peer.nodeId === leader.nodeId;
     if (isLeader) return caller;

@@ -35,7 +35,10 @@ export interface AgentHost {
     renewCertificate: boolean;
     trustRoot?: string;
   }): void;
-  /** The facts about this node's certificate that managers and users see. */
+  /**
+   * Returns the trusted root certificate and the issuer of this node's certificate, as reported to
+   * managers and users.
+   */
   tlsInfo(): TLSInfo;
   /** Reports to the managers when a standalone container on a cluster network starts or stops. */
   readonly attachments: Pick<Attachments, "started" | "stopped">;

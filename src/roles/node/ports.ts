@@ -35,7 +35,10 @@ export interface StateFiles {
 /** Operations on certificates, keys and signatures. Inputs and outputs are PEM strings. */
 export interface Trust {
   createRootCa(nowMs: number): { certPem: string; keyPem: string };
-  /** @throws FleetError invalid, with the violated rule */
+  /**
+   * Checks that a certificate, and its key if given, can serve as the cluster's root CA.
+   * @throws FleetError invalid; the message says which check failed
+   */
   checkRootCa(certPem: string, keyPem: string | undefined, nowMs: number): {
     readonly subjectDerBase64: string;
     readonly keyDerBase64: string;
@@ -44,8 +47,9 @@ export interface Trust {
   checkHostChain(chain: string, key: string, host: string): { readonly untilMs: number };
   crossSign(options: { newRootPem: string; oldRootPem: string; oldKeyPem: string }): string;
   /**
-   * @throws FleetError unavailable unless `answerPem` is a certificate for the new root's key and
-   * subject, signed by the old root
+   * Checks a cross-signed certificate: `answerPem` must have the new root's key and subject, and
+   * must be signed by the old root.
+   * @throws FleetError unavailable if the check fails
    */
   checkCrossSigned(answerPem: string, newRootPem: string, oldRootPem: string): void;
   createKeyAndCsr(): { keyPem: string; csrPem: string };

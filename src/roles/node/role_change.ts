@@ -37,9 +37,9 @@ export async function becomeManager(
 }
 
 /**
- * Returns the address at which the managers can reach this node. This is the advertised address if
- * the machine still has it, and otherwise the machine's address on the route to the managers. A
- * worker does not need an advertised address, so that address can be missing or outdated.
+ * Returns the address at which the managers can reach this node: the advertised address if the
+ * machine still has it, otherwise the local address on the route to the managers. The advertised
+ * address can be missing or outdated, because a worker does not need one.
  * @throws FleetError unavailable when no manager answers
  */
 async function addressFor(

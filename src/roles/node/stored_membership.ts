@@ -16,7 +16,10 @@ export function notStarted(error: string): FleetError {
   );
 }
 
-/** @throws FleetError unavailable, with a message that explains the problem and how to fix it */
+/**
+ * Loads the node's stored identity and credentials; returns undefined if the node is in no cluster.
+ * @throws FleetError unavailable, with a message that explains the problem and how to fix it
+ */
 export function storedMembership(
   { files, trust }: { readonly files: StateFiles; readonly trust: Trust },
 ): Stored {

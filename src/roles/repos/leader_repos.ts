@@ -123,9 +123,9 @@ class Follower {
       const round = this.#round;
       void round?.over.then(() => {
         if (this.#wake !== go || signal.aborted) return;
-        // The deployment round is over. Storing its results also clears the "check now" request
-        // that it handled. If the results were stored, a request that is still in the store is
-        // therefore new, and is handled at once.
+        // The deployment round is over. Storing the round's results clears the "check now" request
+        // that the round handled. So if the results were stored and a request is still pending, it
+        // is a new request: handle it at once.
         const isHeard = store.get("repo", this.#id)?.Wish !== undefined;
         if (isHeard && isWell && round.isStored) cancels.push(clock.after(0, go));
         else if (isHeard || round.hasToRepeat) cancels.push(clock.after(retryMs, go));
@@ -133,7 +133,7 @@ class Follower {
     });
   }
 
-  /** @returns whether the repository can be read */
+  /** Checks the repository once. Returns false if the repository cannot be read. */
   async #look(repo: Repo, signal: AbortSignal): Promise<boolean> {
     const { tools, perform } = this.#options;
     const { ID: id, Wish, Stacks } = repo;
@@ -157,8 +157,8 @@ class Follower {
         ));
     if (isSame && !wantsMore) {
       if (!round.isOver) {
-        // This commit is still being deployed. Let that deployment keep waiting for its tasks, so
-        // that task failures are noticed.
+        // This commit is still being deployed. Do not interrupt the deployment: it must keep
+        // waiting for its tasks to notice task failures.
         round.wish = Wish?.ID ?? round.wish;
         return true;
       }

@@ -7,8 +7,8 @@ import { foreignService, isRunning, passes } from "./tools.ts";
 import type { CommitResult, LeaderReposOptions, RepoJob } from "./tools.ts";
 
 /**
- * Maximum number of stacks that are updated concurrently. The limit excludes stacks that are only
- * waiting for their tasks.
+ * Maximum number of stacks that are updated concurrently. A stack stops counting towards the limit
+ * once its changes are made and it only waits for its tasks.
  */
 const MAX_AT_ONCE = 4;
 
@@ -150,7 +150,8 @@ export class RepoRound {
       readonly done?: boolean;
     },
   ): Promise<void> {
-    // Record nothing after a change of leader: the next leader may have recorded something newer.
+    // Record nothing if this manager no longer leads: the new leader may already have recorded a
+    // newer result.
     this.#options.leading.throwIfAborted();
     await this.#options.perform("repo.looked", {
       id: this.#repo.ID,

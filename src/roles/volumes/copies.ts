@@ -10,8 +10,8 @@ const LOOK_EVERY_MS = 5_000;
 /** No new copy starts while this many operations (copies, takeovers and removals) are running. */
 const MAX_COPYING = 2;
 /**
- * Pause after a failed copy. The pause doubles with each failure, up to a minute or the volume's
- * copy interval, whichever is longer.
+ * Pause after the first failed copy. The pause doubles with each further failure. Its upper limit
+ * is one minute or the volume's copy interval, whichever is longer.
  */
 const FIRST_RETRY_MS = 10_000;
 const RETRY_MS = 60_000;

@@ -9,9 +9,8 @@ import { noteFailure } from "./work.ts";
 import type { Transferred, VolumeWork } from "./work.ts";
 
 /**
- * Maximum number of copy passes while the tasks are still running. A pass that takes less than
- * `SHORT_PASS_MS` is the last of these, because it shows that little will be left to copy once the
- * tasks stop.
+ * Maximum number of copy passes while the tasks are still running. The passes end earlier if one
+ * takes less than `SHORT_PASS_MS`, because little is then left to copy after the tasks stop.
  */
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 3_000;
@@ -102,9 +101,8 @@ export class VolumeMoves {
     const { ID: id, From: from, To: to } = move;
     let sent = 0;
     /**
-     * Maps a volume's name to its labels, for each volume that was not in use when its copy
-     * finished. These volumes skip the final copy pass if source and target turn out to be
-     * identical.
+     * The volumes that were not in use when their copy finished, as a map from name to labels.
+     * These volumes skip the final copy pass if source and target turn out to be identical.
      */
     const whole = new Map<string, Transferred["labels"]>();
     if (move.Phase === "copy") {
@@ -210,7 +208,8 @@ export class VolumeMoves {
    */
   async #removeOld(name: string, move: VolumeMove, signal: AbortSignal): Promise<void> {
     await this.#work.ask(move.To, "volume-flush", { name }, signal);
-    // The flush can take minutes, and a user may have brought data back to the source meanwhile.
+    // Check again: the flush can take minutes, and meanwhile a user may have moved the volume back
+    // or used it on the source.
     if (!this.#isOld(name, move)) return;
     await this.#work.ask(move.From, "volume-remove", { name }, signal);
   }

@@ -10,8 +10,9 @@ import { timeMs } from "../../model/meta.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 
 /**
- * How long a node may stay silent while it handles a volume request. The shorter timeout applies to
- * a node that is receiving a volume's data, because such a node reports its progress every second.
+ * How long a node may stay silent while it handles a volume request. `FETCH_SILENCE_MS` applies
+ * while the node receives a volume's data. It is shorter, because the node then reports its
+ * progress every second.
  */
 const FETCH_SILENCE_MS = 90_000;
 const SILENCE_MS = 15 * 60_000;
@@ -59,7 +60,8 @@ export class VolumeWork {
     onBytes: (bytes: number) => void = () => {},
   ): Promise<T> {
     const pairs = Object.entries(query).map(([key, value]) => [key, String(value)]);
-    // One node that hangs must not delay the work with all other nodes.
+    // Time out if the node stays silent, so that one hung node does not delay the work on other
+    // nodes.
     const silence = new AbortController();
     const limitMs = path === "volume-fetch" ? FETCH_SILENCE_MS : SILENCE_MS;
     const giveUp = () => silence.abort(new FleetError("timeout", "the node does not answer"));
@@ -114,10 +116,10 @@ export class VolumeWork {
     const volume = this.options.store.get("volume", name);
     const copy = volume?.Copies?.find(({ NodeID }) => NodeID === to);
     const continues = copy?.From === from;
-    // The target may already hold a copy from an earlier source, `copy.From`. `spare` allows the
-    // target to delete that copy, which is safe if the earlier source is ready and still has the
-    // data. After a reset of the volume, the earlier source is unknown (`copy.From === to`), so the
-    // copy must stay.
+    // The target may already hold a copy that came from another node, `copy.From`. `spare` allows
+    // the target to delete that copy. This is safe only if `copy.From` is ready and still has the
+    // data. After a reset of the volume, the copy's origin is unknown (stored as `copy.From ===
+    // to`), so the copy must stay.
     const spare = copy !== undefined && !continues && copy.From !== to &&
       this.options.store.get("node", copy.From)?.Status.State === "ready" &&
       volume!.Places.some(({ NodeID }) => NodeID === copy.From);

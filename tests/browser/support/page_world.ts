@@ -33,8 +33,8 @@ export interface WorldOptions {
 }
 
 /**
- * Returns the status that a service's task in the given slot should have. With `waits`, the task is
- * not assigned to a node. If a service has no `Behaviour`, all of its tasks run.
+ * Returns the status that a service's task in the given slot should have. If the result has `waits`
+ * set, the task is not assigned to a node. If a service has no `Behaviour`, all of its tasks run.
  */
 export type Behaviour = (slot: number) => Partial<TaskStatus> & { readonly waits?: boolean };
 

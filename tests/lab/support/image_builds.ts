@@ -89,7 +89,10 @@ export async function buildsWithOptions(lab: FleetLab, folder: string): Promise<
   await lab.fleet("h1", "service", "rm", "options_both", "options_staged", "far_web");
 }
 
-/** An engine without the image and without a build cache stands for another machine. */
+/**
+ * Checks that a build on another machine reuses the layers that the cluster already stores. The
+ * test simulates that machine by deleting the engine's image and build cache before each build.
+ */
 export async function reusesEarlierBuild(lab: FleetLab, folder: string): Promise<void> {
   const host = lab.host("h1");
   await prepare(host, folder);
@@ -106,7 +109,8 @@ export async function reusesEarlierBuild(lab: FleetLab, folder: string): Promise
   assert.match(await deploy(""), /layers sent: 0,.*\nService again_web is unchanged/);
   assert.match(await deploy("HEALTHCHECK CMD true"), /layers sent: 0,.*\nUpdating service/);
 
-  // This docker client moves the tag during the build, as another deployment could.
+  // Wrap `docker` in a script that points the tag at another image just before the build, as a
+  // concurrent deployment could.
   const docker = `${host.layout.engine}/bin/docker`;
   const moveTag = `[ "$1" != build ] || fleet image push busybox:latest again/web`;
   await Deno.mkdir(`${folder}/bin`);

@@ -298,8 +298,8 @@ export function missingFields(answer: unknown, fields: string): string[] {
 }
 
 /**
- * Returns undefined if the value at `path` has the type `kind`, and otherwise a description of the
- * value.
+ * Checks that the value at `path` has the type `kind`. Returns undefined if it does. Otherwise
+ * returns what was found instead, such as "absent".
  */
 function look(value: unknown, path: readonly string[], kind: string): string | undefined {
   const [step, ...rest] = path;
@@ -316,8 +316,8 @@ function look(value: unknown, path: readonly string[], kind: string): string | u
 }
 
 /**
- * The type of a value, named as in `fields`. An address must have a prefix length, because clients
- * written in Go reject the whole response if one address is invalid.
+ * Returns a value's type, using the type names of `fields`. A string counts as an `address` only if
+ * it has a prefix length, because Go clients reject the whole response if one address is invalid.
  */
 function kindOf(value: unknown, wanted: string): string {
   if (value === undefined) return "absent";

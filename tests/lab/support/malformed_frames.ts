@@ -23,7 +23,10 @@ const frame = fc.tuple(
   bytes.set(payload, 9);
   return bytes;
 });
-/** One connection: the kind of client, and the frames or random bytes that it sends. */
+/**
+ * Generates the input for one connection: the kind of client, and the frames or random bytes that
+ * it sends.
+ */
 const FRAMES = fc.record({
   who: fc.constantFrom("outside", "anonymous", "worker"),
   pieces: fc.array(

@@ -7,8 +7,8 @@ import type { RaftStatus } from "../../../src/core/raft/status.ts";
 const decoder = new TextDecoder();
 
 /**
- * Formats an entry as index/term, such as `5/2`. A normal entry continues with `=` and its text. A
- * membership change continues with its description in parentheses.
+ * Formats an entry as index/term, followed by its content if it has any: `5/2=text` for a normal
+ * entry, and `5/2(remove 3)` for a membership change.
  */
 export function formatEntry(entry: Entry): string {
   const at = `${entry.index}/${entry.term}`;

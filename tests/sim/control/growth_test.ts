@@ -12,9 +12,9 @@ const TASKS_PER_NODE = 5;
 const SMALL = 25;
 const LARGE = 200;
 /**
- * Maximum factor by which the number of store reads per node may grow from the small cluster to the
- * large one. A quadratic scan of the nodes would give a factor of 8. The load of the machine does
- * not matter, because the test counts reads and runs on virtual time.
+ * The large cluster may need at most this many times as many store reads per node as the small one.
+ * An algorithm that is quadratic in the number of nodes would need 8 times as many. The test counts
+ * reads on virtual time, so a busy machine does not affect the result.
  */
 const MAX_GROWTH = 2.5;
 const WITHIN_MS = 60_000;

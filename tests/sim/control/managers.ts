@@ -49,9 +49,9 @@ export class Managers {
     random: SeededRandom,
     count: number,
     /**
-     * With `followersApply`, followers apply every entry immediately, which benchmarks need.
-     * Applied entries are then dropped from the log to save memory, so no manager may crash.
-     * Without this option, a follower applies entries only when it becomes the leader.
+     * By default, a follower applies entries only when it becomes the leader. With
+     * `followersApply`, which benchmarks need, followers apply every entry immediately. Applied
+     * entries are then dropped from the log to save memory, so no manager may crash.
      */
     options: { readonly followersApply?: boolean; readonly newStore?: () => MemoryStore } = {},
   ) {

@@ -25,7 +25,7 @@ const MAX_ATTEMPTS = 50;
 const MAX_DEVIATIONS_TOLD = 5;
 /** Maximum number of machines that stay dead after the faults end. */
 const MAX_DEAD = 3;
-/** Work that waits for longer than this counts as stuck. */
+/** Time limit for `#passWhile`. Work that takes longer counts as stuck. */
 const LONGEST_WAIT_MS = 120_000;
 
 export interface ControlResult {

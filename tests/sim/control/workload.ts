@@ -35,7 +35,8 @@ export function drawService(random: SeededRandom, name: string, nodes: number): 
         Condition: job ? "on-failure" : "any",
         Delay: pick(random, [0, 1, 5]) * SECOND_NS,
       },
-      // Some services need most of a machine, so that not all of them fit.
+      // Some services reserve most of a machine's CPUs, so that the cluster cannot always fit all
+      // tasks.
       ...(random.float() < 0.4
         ? { Resources: { Reservations: { NanoCPUs: pick(random, [0.5, 2, 3]) * CPU } } }
         : {}),

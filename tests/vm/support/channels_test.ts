@@ -30,7 +30,7 @@ async function withShells(
 Deno.test("a script waits until a shell is free", async () => {
   await withShells(async (channels, [first, second]) => {
     const runs = ["a", "b", "c"].map((script) => channels.run(script, 60_000));
-    // The first shell is still busy when the second shell gets its next script.
+    // The second shell answers two scripts while the first shell is still busy with one.
     for (const shell of [second!, second!, first!]) {
       const request = new Uint8Array(100);
       const length = await shell.read(request);

@@ -94,7 +94,7 @@ async function converged(lab: VmLab, service: string, replicas: number): Promise
   });
 }
 
-/** A shell condition that is true when `count` tasks are behind port 8080. */
+/** A shell condition that is true when IPVS has `count` active real servers for port 8080. */
 const reals = (count: number) =>
   `[ "$(ipvsadm -Sn | grep -c -- '^-a -f ${
     portMark({ protocol: "tcp", published: 8080 })
@@ -358,7 +358,8 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
   await step("the removal of the service leaves nothing in the kernel", async () => {
     await vm1.must(`${CLIENT} service rm web`, patient);
     for (const machine of lab.machines) await machine.until(reals(0), PATIENCE_MS);
-    // vm1 uses nftables by now, so its empty IPVS table does not show that it has made the change.
+    // vm1 has switched to nftables, so its IPVS table is empty whether or not it has removed the
+    // service. Poll the port until it stops answering.
     const deadline = performance.now() + PATIENCE_MS;
     while ((await lab.network.run(`curl -s -m 2 http://${vm1.address}:8080/`)).code === 0) {
       assert.ok(performance.now() < deadline, "port 8080 still answers");
@@ -372,8 +373,8 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
  */
 function randomChanges(): [changes: readonly string[], replicas: number] {
   let replicas = 2;
-  // True while the service also publishes port 8081. The tasks do not listen on the target port,
-  // because the test only checks the IPVS table.
+  // True while the service also publishes port 8081. No task listens on its target port (79), which
+  // is fine: the test only checks the IPVS table.
   let second = false;
   const changes = Array.from({ length: CHANGES }, () => {
     if (Math.random() < 0.5) {

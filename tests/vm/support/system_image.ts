@@ -2,7 +2,7 @@ import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { fromRoot } from "../../../scripts/run.ts";
 import { newestKernelPackage, packInitrd, releaseOf, unpackKernel } from "./kernel.ts";
 
-/** The system of a virtual machine: folders and files that all machines share read-only. */
+/** The operating system for the virtual machines: folders and files that they share read-only. */
 export interface SystemImage {
   /** The root folder, with Docker Engine and the programs that fleet needs. */
   readonly root: string;

@@ -340,7 +340,7 @@ async function detach(
 
 async function detachAll(backend: Backend, places: Iterable<AttachedPlace>): Promise<void> {
   const taskIds = [...places].map(({ taskId }) => taskId);
-  // A failure can be ignored. The agent releases the addresses once it sees that the container is
-  // gone. While the container exists, the next `connect` or `disconnect` releases them.
+  // A failure can be ignored, because the addresses are released later anyway: by the next
+  // `connect` or `disconnect`, or by the agent once the container is gone.
   if (taskIds.length > 0) await backend.attachments.release({ taskIds }).catch(() => {});
 }

@@ -28,8 +28,8 @@ export function taskContainerRoute(app: Hono, engine: EngineFetch): void {
     const tasks = wanted === "true" || wanted === "1";
     const limit = Number(url.searchParams.get("limit") ?? 0);
     if (tasks) rest["label"] = [...valuesOf(rest["label"]), TASK_LABEL];
-    // For `is-task=false`, apply the limit below, after task containers are filtered out. The
-    // engine would count those containers towards the limit.
+    // For `is-task=false`, do not pass the limit to the engine, which would count task containers
+    // towards it. The limit is applied below, after those containers are filtered out.
     else url.searchParams.delete("limit");
     url.searchParams.set("filters", JSON.stringify(rest));
     const answer = await engine(url.pathname + url.search, {

@@ -146,7 +146,8 @@ function isManager(backend: Backend): boolean {
 /** @throws FleetError unavailable if this node is not a manager */
 function requireManager(backend: Backend): void {
   if (isManager(backend)) return;
-  // The result is unused: in some node states, this call throws a more specific error.
+  // Called only for its error: in some node states, it throws a more specific error than the one
+  // below.
   backend.managerState();
   throw new FleetError(
     "unavailable",

@@ -64,9 +64,9 @@ function sparing(context: Context, filters: Filters): string {
 
 /**
  * Removes the engine's unused local networks one by one, instead of calling the engine's prune.
- * This is needed when the client's request already has a filter that excludes a label. Excluding
- * fleet's label as well would not protect fleet's networks, because the engine's prune spares a
- * network only if it has all the excluded labels.
+ * Normally, a `label!` filter protects fleet's networks from the engine's prune. That fails if the
+ * client sends a `label!` filter too, because the engine spares a network only if it has all the
+ * listed labels.
  */
 async function pruneEngine(
   context: Context,
@@ -82,7 +82,7 @@ async function pruneEngine(
   for (const { Id, Name, Created, ConfigOnly, Labels } of await listed.json() as EngineNetwork[]) {
     const labels = Labels ?? {};
     if (ConfigOnly || labels[NETWORK_LABEL] !== undefined || !isWanted(labels, Created)) continue;
-    // The engine refuses to remove a network in use.
+    // No need to check whether the network is in use: the engine then refuses to remove it.
     const answer = await engine(`${path}/${Id}`, { method: "DELETE" });
     await answer.body?.cancel();
     if (answer.ok) removed.push(Name);

@@ -71,8 +71,8 @@ export function accountRoutes(
 }
 
 /**
- * Returns `person` unless the request was authenticated with a token. A token must not be able to
- * create a login that outlives the token.
+ * Returns `person`, or throws if the request was authenticated with a token. A token must not be
+ * able to create a login that outlives the token.
  * @throws FleetError forbidden
  */
 export function ownLogin(person: Person, what: string): Person {

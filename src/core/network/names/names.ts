@@ -286,8 +286,9 @@ function add(names: Map<string, Found>, name: string, found: Found): void {
 
 /**
  * Looks up the whole name on every network, then tries each way of splitting it into
- * `<name>.<network>`. If the whole name matches a container's own name, that match is used only as
- * a last resort, so that a container cannot shadow a service on another network.
+ * `<name>.<network>`. A match of the whole name with a container's name is used only as a last
+ * resort. For example, a container named `db.back` cannot shadow the service `db` on the network
+ * `back`.
  */
 function find(networks: readonly NetworkIndex[], name: string): Found | undefined {
   let own: Found | undefined;

@@ -28,7 +28,10 @@ const LEASE = "{ ip timeout 10m }";
 /** A script that removes the shortcut rules. It succeeds even if they do not exist. */
 export const NO_DIRECT_RULES = `table netdev ${TABLE}\ndelete table netdev ${TABLE}\n`;
 
-/** A script that renews the lease and lists the current rules. It fails if there are no rules. */
+/**
+ * A script that renews the lease of the shortcut rules and lists them. The rules stop matching when
+ * the lease expires. The script fails if the rules do not exist.
+ */
 export const RENEW_DIRECT_RULES = [
   `flush set netdev ${TABLE} lease`,
   `add element netdev ${TABLE} lease ${LEASE}`,

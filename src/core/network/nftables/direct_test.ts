@@ -41,7 +41,8 @@ Deno.test("the shortcut: it connects a task with other nodes, and nothing else",
   match(script, /set far-4097 \{\n.*\n +elements = \{ 02:42:0a:00:01:03, 02:42:0a:00:02:00 \}/);
   match(script, /ether daddr @far-4097 counter fwd to "flx-4097"/);
   match(script, /chain in-4097 \{\n.*device "flx-4097"/);
-  // The rules only match frames whose replies also bypass the bridge.
+  // The inbound rule also checks the sender, so that a frame bypasses the bridge only if its reply
+  // does too.
   match(
     script,
     /ether saddr @far-4097 counter fwd to ether daddr map \{ 02:42:0a:00:01:0a : "veth1" \}/,

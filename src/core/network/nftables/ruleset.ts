@@ -141,9 +141,9 @@ function markChains({ networks, balancers, published }: DesiredState): string[] 
       ? [`    meta mark set iifname . ip daddr map { ${inside.join(", ")} }`]
       : []),
     ...marked(WITHOUT_CRC).map((rule) => `    ${here} meta mark set ${rule}`),
-    // Return early for SCTP packets from containers, so that they are not marked. A single rule for
-    // "not from a container" would miss packets from physical interfaces: these interfaces have no
-    // `iifkind`, so even a negated test of `iifkind` does not match.
+    // To leave SCTP packets from containers unmarked, return early. A negated match ("not from a
+    // container") would not work: physical interfaces have no `iifkind`, so their packets match
+    // neither the test nor its negation.
     ...marked(WITH_CRC).flatMap((rule) => [
       `    ${FROM_CONTAINERS} meta l4proto { ${WITH_CRC.join(", ")} } return`,
       `    ${here} meta mark set ${rule}`,
@@ -364,8 +364,8 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
 }
 
 /**
- * Matches every address except those in `leaving`: the containers that are allowed to reach the
- * outside through this internal network.
+ * Returns an nftables condition that exempts the addresses in `leaving` from a rule. These are the
+ * containers that may reach the outside through this internal network.
  */
 function unless(which: "saddr" | "daddr", { leaving }: DesiredState["networks"][number]): string {
   return leaving.length > 0 ? `ip ${which} != { ${leaving.join(", ")} } ` : "";
