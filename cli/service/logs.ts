@@ -59,9 +59,9 @@ export const verb: Verb<Flags> = {
           since: flags.since === undefined ? undefined : sinceText(flags.since, env.now()),
           timestamps: flags.timestamps,
           tail: flags.tail,
-          // A line's `details` identify the task that wrote it, so they are normally requested. TTY
-          // output is printed without parsing, so the details would be visible. For a TTY, request
-          // them only if the user passed `--details`.
+          // A line's `details` name the task that wrote it. This command parses them and hides
+          // them. TTY output is not parsed, so request its details only if the user passed
+          // `--details`.
           details: !source.tty || flags.details,
         },
         signal: controller.signal,

@@ -16,7 +16,7 @@ export type EngineFetch = (
   },
 ) => Promise<Response>;
 
-/** Hop-by-hop headers, which must not be forwarded (RFC 9110, section 7.6.1). */
+/** Headers that describe one connection or its framing, and are therefore not forwarded. */
 const HOP_BY_HOP = ["connection", "transfer-encoding", "content-length", "keep-alive"];
 
 /** Path and query of a request, with its version prefix. */

@@ -8,8 +8,9 @@ import { clusterOf } from "./view.ts";
 import type { View } from "./view.ts";
 
 /**
- * Service label with one or more domains, separated by spaces:
- * `photos.example.com:8000 example.com/photos:8000,strip`.
+ * Service label with one or more domains, separated by spaces. In the entry
+ * `example.com/photos:8000,strip`, 8000 is the container's port, and `strip` removes `/photos` from
+ * the path of each request.
  */
 export const DOMAIN_LABEL = "fleet.domain";
 /**

@@ -35,7 +35,10 @@ class Browser {
     this.#roots = roots;
   }
 
-  /** Requests a URL from `node` with curl, trusting only the certificates in the file `roots`. */
+  /**
+   * Runs curl on the lab's last host, and sends the request to `node`. Only the certificates in the
+   * file `roots` are trusted.
+   */
   async open(node: string, url: string, ...more: string[]) {
     const { hostname } = new URL(url);
     const { address } = this.#lab.host(node);

@@ -103,8 +103,8 @@ export function drawOptions(seed: number): Options {
 }
 
 /**
- * Options for a run in which entries travel slowly, one by one, while leaders change often. The run
- * reveals mistakes in counting replicas.
+ * Options for a run in which log entries travel slowly, one by one, while leaders change often.
+ * Such a run finds mistakes in how a leader counts the members that have an entry.
  */
 function drawCoup(random: Random): Partial<Options> {
   const minDelayMs = logBetween(random, 1, 50);

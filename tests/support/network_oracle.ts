@@ -59,10 +59,12 @@ const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
  * when every node's kernel, engine and name server contain exactly what the running containers
  * need.
  *
- * This file shares no code with fleet. It asks the engines which containers are running, `ip`,
- * `bridge` and `nft` for the state of the kernel, and a resolver in a container for names. From
- * fleet's API it only takes what exists nowhere else: the cluster's networks with their VNIs, the
- * services with their virtual addresses and published ports, and the tasks.
+ * This file shares no code with fleet. Its sources are:
+ * - the engines, for the running containers;
+ * - `ip`, `bridge` and `nft`, for the state of the kernel;
+ * - a resolver in a container, for names;
+ * - fleet's API, only for what exists nowhere else: networks with their VNIs, services with their
+ *   virtual addresses and published ports, and tasks.
  */
 export async function networkDifferences(
   lab: FleetLab,

@@ -41,8 +41,9 @@ export function seal(key: Uint8Array, plain: Uint8Array, context: string): Uint8
 }
 
 /**
- * @throws FleetError corrupt when the record was changed, truncated, moved or encrypted with
- * another key
+ * Decrypts a sealed record.
+ * @throws FleetError corrupt if the record was changed or truncated, or was sealed with another key
+ * or `context`
  */
 export function open(key: Uint8Array, record: Uint8Array, context: string): Uint8Array {
   if (record.length < HEAD_BYTES) {

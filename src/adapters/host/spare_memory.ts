@@ -12,9 +12,9 @@ const IDLE_BYTES = 4 * 1024 * 1024;
 /** An idle agent releases memory if the heap has grown by this much since the last release. */
 const WORTH_BYTES = 12 * 1024 * 1024;
 /**
- * Garbage collection is forced only if the heap is at most this large. Up to this size, V8 lets
- * garbage pile up (see `scripts/bundle.ts`). V8 collects a larger heap incrementally by itself. A
- * forced collection takes about 130 ms with 32 MiB of live objects.
+ * Garbage collection is forced only for heaps up to this size, in which V8 lets garbage pile up
+ * (see `scripts/bundle.ts`). V8 collects a larger heap by itself, in small steps. Forcing it would
+ * block the process: 32 MiB of live objects already take about 130 ms.
  */
 const MAX_HEAP_BYTES = 64 * 1024 * 1024;
 /**

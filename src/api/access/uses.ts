@@ -56,9 +56,9 @@ export function checkUses(
 }
 
 /**
- * Refuses to let a person use a volume that a service with host access uses or has used. Such a
- * service may execute files that the person puts in the volume, which would give the person root on
- * the host. Nothing is refused if the cluster's policy gives deployers host access anyway.
+ * Keeps a person away from the volumes of services with host access, including volumes that these
+ * services used earlier. Such a service could run a file that the person wrote there, as root on
+ * the host. The check is skipped if the cluster's policy gives all deployers host access anyway.
  * @throws FleetError forbidden
  */
 function checkVolumeReaders(view: View, person: Person, name: string): void {

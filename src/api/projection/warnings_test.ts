@@ -108,8 +108,8 @@ Deno.test("a certificate is overdue by its own lifetime, not by the lifetime of 
     });
     return clusterWarnings().sentences(store, 1, 1, NOW).filter((text) => /certificate/.test(text));
   };
-  // The cluster issues certificates for 90 days, but the certificates in the next two checks are
-  // valid for only one day.
+  // The warning depends on a certificate's own lifetime (here one day), not on the lifetime that
+  // the cluster gives to new certificates (90 days).
   assert.deepEqual(sentences(NOW - DAY / 2, NOW + DAY / 2), []);
   assert.equal(sentences(NOW - 0.9 * DAY, NOW + 0.1 * DAY).length, 1);
   // A node renews a 90-day certificate between day 45 and day 72, so there is no warning before day

@@ -211,8 +211,8 @@ export function advance(
 }
 
 /**
- * Whether the slot's next task will be a retry. This is the case if the previous replacement ended
- * without being shut down, for example because it failed.
+ * Whether the slot's next task will be a retry: its newest task has the current version, and ended
+ * in a state other than `shutdown`, such as `failed`.
  */
 function isRetry(draft: Draft, { slot, attempt }: Stage): boolean {
   const last = slot.tasks[0];

@@ -10,9 +10,8 @@ const REFILL_PER_SECOND = 5;
  */
 const COST_ADMITTED = 1;
 /**
- * The credits charged for a refused join attempt. At this cost, a source address can try 64 wrong
- * join tokens in a burst, and then one every ten seconds. The burst equals the number of
- * connections that one source may open.
+ * The credits charged for a refused join attempt. A full bucket pays for 64 wrong join tokens, one
+ * for each connection that a source may open. After that, the refill allows one every ten seconds.
  */
 const COST_REFUSED = 50;
 /**

@@ -45,9 +45,8 @@ export class Progress {
   /** Whether the leader has heard from the member since the last quorum check. */
   recentActive = false;
   /**
-   * Ticks since the member's last message, or since the member was added. If the member did not
-   * answer the new leader's vote request, the count starts at a full election timeout, so that the
-   * member is considered silent from the start.
+   * Ticks since the member's last message, or since it was added. A member that did not answer
+   * during the last election counts as silent at once: its initial value is the election timeout.
    */
   silentTicks = 0;
   /** The last heartbeat round that the member answered. */

@@ -30,7 +30,7 @@ export interface CopiesOptions {
   readonly store: MemoryStore;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Makes a node store the files of an image, and records that it has them. */
+  /** Copies an image's files to a node, and records that the node has them. */
   readonly copy: (copy: Copy, signal: AbortSignal) => Promise<void>;
   /** Removes images that no service needs any more. Never fails. */
   readonly forget: () => Promise<void>;

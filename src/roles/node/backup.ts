@@ -50,8 +50,8 @@ export async function backupContent(
   identity: Identity,
   facts: { readonly version: string; readonly nowMs: number },
 ): Promise<Uint8Array> {
-  // Call `read` only for its wait: afterwards, the store contains every write that any manager has
-  // acknowledged. If no majority answers, the backup contains this manager's own state.
+  // This empty `read` waits until the store has every write that the cluster has acknowledged. If
+  // no majority of the managers answers, the backup is made anyway, and may be outdated.
   await manager.read(() => undefined);
   const snapshot = await encodeSnapshot(manager.store.capture(), () => Promise.resolve());
   const head: BackupHead = {

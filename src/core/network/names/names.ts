@@ -26,8 +26,8 @@ export interface NetworkNames {
   /** In CIDR form; reverse look-ups of addresses in these subnets are never forwarded. */
   readonly subnets: readonly string[];
   /**
-   * True for an internal network. If a query comes from this network's subnets but from no known
-   * container, it is not forwarded to other name servers.
+   * True for an internal network. On such a network, queries from an unknown container are not
+   * forwarded to other name servers.
    */
   readonly internal?: boolean;
   readonly services: readonly ServiceNames[];

@@ -30,8 +30,8 @@ export function nftMemoryScript({ networks }: DesiredState): string {
     `    policy = { close : ${REMEMBERED_S}, time_wait : ${REMEMBERED_S} }`,
     "  }",
     "  chain memory {",
-    // This hook sees the task as the destination, whether nftables or IPVS translated the address,
-    // and runs before the connection gets its conntrack entry.
+    // At this hook, nftables or IPVS has already rewritten the destination to the task's address.
+    // The connection has no conntrack entry yet.
     "    type filter hook postrouting priority 80; policy accept;",
     "  }",
     "}",
