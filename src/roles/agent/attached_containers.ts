@@ -199,7 +199,7 @@ export class AttachedContainers {
     if (trouble !== "" && trouble !== this.#trouble) {
       this.#options.logger.log(
         "warn",
-        "a container on a network of the cluster could not be followed; trying again",
+        "a standalone container on an overlay network could not be checked; trying again",
         { error: trouble },
       );
     }

@@ -72,7 +72,7 @@ async function start(
       const messages = stream[Symbol.asyncIterator]();
       const { done, value: first } = await messages.next();
       if (done || typeof first !== "object" || first === null) {
-        throw new FleetError("unavailable", "the node ended before it began");
+        throw new FleetError("unavailable", "the node closed the connection without an answer: try again");
       }
       return { stream, release, first, messages };
     } catch (error) {
