@@ -7,7 +7,7 @@ import { timeText } from "../../model/meta.ts";
 import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
-import { checkVolumeManagers } from "./manager_versions.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 
 const MAX_SENTENCE = 500;
 const MAX_CONFIG = 64 * 1024;
@@ -22,7 +22,7 @@ export function updateWeb(
   { tx, nowMs }: ControlContext,
   { settings }: ControlArgs<"web.update">,
 ): null {
-  checkVolumeManagers(tx, "domains");
+  checkManagersKnow(tx, "domains");
   const { Email, Authority, DnsHook, Config } = settings;
   const refuse = (sentence: string) => {
     throw new FleetError("invalid", sentence);
@@ -199,7 +199,7 @@ function recordOf({ tx, newId }: ControlContext, name: string): Certificate | Ne
 function store({ tx }: ControlContext, record: Certificate | New): void {
   if ("Version" in record) tx.update("certificate", record);
   else {
-    checkVolumeManagers(tx, "domains");
+    checkManagersKnow(tx, "domains");
     tx.create("certificate", record);
   }
 }

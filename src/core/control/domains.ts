@@ -7,7 +7,7 @@ import type { ControlContext } from "./context.ts";
 import { ensureIngress } from "./networks.ts";
 import { checkPublishedPorts } from "./published_ports.ts";
 import { PROXY_NAME, proxySpec } from "./proxy_service.ts";
-import { checkVolumeManagers } from "./manager_versions.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 
 type Context = Pick<ControlContext, "tx" | "newId">;
 
@@ -37,7 +37,7 @@ export function settleDomains(
   const warnings = [...remarks, ...taken];
   if (domains.length === 0) return { stored: {}, warnings };
   try {
-    checkVolumeManagers(tx, "domains");
+    checkManagersKnow(tx, "domains");
     if (isOnHost(tx, spec)) {
       throw new FleetError(
         "invalid",

@@ -8,7 +8,7 @@ import type { View } from "../../model/view.ts";
  * those features use the same check. `what` is the feature's name in the error message.
  * @throws FleetError unavailable
  */
-export function checkVolumeManagers(view: View, what = "volumes"): void {
+export function checkManagersKnow(view: View, what: string): void {
   for (const node of view.all("node")) {
     if (node.Role !== "manager" || !node.Description || node.Description.Volumes) continue;
     throw new FleetError(

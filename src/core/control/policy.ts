@@ -2,7 +2,7 @@ import { FleetError } from "../../base/errors.ts";
 import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
-import { checkVolumeManagers } from "./manager_versions.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 
 /** The most running tasks that may be moved in one minute. More would amount to an outage. */
 const MAX_MOVES_PER_MINUTE = 1_000;
@@ -30,8 +30,8 @@ export function updatePolicy(
     throw new FleetError("invalid", `ImageCleanup: a number from ${MIN_PERCENT} to 99, or 0`);
   }
   // A manager of an older version would drop these settings.
-  if (policy.Volumes !== undefined) checkVolumeManagers(tx);
-  if (policy.HostAccess !== undefined) checkVolumeManagers(tx, "accounts");
+  if (policy.Volumes !== undefined) checkManagersKnow(tx, "volumes");
+  if (policy.HostAccess !== undefined) checkManagersKnow(tx, "accounts");
   const cluster = findCluster(tx);
   tx.update("cluster", { ...cluster, Policy: { ...cluster.Policy, ...policy } });
   return null;

@@ -15,7 +15,7 @@ import { checkData } from "./file_objects.ts";
 import type { ControlContext } from "./context.ts";
 import { find } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
-import { checkVolumeManagers } from "./manager_versions.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 
 const MAX_REPOS = 100;
 const MIN_EVERY_MS = 10_000;
@@ -38,7 +38,7 @@ export function createRepo(
   { tx, newId }: ControlContext,
   { spec, secrets }: ControlArgs<"repo.create">,
 ): { id: string } {
-  checkVolumeManagers(tx, "Git repositories");
+  checkManagersKnow(tx, "Git repositories");
   check(spec, secrets);
   const { Name } = spec;
   if (tx.byName("repo", Name)) throw new FleetError("conflict", `repo ${Name} already exists`);

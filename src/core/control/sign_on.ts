@@ -3,7 +3,7 @@ import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
 import { checkRights } from "./users.ts";
-import { checkVolumeManagers } from "./manager_versions.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 
 const MAX_RULES = 50;
 const MAX_NAME = 40;
@@ -29,7 +29,7 @@ export function setSignOn({ tx }: ControlContext, { signOn }: ControlArgs<"sign-
     tx.update("cluster", cluster);
     return null;
   }
-  checkVolumeManagers(tx, "accounts");
+  checkManagersKnow(tx, "accounts");
   const refuse = (sentence: string) => {
     throw new FleetError("invalid", sentence);
   };

@@ -8,7 +8,7 @@ import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { find } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
-import { checkVolumeManagers } from "./manager_versions.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 
 const MAX_USERS = 500;
 const MAX_TOKENS = 50;
@@ -35,7 +35,7 @@ export function createUser(
   { tx, newId }: ControlContext,
   { spec, password, byRule }: ControlArgs<"user.create">,
 ): { id: string } {
-  checkVolumeManagers(tx, "accounts");
+  checkManagersKnow(tx, "accounts");
   checkUser(tx, spec);
   if (tx.byName("user", spec.Name)) {
     throw new FleetError("conflict", `user ${spec.Name} already exists`);

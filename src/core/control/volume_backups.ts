@@ -23,7 +23,7 @@ import { nameOfNode } from "../volumes/reasons.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControlContext } from "./context.ts";
 import { find, findCluster } from "./lookup.ts";
-import { checkVolumeManagers } from "./manager_versions.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 import type { ControlArgs } from "./methods.ts";
 import { findVolume } from "./volumes.ts";
 
@@ -37,7 +37,7 @@ export function setRepository(
   { tx, nowMs }: ControlContext,
   { url, password, env }: ControlArgs<"repository.set">,
 ): null {
-  checkVolumeManagers(tx);
+  checkManagersKnow(tx, "volumes");
   checkRepository(url, env);
   if (password === "") throw new FleetError("invalid", "a backup repository needs a password");
   const cluster = findCluster(tx);
@@ -213,7 +213,7 @@ function checkNode(view: View, volume: Volume): string {
 /** Returns the volume to restore or check, and creates its record if there is none. */
 function volumeToFill({ tx }: ControlContext, name: string): Volume {
   if (!isVolumeName(name)) throw new FleetError("invalid", `"${name}" is not a volume name`);
-  checkVolumeManagers(tx);
+  checkManagersKnow(tx, "volumes");
   if (!tx.get("volume", name)) tx.create("volume", { ID: name, Places: [] });
   return tx.get("volume", name)!;
 }

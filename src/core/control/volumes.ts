@@ -8,7 +8,7 @@ import type { Volume, VolumePlace, VolumeUser } from "../../model/volume.ts";
 import { hasCopyOf, homeIn } from "../volumes/home.ts";
 import { nameOfNode } from "../volumes/reasons.ts";
 import type { ControlContext } from "./context.ts";
-import { checkVolumeManagers } from "./manager_versions.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 import type { ControlArgs } from "./methods.ts";
 
 const STACK_LABEL = "com.docker.stack.namespace";
@@ -39,7 +39,7 @@ export function reportVolumes(
 ): null {
   const { tx } = context;
   if (!tx.get("node", nodeId)) return null;
-  checkVolumeManagers(tx);
+  checkManagersKnow(tx, "volumes");
   const names = new Set(volumes.filter(isVolumeName).slice(0, MAX_PER_NODE));
   const users = runningUsers(tx, nodeId);
   for (const volume of [...tx.all("volume")]) {

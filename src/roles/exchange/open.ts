@@ -72,7 +72,10 @@ async function start(
       const messages = stream[Symbol.asyncIterator]();
       const { done, value: first } = await messages.next();
       if (done || typeof first !== "object" || first === null) {
-        throw new FleetError("unavailable", "the node closed the connection without an answer: try again");
+        throw new FleetError(
+          "unavailable",
+          "the node closed the connection without an answer: try again",
+        );
       }
       return { stream, release, first, messages };
     } catch (error) {
