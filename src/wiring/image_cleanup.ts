@@ -81,15 +81,6 @@ export class ImageCleanup {
     this.#cleanAfter(CLEAN_SOON_MS);
   }
 
-  /** Reports a file that was deleted because it was damaged, so that the leader replaces it. */
-  damaged(digest: string): void {
-    this.#logger.log("warn", "a file of an image was damaged on this disk, and is deleted", {
-      digest,
-    });
-    // If this report fails, the next sweep repeats it.
-    this.#cluster?.lost([digest], AbortSignal.timeout(SWEEP_TIMEOUT_MS)).catch(() => {});
-  }
-
   /** Deletes unneeded files now, including fairly recent ones. Returns the freed bytes. */
   prune(): Promise<number> {
     return this.#sweep(PRUNE_AGE_MS);

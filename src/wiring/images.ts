@@ -18,6 +18,9 @@ import type { NodeImages } from "../roles/images/node_images.ts";
 import { ImageCleanup } from "./image_cleanup.ts";
 import { ownCommand } from "./own_command.ts";
 
+/** Time limit for getting a new copy of a damaged file. */
+const REPLACE_MS = 60 * 60_000;
+
 /**
  * This node's side of the cluster's image store. Holds the image files, serves a registry to the
  * node's engine, and answers the leader's requests.
@@ -28,6 +31,7 @@ export class OwnImages {
   readonly #classic: ClassicStore;
   readonly #local: LocalImages;
   readonly #logger: Logger;
+  readonly #closed = new AbortController();
   #registry: LoopbackRegistry | undefined;
   #cluster: NodeImages | undefined;
 
@@ -37,7 +41,7 @@ export class OwnImages {
       (path) => disk(path).free,
       Date.now,
       () => this.#cleanup.noSpace(),
-      (digest) => this.#cleanup.damaged(digest),
+      (digest) => void this.#replace(digest),
     );
     this.#cleanup = new ImageCleanup(dataDir, engine, this.files, logger);
     const pack = packInProcess(ownCommand());
@@ -60,6 +64,7 @@ export class OwnImages {
   }
 
   async close(): Promise<void> {
+    this.#closed.abort();
     await this.#cleanup.close();
     await this.#registry?.close();
     await this.files.close();
@@ -132,6 +137,26 @@ export class OwnImages {
    */
   async #follow(upload: string, signal: AbortSignal): Promise<void> {
     await this.files.put(undefined, this.#cluster!.follow(upload, signal));
+  }
+
+  /**
+   * Gets a new copy of a file that was deleted because it was damaged. The file is reported as lost
+   * only if that fails. After such a report, the cluster no longer uses this node's other files of
+   * the image, although they may be the last good copies.
+   */
+  async #replace(digest: string): Promise<void> {
+    const message = "a file of an image was damaged on this disk, and is deleted";
+    this.#logger.log("warn", message, { digest });
+    const cluster = this.#cluster!;
+    const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(REPLACE_MS)]);
+    try {
+      if (!(await cluster.held(signal)).includes(digest)) return;
+      // Try only once. Until the loss is reported, a push assumes that this node has the file.
+      await this.files.put(digest, cluster.readOnce(digest, 0, signal));
+    } catch {
+      // If this report fails too, the next sweep repeats it.
+      await cluster.lost([digest], signal).catch(() => {});
+    }
   }
 
   async #keep(digests: readonly string[], signal: AbortSignal): Promise<void> {

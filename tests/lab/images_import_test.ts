@@ -135,30 +135,41 @@ Deno.test("images are imported without a push by the engine", async (t) => {
       await until("the engine has deleted its link", async () => await stored("1") === layer);
     });
 
-    await t.step(
-      "a layer that is damaged on one node comes from the other, and is replaced",
-      async () => {
-        const image = await build("worn:1", DOCKERFILE.replace("9000000", "31000000"));
-        await push(image);
-        const h2 = lab.host("h2");
-        const found = await h2.exec([
-          "find",
-          `${h2.layout.dataDir}/images/sha256`,
-          "-size",
-          "+30M",
-        ]);
-        const layer = found.stdout.trim();
-        await h2.stop("agent");
-        await h2.exec(["dd", "if=/dev/zero", `of=${layer}`, "seek=9", "count=1", "conv=notrunc"]);
-        await h2.startAgent();
-        await until("the pull succeeds", async () => (await h2.docker(["pull", image])).code === 0);
-        await assertSameOnBoth(image);
+    await t.step("two nodes with different damaged layers repair each other", async () => {
+      const image = await build(
+        "worn:1",
+        `${DOCKERFILE.replace("9000000", "31000000")}RUN head -c 12500000 /dev/urandom >/d/more\n`,
+      );
+      await push(image);
+      const layerOn = async (host: string, size: string) => {
+        const folder = `${lab.host(host).layout.dataDir}/images/sha256`;
+        return (await lab.host(host).exec(["find", folder, "-size", size])).stdout.trim();
+      };
+      const layers = { h1: await layerOn("h1", "12M"), h2: await layerOn("h2", "+30M") };
+      await lab.host("h1").exec(["truncate", "-s", "3M", layers.h1]);
+      await lab.host("h2").exec([
+        "dd",
+        "if=/dev/zero",
+        `of=${layers.h2}`,
+        "count=1",
+        "conv=notrunc",
+      ]);
+      await until(
+        "the pull succeeds",
+        async () => (await lab.host("h2").docker(["pull", image])).code === 0,
+      );
+      await assertSameOnBoth(image);
+      // Nothing has read the layer on h1 yet.
+      const url = `http://127.0.0.1:2378/v2/worn/blobs/sha256:${layers.h1.slice(-64)}`;
+      await lab.host("h1").exec(["curl", "-so", "/dev/null", url]);
+      for (const [host, layer] of Object.entries(layers)) {
         await until(
-          "the layer is whole again",
-          async () => (await h2.exec(["sha256sum", layer])).stdout.startsWith(layer.slice(-64)),
+          `the layer on ${host} is whole again`,
+          async () =>
+            (await lab.host(host).exec(["sha256sum", layer])).stdout.startsWith(layer.slice(-64)),
         );
-      },
-    );
+      }
+    });
   }, mixed);
   await Deno.remove(folder, { recursive: true });
 });

@@ -4,6 +4,7 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/image.ts";
 import { exists } from "../host/maybe_file.ts";
 import { readPieces } from "./read_pieces.ts";
+import { RecentChecks } from "./recent_checks.ts";
 import { Upload } from "./upload.ts";
 
 /** Maximum number of open uploads, including interrupted ones. */
@@ -14,11 +15,6 @@ const KEEP_UPLOAD_MS = 60 * 60_000;
 const IDLE_MS = 60_000;
 /** Disk space that is reserved for the node's other programs; images must not use it. */
 const MIN_FREE_BYTES = 256 * 1024 * 1024;
-/**
- * After a file has matched its digest, it is not checked again for this long. Many nodes often read
- * the same file right after a push.
- */
-const TRUST_MS = 60_000;
 
 /**
  * Stores image blobs on this node's disk. Each blob is stored once, in a file named after its
@@ -31,8 +27,7 @@ export class BlobStore {
   readonly #now: () => number;
   readonly #onFull: () => void;
   readonly #onDamaged: (digest: string) => void;
-  /** When each file last matched its digest. Entries older than {@link TRUST_MS} are dropped. */
-  readonly #checkedMs = new Map<string, number>();
+  readonly #checks: RecentChecks;
   readonly #uploads = new Map<string, Upload>();
   /**
    * The time when the number of open uploads last rose from zero to one. Meaningless while no
@@ -58,6 +53,7 @@ export class BlobStore {
     this.#folder = folder;
     this.#freeBytes = freeBytes;
     this.#now = now;
+    this.#checks = new RecentChecks(now);
   }
 
   /** Creates the folders, and removes the unfinished uploads of an earlier process. */
@@ -75,10 +71,12 @@ export class BlobStore {
     if (!isDigest(digest)) return undefined;
     await this.#ending.get(digest)?.catch(() => {});
     try {
-      const { size } = await Deno.stat(this.#path(digest));
+      const path = this.#path(digest);
+      const before = await Deno.stat(path);
       const now = new Date(this.#now());
-      await Deno.utime(this.#path(digest), now, now);
-      return size;
+      await Deno.utime(path, now, now);
+      this.#checks.touched(digest, before, await Deno.stat(path));
+      return before.size;
     } catch {
       return undefined;
     }
@@ -93,7 +91,7 @@ export class BlobStore {
    * The file's bytes from `offset` up to, but not including, `end`. The pieces share one buffer, so
    * each is only valid until the next one is requested. If the whole file is read, it is checked
    * against its digest before the last piece is yielded, and deleted if it does not match.
-   * @throws FleetError not-found; unavailable if the file is damaged; invalid if `digest` is not a digest
+   * @throws FleetError not-found; unavailable if the file is damaged; invalid for a bad `digest`
    */
   async *read(digest: string, offset = 0, end = Infinity): AsyncGenerator<Uint8Array> {
     if (!isDigest(digest)) throw new FleetError("invalid", `"${digest}" is not a digest`);
@@ -104,11 +102,11 @@ export class BlobStore {
       throw new FleetError("not-found", `${digest} is not on this node`);
     }
     try {
-      const { size } = await file.stat();
+      const info = await file.stat();
       if (offset > 0) await file.seek(offset, Deno.SeekMode.Start);
       const pieces = readPieces(file, end - offset);
-      const mustCheck = offset === 0 && end >= size && !this.#isTrusted(digest);
-      yield* mustCheck ? this.#checked(pieces, digest, size) : pieces;
+      const mustCheck = offset === 0 && end >= info.size && !this.#checks.has(digest, info);
+      yield* mustCheck ? this.#checked(pieces, digest, info) : pieces;
     } finally {
       file.close();
     }
@@ -120,9 +118,12 @@ export class BlobStore {
    * @throws Error if the file is missing or damaged, or if the link cannot be created
    */
   async link(digest: string, path: string, signal: AbortSignal): Promise<void> {
-    const [here, there] = await Promise.all([Deno.stat(this.#folder), Deno.stat(dirname(path))]);
+    const [here, there] = await Promise.all([
+      Deno.stat(this.#path(digest)),
+      Deno.stat(dirname(path)),
+    ]);
     if (here.dev !== there.dev || exists(path)) return;
-    if (!this.#isTrusted(digest)) {
+    if (!this.#checks.has(digest, here)) {
       for await (const _ of this.read(digest)) signal.throwIfAborted();
     }
     await Deno.link(this.#path(digest), path);
@@ -195,7 +196,7 @@ export class BlobStore {
       const ending = upload.storeAs(this.#path(found));
       this.#ending.set(found, ending);
       await ending.finally(() => this.#ending.delete(found));
-      this.#trust(found);
+      this.#checks.add(found, await Deno.stat(this.#path(found)));
       return found;
     } finally {
       await upload.discard();
@@ -268,10 +269,10 @@ export class BlobStore {
   async *#checked(
     pieces: AsyncIterable<Uint8Array>,
     digest: string,
-    size: number,
+    file: Deno.FileInfo,
   ): AsyncGenerator<Uint8Array> {
     const hash = createHash("sha256");
-    let left = size;
+    let left = file.size;
     let last: Uint8Array | undefined;
     for await (const piece of pieces) {
       hash.update(piece);
@@ -280,26 +281,16 @@ export class BlobStore {
       else last = piece;
     }
     if (`sha256:${hash.digest("hex")}` !== digest) {
-      await Deno.remove(this.#path(digest)).catch(() => {});
-      this.#onDamaged(digest);
+      // Another reader may have found the damage first, and the file may be replaced already.
+      const current = await Deno.stat(this.#path(digest)).catch(() => undefined);
+      if (current?.ino === file.ino) {
+        await Deno.remove(this.#path(digest)).then(() => this.#onDamaged(digest), () => {});
+      }
       const problem = `${digest} was damaged on the disk of ${Deno.hostname()}, and is deleted`;
       throw new FleetError("unavailable", `${problem}: try again to get it from another node`);
     }
-    this.#trust(digest);
+    this.#checks.add(digest, file);
     if (last) yield last;
-  }
-
-  #trust(digest: string): void {
-    this.#checkedMs.delete(digest);
-    this.#checkedMs.set(digest, this.#now());
-    for (const oldest of this.#checkedMs.keys()) {
-      if (this.#isTrusted(oldest)) break;
-      this.#checkedMs.delete(oldest);
-    }
-  }
-
-  #isTrusted(digest: string): boolean {
-    return this.#now() - (this.#checkedMs.get(digest) ?? -Infinity) < TRUST_MS;
   }
 
   async #dropOld(): Promise<void> {

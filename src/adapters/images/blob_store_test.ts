@@ -265,3 +265,29 @@ Deno.test("a file is linked only if it is whole, and never over another file", a
   await assert.rejects(store.link(digest, `${folder}/again`, signal), /was damaged/);
   await assert.rejects(Deno.stat(`${folder}/again`), Deno.errors.NotFound);
 });
+
+Deno.test("a file that changes right after its check is checked again", async () => {
+  for (const damaged of ["a lazer", "a lay"]) {
+    await using node = await world();
+    const digest = digestOf("a layer");
+    await node.store.put(digest, pieces("a layer"));
+    node.disk.nowMs += 5_000;
+    await node.store.size(digest);
+    await Deno.writeTextFile(`${node.folder}/images/sha256/${digest.slice(7)}`, damaged);
+    await node.store.size(digest);
+    await assert.rejects(node.textOf(digest), /was damaged/);
+  }
+});
+
+Deno.test("a slow reader of a damaged file does not delete its replacement", async () => {
+  await using node = await world();
+  const large = "a".repeat(3_000_000);
+  const digest = digestOf(large);
+  await Deno.writeTextFile(`${node.folder}/images/sha256/${digest.slice(7)}`, `${large}b`);
+  const slow = node.store.read(digest);
+  await slow.next();
+  await assert.rejects(node.textOf(digest), /was damaged/);
+  await node.store.put(digest, pieces(large));
+  await assert.rejects(Array.fromAsync(slow), /was damaged/);
+  assert.deepEqual([node.files(), node.damaged], [[digest.slice(7)], [digest]]);
+});

@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import { unreadableImage, usesContainerd } from "../../model/local_image.ts";
 import type { LocalImage, PackedImage } from "../../model/local_image.ts";
@@ -59,7 +60,12 @@ export async function linkIntoEngine(
     const { DockerRootDir } = await engineJson<EngineInfo>(engine, "GET", "/info", { signal });
     const store = await storeDownloading(DockerRootDir, manifest);
     if (store === undefined) return;
-    for (const layer of layers) await files.link(layer, blobPath(store, layer), signal);
+    for (const layer of layers) {
+      const path = blobPath(store, layer);
+      // An empty store does not have this folder yet.
+      await Deno.mkdir(dirname(path), { recursive: true, mode: 0o755 });
+      await files.link(layer, path, signal).catch(() => signal.throwIfAborted());
+    }
   } catch {
     // Ignore the error: the engine downloads the layers that were not linked.
   }

@@ -8,6 +8,9 @@ export async function getBlob(
   { method, headers, signal }: Request,
   digest: string,
 ): Promise<Response> {
+  if (method === "HEAD" && looksForManifest(headers)) {
+    return refusal(404, "MANIFEST_UNKNOWN", `no running node has image ${digest}`);
+  }
   const own = await files.size(digest);
   const size = own ?? await cluster.size(digest, signal);
   if (size === undefined) {
@@ -34,4 +37,14 @@ export async function getBlob(
     ? upTo(cluster.read(digest, start, signal), end - start)
     : files.read(digest, start, end);
   return new Response(byteStream(bytes), described);
+}
+
+/**
+ * Whether containerd is looking for an image here because `/manifests` did not have it. This node
+ * may still have the manifest's file. containerd would record that file with the wrong media type,
+ * and could not run the image even after a new push.
+ */
+function looksForManifest(headers: Headers): boolean {
+  const accepted = headers.get("accept") ?? "";
+  return accepted.includes("distribution.manifest.v2") && accepted.includes("image.index.v1");
 }

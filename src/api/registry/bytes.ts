@@ -9,6 +9,7 @@ export function bodyOf(request: Request): AsyncIterable<Uint8Array> {
   return request.body ?? inOnePiece(new Uint8Array(0));
 }
 
+/** Yields the first `length` bytes. @throws FleetError unavailable if there are fewer */
 export async function* upTo(
   bytes: AsyncIterable<Uint8Array>,
   length: number,
@@ -20,6 +21,7 @@ export async function* upTo(
     left -= piece.length;
     if (left <= 0) return;
   }
+  throw new FleetError("unavailable", `a file ended ${left} bytes too early: try again`);
 }
 
 /**

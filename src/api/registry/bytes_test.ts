@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { byteStream, whole } from "./bytes.ts";
+import { inOnePiece } from "../../base/one_piece.ts";
+import { byteStream, upTo, whole } from "./bytes.ts";
 
 /** Yields 1, 1, 1, then 2, 2, 2, then 3, 3, 3, all in the same buffer. */
 // deno-lint-ignore require-await -- all pieces exist already
@@ -23,4 +24,11 @@ Deno.test("a reader with a small buffer gets a piece in several reads", async ()
     read.push(...value);
   }
   assert.deepEqual(read, [...ALL]);
+});
+
+Deno.test("bytes that end too early are an error, so that no client waits for the rest", async () => {
+  await assert.rejects(
+    Array.fromAsync(upTo(inOnePiece(new Uint8Array(3)), 5)),
+    /2 bytes too early/,
+  );
 });

@@ -5,7 +5,7 @@ import type { Blob } from "../../model/image.ts";
 import type { ImportedLayers, LocalImage } from "../../model/local_image.ts";
 import { whole } from "./bytes.ts";
 import { storeManifest } from "./manifests.ts";
-import type { ImportTarget, RegistryParts } from "./ports.ts";
+import type { ImageFiles, ImportTarget, RegistryParts } from "./ports.ts";
 import { storeFile } from "./uploads.ts";
 
 /**
@@ -34,7 +34,7 @@ export async function importClassic(
     try {
       for (let layer; !stopped.aborted && (layer = waiting.shift());) {
         const kept = layer.knownAs.filter((digest) => current.has(digest));
-        const known = await findStored(parts, [...kept, ...layer.knownAs], stopped);
+        const known = await findStored(parts, [...kept, ...layer.knownAs], current, stopped);
         const blob = known ?? await storeFile(parts, name, layer.pack(stopped));
         if (!known) sent++;
         // `remember` sets the preferred version of the layer for later imports. If the version was
@@ -55,8 +55,10 @@ export async function importClassic(
 }
 
 /**
- * Returns the digests of the files of the image that the tag currently points to, so that the
- * import can reuse them. The cluster can hold two versions of a layer: one compressed by fleet, the
+ * Returns the files of the image that the tag currently points to, as sizes by digest, so that the
+ * import can reuse them.
+ *
+ * The cluster can hold two versions of a layer: one compressed by fleet, the
  * other by the engine. Switching versions would give an unchanged image a new digest, and its tasks
  * would be replaced.
  */
@@ -64,31 +66,49 @@ async function currentFiles(
   { files, cluster }: RegistryParts,
   { name, tag }: ImportTarget,
   signal: AbortSignal,
-): Promise<ReadonlySet<string>> {
+): Promise<ReadonlyMap<string, number>> {
   try {
     const found = await cluster.find(name, tag, signal);
-    if (!found) return new Set();
+    if (!found) return new Map();
     const isHere = await files.size(found.Digest) !== undefined;
     const bytes = isHere ? files.read(found.Digest) : cluster.read(found.Digest, 0, signal);
     const { blobs } = readManifest(await whole(bytes, MAX_MANIFEST_BYTES), found.MediaType);
-    return new Set(blobs.map(({ Digest }) => Digest));
+    return new Map(blobs.map(({ Digest, Size }) => [Digest, Size]));
   } catch {
     // Ignore the error, so that an import can still replace an image that is lost or that this node
     // may not read.
-    return new Set();
+    return new Map();
   }
 }
 
+/**
+ * Returns the first of the files that the cluster has. Its size goes into the new manifest, so it
+ * must not come from a truncated file on this node's disk.
+ */
 async function findStored(
   { files, cluster }: RegistryParts,
   digests: readonly string[],
+  current: ReadonlyMap<string, number>,
   signal: AbortSignal,
 ): Promise<Blob | undefined> {
   for (const Digest of digests) {
-    const Size = await files.size(Digest) ?? await cluster.size(Digest, signal);
-    if (Size !== undefined) return { Digest, Size };
+    const own = await files.size(Digest);
+    if (own !== undefined && own === current.get(Digest)) return { Digest, Size: own };
+    const recorded = await cluster.size(Digest, signal);
+    if (recorded !== undefined) return { Digest, Size: recorded };
+    if (own !== undefined && await isIntact(files, Digest)) return { Digest, Size: own };
   }
   return undefined;
+}
+
+/** Reads a whole file, which checks it against its digest. */
+async function isIntact(files: ImageFiles, digest: string): Promise<boolean> {
+  try {
+    for await (const _ of files.read(digest));
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /**

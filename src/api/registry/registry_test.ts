@@ -270,6 +270,15 @@ Deno.test("an import sends each layer that the cluster lacks once, and keeps the
   assert.deepEqual(image.remembered, { top, base: kept });
 });
 
+Deno.test("an import does not take a layer's size from a truncated file", async () => {
+  const base = encoder.encode("base");
+  const { ask, own, others, pushed } = world(localImage(["base"], { base: [digestOf(base)] }));
+  own.set(digestOf(base), base.slice(0, 1));
+  others.set(digestOf(base), base);
+  await (await ask("POST", "/v2/a/import/1")).json();
+  assert.deepEqual(pushed[0]!.Blobs.at(-1), { Digest: digestOf(base), Size: 4 });
+});
+
 Deno.test("an import that fails in a layer leaves no upload and no image", async () => {
   const { ask, uploads, pushed } = world(localImage(["base", "broken"]));
   assert.deepEqual(await (await ask("POST", "/v2/a/import/1")).json(), {
@@ -367,4 +376,14 @@ Deno.test("an import refuses a layer of containerd that does not match its diges
   content.set(base.digest, encoder.encode('"vase"'));
   assert.match((await run()).Problem, /digest mismatch/);
   assert.deepEqual([pushed, uploads.size, own.has(base.digest)], [[], 0, false]);
+});
+
+Deno.test("the file of a removed manifest is not found by containerd's second try under /blobs", async () => {
+  const { ask, own } = world();
+  const manifest = encoder.encode("{}");
+  own.set(digestOf(manifest), manifest);
+  const status = async (accept: string) =>
+    (await ask("HEAD", `/v2/a/blobs/${digestOf(manifest)}`, undefined, { accept })).status;
+  assert.equal(await status(`${MANIFEST}, application/vnd.oci.image.index.v1+json, */*`), 404);
+  assert.equal(await status(`${MANIFEST}, */*`), 200);
 });

@@ -125,7 +125,7 @@ export class NodeImages {
     let giveUpMs = clock.monotonic() + RETRY_FOR_MS;
     for (;;) {
       try {
-        for await (const piece of this.#readOnce(digest, at, signal)) {
+        for await (const piece of this.readOnce(digest, at, signal)) {
           at += piece.length;
           giveUpMs = clock.monotonic() + RETRY_FOR_MS;
           yield piece;
@@ -167,7 +167,8 @@ export class NodeImages {
     yield* this.#stream({ ask: "read", upload }, signal);
   }
 
-  async *#readOnce(
+  /** Like {@link read}, but fails at once if no node can send the file. */
+  async *readOnce(
     digest: string,
     offset: number,
     signal: AbortSignal,
