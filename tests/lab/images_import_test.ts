@@ -146,7 +146,7 @@ Deno.test("images are imported without a push by the engine", async (t) => {
         return (await lab.host(host).exec(["find", folder, "-size", size])).stdout.trim();
       };
       const layers = { h1: await layerOn("h1", "12M"), h2: await layerOn("h2", "+30M") };
-      await lab.host("h1").exec(["truncate", "-s", "3M", layers.h1]);
+      await lab.host("h1").exec(["dd", "if=/dev/null", `of=${layers.h1}`, "bs=1M", "seek=3"]);
       await lab.host("h2").exec([
         "dd",
         "if=/dev/zero",
