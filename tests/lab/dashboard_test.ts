@@ -174,7 +174,12 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         await page.goto(await link(lab));
         await other.page.waitForSelector("button[title^=operator]");
         await page.waitForSelector("[data-link=live]");
-        await other.page.click("button[title^=operator]");
+        // Logging out reloads the tab. Wait for that: closing a tab while it loads can hang.
+        await Promise.all([
+          other.page.waitForEvent("load"),
+          other.page.click("button[title^=operator]"),
+        ]);
+        await other.page.waitForSelector("text=You are not logged in");
         await page.waitForSelector("text=You are not logged in");
         assert.deepEqual(other.complaints, []);
         await other.page.close();
