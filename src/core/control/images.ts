@@ -8,6 +8,7 @@ import { findImage, partsOf, usedImages, usersOfTags } from "../images/catalogue
 import type { ControlContext } from "./context.ts";
 import { find } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 
 /** The maximum number of images in the cluster. Each takes a few kilobytes on every manager. */
 const MAX_IMAGES = 5_000;
@@ -105,15 +106,7 @@ function checkShare(view: View, node: Node): void {
  * about an image.
  */
 export function checkManagers(view: View): void {
-  for (const node of view.all("node")) {
-    if (node.Role !== "manager" || !node.Description || node.Description.Images) continue;
-    throw new FleetError(
-      "unavailable",
-      `manager ${
-        nodeName(node)
-      } has a version of fleet that does not know images: upgrade it first (fleet upgrade --all)`,
-    );
-  }
+  checkManagersKnow(view, "images", "Images");
 }
 
 /** Records that a node has, or no longer has, all files of an image. */

@@ -3,14 +3,18 @@ import { nodeName } from "../../model/node.ts";
 import type { View } from "../../model/view.ts";
 
 /**
- * Throws if any manager is too old to support volumes, because that manager would halt on an
- * unknown log entry. Such a manager also lacks other features, such as domains and accounts, so
- * those features use the same check. `what` is the feature's name in the error message.
+ * Throws if any manager is too old for the feature `what`, because that manager would halt on an
+ * unknown log entry. `field` is the part of a node's description that shows support. Domains and
+ * accounts have no field of their own: a manager without `Volumes` lacks them too.
  * @throws FleetError unavailable
  */
-export function checkManagersKnow(view: View, what: string): void {
+export function checkManagersKnow(
+  view: View,
+  what: string,
+  field: "Volumes" | "Images" = "Volumes",
+): void {
   for (const node of view.all("node")) {
-    if (node.Role !== "manager" || !node.Description || node.Description.Volumes) continue;
+    if (node.Role !== "manager" || !node.Description || node.Description[field]) continue;
     throw new FleetError(
       "unavailable",
       `manager ${
