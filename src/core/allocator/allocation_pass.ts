@@ -168,9 +168,9 @@ export class AllocationPass {
    */
   #attach(task: Task): readonly NetworkAttachment[] | string {
     const full = this.#waiting.get(task.ServiceID ?? "");
-    if (full !== undefined) return this.#fullSentence(full, "the service's virtual address");
+    if (full !== undefined) return this.#noAddressMessage(full, "the service's virtual address");
     const room = this.#roomForNodes();
-    const whom = task.Spec.NetworkAttachmentSpec ? "the container" : "the task";
+    const requester = task.Spec.NetworkAttachmentSpec ? "the container" : "the task";
     const wanted = task.NetworksAttachments ?? [];
     // Check all networks before assigning anything, so that a task that has to wait does not hold
     // addresses that other tasks could use.
@@ -180,7 +180,7 @@ export class AllocationPass {
       if (!isOverlay(network)) continue;
       const left = this.#free(NetworkID) - (Addresses?.[0] === undefined ? 1 : 0);
       if (left < room.kept(NetworkID, { nodeId: task.NodeID })) {
-        return this.#fullSentence(NetworkID, whom);
+        return this.#noAddressMessage(NetworkID, requester);
       }
     }
     const attachments: NetworkAttachment[] = [];
@@ -194,7 +194,7 @@ export class AllocationPass {
       const address = asked === undefined
         ? this.#take(NetworkID, taskOwner(task), task.Spec.NetworkAttachmentSpec?.LastAddress)
         : withoutLength(asked);
-      if (address === undefined) return this.#fullSentence(NetworkID, whom);
+      if (address === undefined) return this.#noAddressMessage(NetworkID, requester);
       attachments.push({
         ...attachment,
         Addresses: [this.#withLength(NetworkID, address)],
@@ -241,13 +241,13 @@ export class AllocationPass {
    * every waiting task, so it contains no counts that vary: each new value would mean rewriting all
    * those tasks.
    */
-  #fullSentence(networkId: string, whom: string): string {
+  #noAddressMessage(networkId: string, requester: string): string {
     const network = this.#view.get("network", networkId);
     const subnet = network?.IPAMOptions?.Config?.[0]?.Subnet ?? "";
     const capacity = this.#pools.get(networkId)?.capacity ?? 0;
     return `network ${
       network?.Spec.Name ?? networkId
-    } has no free address for ${whom}: all ${capacity} of ${subnet} are in use or kept for nodes, which need one each`;
+    } has no free address for ${requester}: all ${capacity} of ${subnet} are in use or reserved for nodes (each node needs one)`;
   }
 
   #withLength(networkId: string, address: string): string {
