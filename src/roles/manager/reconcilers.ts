@@ -285,12 +285,13 @@ const AUDIT_SLACK = 100;
 
 /** Limits the length of the audit log. */
 export function auditReconciler(): Reconciler {
+  const isTooLong = (view: View) => view.count("audit") >= MAX_AUDIT_ENTRIES + AUDIT_SLACK;
   return {
     name: "audit reaper",
     allKeys: () => [EVERYTHING],
-    keysOf: ({ op, table }) => table === "audit" && op === "create" ? [EVERYTHING] : [],
+    keysOf: ({ table }, view) => table === "audit" && isTooLong(view) ? [EVERYTHING] : [],
     reconcile: (view) => {
-      if (view.count("audit") < MAX_AUDIT_ENTRIES + AUDIT_SLACK) return { changes: [] };
+      if (!isTooLong(view)) return { changes: [] };
       const oldest = [...view.all("audit")]
         .sort((a, b) => a.Version.Index - b.Version.Index || (a.ID < b.ID ? -1 : 1))
         .slice(0, view.count("audit") - MAX_AUDIT_ENTRIES);
