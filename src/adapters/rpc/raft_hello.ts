@@ -15,7 +15,16 @@ export interface Run {
 const MAX_NAME_CHARS = 64;
 
 export function helloOf({ joinedIndex, starts, name }: Run): unknown {
-  return { hello: { joinedIndex, starts, name } };
+  return { hello: { joinedIndex, starts, name }, pauses: true };
+}
+
+/** What a member's version of fleet can do, according to its hello. */
+export interface Abilities {
+  readonly understandsPauses: boolean;
+}
+
+export function readAbilities(value: unknown): Abilities {
+  return { understandsPauses: isObject(value) && value["pauses"] === true };
 }
 
 /** @throws FleetError invalid for anything other than a hello */

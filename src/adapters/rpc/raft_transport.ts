@@ -12,8 +12,8 @@ import type { Message } from "../../core/raft/message.ts";
 import type { RaftId } from "../../core/raft/types.ts";
 import { decodeBatch } from "../../core/raft/message_codec.ts";
 import type { Peer, RouteTable, RpcDialer, RpcStream } from "../../model/rpc.ts";
-import { helloOf, readHello } from "./raft_hello.ts";
-import type { Run } from "./raft_hello.ts";
+import { helloOf, readAbilities, readHello } from "./raft_hello.ts";
+import type { Abilities, Run } from "./raft_hello.ts";
 import { MESSAGES_ROUTE, RaftPeer } from "./raft_peer.ts";
 import { RaftSendQueue } from "./raft_send_queue.ts";
 import { receiveSnapshot, SNAPSHOT_ROUTE } from "./raft_snapshot_stream.ts";
@@ -58,7 +58,7 @@ export interface RaftInbox {
    * @throws FleetError if the member's messages must be refused: corrupt if the member runs on an
    * outdated copy of its data, forbidden if the member was removed
    */
-  admit(nodeId: RaftId, run: Run): void;
+  admit(nodeId: RaftId, run: Run, abilities: Abilities): void;
   /**
    * Called when another member refuses this node. Either this node's data is an outdated copy, or
    * another process is running with the same id on a copy of the data. The error has the kind
@@ -248,7 +248,7 @@ class Transport implements RaftTransport {
       random,
       logger: this.#logger,
       events: {
-        admit: (hello) => inbox.admit(id, readHello(hello)),
+        admit: (hello) => inbox.admit(id, readHello(hello), readAbilities(hello)),
         refused: (error) => this.closed || inbox.refused(error),
         receive: (bytes) => {
           if (this.#peers.get(id) === peer) this.#receive(id, bytes);
@@ -294,7 +294,7 @@ class Transport implements RaftTransport {
     await inbox.enquire(id, run);
     if (this.closed) throw new FleetError("unavailable", "the manager has left");
     await this.#refuseSecond(id, run);
-    inbox.admit(id, run);
+    inbox.admit(id, run, readAbilities(stream.meta));
     const old = this.#incoming.get(id);
     const replies = new RaftSendQueue(nodeId, id, this.#logger);
     const incoming: Incoming = { stream, run, remoteAddress, replies, onAlive: new Set() };

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readAbilities } from "./raft_hello.ts";
 import { Buffer } from "node:buffer";
 import { FleetError } from "../../base/errors.ts";
 import { SeededRandom } from "../../base/random.ts";
@@ -56,6 +57,8 @@ class Member implements AsyncDisposable {
     return this;
   }
 
+  readonly pausers = new Set<string>();
+
   open(): this {
     this.transport = this.endpoint.open({
       nodeId: this.id,
@@ -71,7 +74,8 @@ class Member implements AsyncDisposable {
         peerClosed: (id) => void this.closed.push(id),
         unreachable: (id) => void this.unreachable.push(id),
         snapshotSent: (id, ok) => void this.snapshots.push([id, ok]),
-        admit: (id, run) => {
+        admit: (id, run, { understandsPauses }) => {
+          if (understandsPauses) this.pausers.add(id);
           const refusal = this.outdated.get(`${id}/${run.name}`);
           if (refusal) throw refusal;
         },
@@ -149,6 +153,15 @@ Deno.test("raft messages arrive in order, including those sent before the connec
   b.transport.send([heartbeat("mgrb", "mgra", 1)]);
   await eventually("the way back", () => a.received.length === 1);
   assert(a.transport.connected("mgrb"));
+});
+
+Deno.test("members learn from the hello whether the other's version understands pauses", async () => {
+  const [a, b] = await members("mgra", "mgrb") as [Member, Member];
+  await using _a = a, _b = b;
+  a.knows(b);
+  await eventually("both hellos", () => a.pausers.has("mgrb") && b.pausers.has("mgra"));
+  const oldHello = { hello: { joinedIndex: 0, starts: 1, name: "x" } };
+  assert.deepEqual(readAbilities(oldHello), { understandsPauses: false });
 });
 
 Deno.test("an unknown sender gets answers on its own connection", async () => {

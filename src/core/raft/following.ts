@@ -1,5 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import { isMember } from "./conf_change.ts";
+import { beginPause, endPause } from "./pause.ts";
 import type { RaftState } from "./state.ts";
 import type { Append, Heartbeat, InstallSnapshot, Message } from "./message.ts";
 
@@ -14,6 +15,8 @@ export function acceptLeader(s: RaftState, m: Append | Heartbeat | InstallSnapsh
   );
   s.electionElapsed = 0;
   s.leader = m.from;
+  if (m.type === "heartbeat" && m.pause) beginPause(s);
+  else endPause(s);
 }
 
 export function handleAppend(s: RaftState, m: Append): void {

@@ -90,6 +90,8 @@ export interface Heartbeat extends Envelope {
    * member, so that it survives the loss of the leader.
    */
   readonly known: readonly (readonly [id: RaftId, index: number])[];
+  /** Announces a pause: see `pause.ts`. */
+  readonly pause?: true;
 }
 
 export interface HeartbeatReply extends Envelope {

@@ -39,9 +39,12 @@ const TAGS = {
   "read-index-reply": 12,
 } as const satisfies Record<BatchMessage["type"], number>;
 
+/** A heartbeat that announces a pause. It is only sent to managers that know this tag. */
+const PAUSE_TAG = 13;
+
 const TYPES = new Map<number, BatchMessage["type"]>(
   Object.entries(TAGS).map(([type, tag]) => [tag, type as BatchMessage["type"]]),
-);
+).set(PAUSE_TAG, "heartbeat");
 
 const ENTRY_CONF = 1;
 const ENTRY_NEXT_INDEX = 2;
@@ -113,7 +116,7 @@ export function decodeBatch(bytes: Uint8Array): Batch | string {
 }
 
 function writeMessage(writer: ByteWriter, message: BatchMessage): void {
-  writer.u8(TAGS[message.type]);
+  writer.u8(message.type === "heartbeat" && message.pause ? PAUSE_TAG : TAGS[message.type]);
   writer.uint(message.term);
   switch (message.type) {
     case "pre-vote":
@@ -170,7 +173,12 @@ function readMessage(reader: ByteReader, from: RaftId, to: RaftId): BatchMessage
     case "append-reply":
       return { type, ...envelope, ...readAppendReply(reader) };
     case "heartbeat":
-      return { type, ...envelope, ...readHeartbeat(reader) };
+      return {
+        type,
+        ...envelope,
+        ...readHeartbeat(reader),
+        ...(tag === PAUSE_TAG && { pause: true }),
+      };
     case "heartbeat-reply":
       return {
         type,

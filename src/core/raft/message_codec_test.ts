@@ -78,6 +78,15 @@ const bodies = {
     expect: num,
     known: fc.array(fc.tuple(id, num), { maxLength: 5 }),
   }, PLAIN),
+  pause: fc.record({
+    type: fc.constant("heartbeat" as const),
+    term: num,
+    commit: num,
+    round: num,
+    expect: num,
+    known: fc.array(fc.tuple(id, num), { maxLength: 5 }),
+    pause: fc.constant(true as const),
+  }, PLAIN),
   heartbeatReply: fc.record({
     type: fc.constant("heartbeat-reply" as const),
     term: num,
@@ -178,6 +187,10 @@ Deno.test("raft batches: the encoding of each message equals the released encodi
         expect: 4,
         known: [["n1", 5], ["n2", 4]],
       },
+    ],
+    [
+      hex("01026e31026e320d838080808020054d0400"),
+      { type: "heartbeat", ...envelope, commit: 5, round: 77, expect: 4, known: [], pause: true },
     ],
     [
       hex("01026e31026e32088380808080204d0104"),

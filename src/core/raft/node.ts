@@ -5,6 +5,7 @@ import * as election from "./election.ts";
 import * as following from "./following.ts";
 import * as membership from "./membership.ts";
 import type { Message } from "./message.ts";
+import { endPause } from "./pause.ts";
 import * as reads from "./reads.ts";
 import type { Ready, SoftState } from "./ready.ts";
 import * as replication from "./replication.ts";
@@ -72,7 +73,8 @@ export class RaftNode {
 
   tick(): void {
     const s = this.#s;
-    if (s.role === "leader") replication.tickLeader(s);
+    if (s.pausedTicks > 0) s.pausedTicks--;
+    else if (s.role === "leader") replication.tickLeader(s);
     else election.tickElection(s);
   }
 
@@ -86,7 +88,7 @@ export class RaftNode {
     const ticks = s.role === "leader"
       ? replication.leaderIdleTicks(s)
       : election.electionIdleTicks(s);
-    return Math.max(1, ticks);
+    return s.pausedTicks + Math.max(1, ticks);
   }
 
   /** Handles a message from another member. Messages that are addressed to others are ignored. */
@@ -378,6 +380,19 @@ export class RaftNode {
   reportUnreachable(id: RaftId): void {
     const progress = this.#s.progress.get(id);
     if (progress?.state === "replicate") progress.becomeProbe();
+    if (progress) endPause(this.#s);
+  }
+
+  /**
+   * Call whenever member `id` connects. A leader announces pauses (`pause.ts`) only while all other
+   * members understand them.
+   */
+  reportConnected(id: RaftId, { understandsPauses }: { understandsPauses: boolean }): void {
+    const s = this.#s;
+    if (understandsPauses) s.pausers.add(id);
+    else s.pausers.delete(id);
+    // The member may have restarted, and then knows nothing of a running pause.
+    if (s.role === "leader") endPause(s);
   }
 
   /** Reports whether a snapshot reached `id`. Must be called for each snapshot. */

@@ -1,5 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import { entryBytes } from "./size.ts";
+import { beginPause, endPause, mayPause } from "./pause.ts";
 import type { Progress } from "./progress.ts";
 import { answerReads, releaseReads } from "./reads.ts";
 import type { RaftState } from "./state.ts";
@@ -27,8 +28,12 @@ const QUIET_HEARTBEATS = 3;
 /** Sends followers the entries that they lack. Called once per Ready. */
 export function flush(s: RaftState): void {
   if (s.role !== "leader") return;
-  if (s.reads.needsRound()) broadcastHeartbeat(s);
+  if (s.reads.needsRound()) {
+    endPause(s);
+    broadcastHeartbeat(s);
+  }
   if (!s.flushNeeded) return;
+  endPause(s);
   s.flushNeeded = false;
   for (const progress of s.progress.values()) {
     if (progress.id === s.id) continue;
@@ -107,6 +112,9 @@ function broadcastHeartbeat(s: RaftState): void {
   }
   const round = ++s.reads.round;
   s.quiet = isSettled(s);
+  s.idleHeartbeats = s.quiet && s.reads.size === 0 ? s.idleHeartbeats + 1 : 0;
+  const pause = mayPause(s);
+  if (pause) beginPause(s);
   for (const progress of s.progress.values()) {
     if (progress.id === s.id) continue;
     s.send({
@@ -118,6 +126,7 @@ function broadcastHeartbeat(s: RaftState): void {
       round,
       expect: s.expectOf(progress.id),
       known,
+      ...(pause && { pause }),
     });
   }
 }
@@ -298,6 +307,7 @@ function maybeHandOver(s: RaftState, progress: Progress): void {
 }
 
 export function sendTimeoutNow(s: RaftState, to: RaftId): void {
+  endPause(s);
   s.send({ type: "timeout-now", from: s.id, to, term: s.term });
 }
 

@@ -71,6 +71,12 @@ export class RaftState {
   flushNeeded = false;
   /** Whether all members were responsive and up to date when the last heartbeat was sent. */
   quiet = false;
+  /** On the leader: the heartbeats in a row at which the group was idle. See `pause.ts`. */
+  idleHeartbeats = 0;
+  /** The ticks that this member will ignore, because a heartbeat has announced a pause. */
+  pausedTicks = 0;
+  /** The members whose version of fleet understands pauses. */
+  readonly pausers = new Set<RaftId>();
   readonly reads = new ReadQueue();
   /** The index of the no-op entry that this member appended when it became leader. */
   termStart = 0;
@@ -149,6 +155,7 @@ export class RaftState {
     // not disturb the leader.
     this.votes.clear();
     this.electionElapsed = 0;
+    this.pausedTicks = 0;
     this.#drawElectionTimeout();
     this.role = "pre-candidate";
     this.leader = "";
@@ -248,6 +255,8 @@ export class RaftState {
     this.resigning = 0;
     this.flushNeeded = false;
     this.quiet = false;
+    this.idleHeartbeats = 0;
+    this.pausedTicks = 0;
     this.termStart = 0;
     this.reads.clear();
     this.progress = new Map();

@@ -56,7 +56,7 @@ export interface RaftInbox {
    * @throws FleetError corrupt if the member runs on an outdated copy of its data
    * @throws FleetError forbidden if the node is not a member
    */
-  admit(nodeId: string, run: Run): void;
+  admit(nodeId: string, run: Run, abilities?: { understandsPauses: boolean }): void;
   /** Called when another member finds that this one runs on an outdated copy of its data. */
   refused(error: FleetError): void;
 }
@@ -163,9 +163,10 @@ export class Manager {
     if (snapshot) machine.restore(snapshot);
     this.#transport = options.openTransport({
       enquire: (id, run) => this.#door.enquire(id, run.joinedIndex),
-      admit: (id, run) => {
+      admit: (id, run, abilities = { understandsPauses: false }) => {
         this.#door.assertMember(id);
         this.#memory.admit(id, run);
+        this.runner.peerConnected(id, abilities);
       },
       refused: (error) => this.#refused(error),
       receive: (message) => {

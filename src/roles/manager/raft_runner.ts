@@ -210,8 +210,18 @@ export class RaftRunner implements Proposer {
     this.#schedule();
   }
 
+  peerConnected(id: RaftId, abilities: { understandsPauses: boolean }): void {
+    if (this.#stopped) return;
+    this.#ticker.catchUp();
+    this.#options.node.reportConnected(id, abilities);
+    this.#schedule();
+  }
+
   unreachable(id: RaftId): void {
-    if (!this.#stopped) this.#options.node.reportUnreachable(id);
+    if (this.#stopped) return;
+    this.#ticker.catchUp();
+    this.#options.node.reportUnreachable(id);
+    this.#schedule();
   }
 
   snapshotSent(id: RaftId, ok: boolean): void {

@@ -1,0 +1,29 @@
+import type { RaftState } from "./state.ts";
+
+/**
+ * Pauses let an idle group use less processor time. A heartbeat can announce a pause: the leader
+ * and its followers then ignore the next ticks, so that the next heartbeat and the followers'
+ * election timeouts move by the same amount. Any other message of the leader ends the pause.
+ *
+ * Pauses cannot affect safety, because no rule of raft relies on clocks.
+ */
+
+/** Pauses begin after this many heartbeats in a row without an entry, a read or a late reply. */
+export const IDLE_HEARTBEATS = 10;
+
+/** Whether the leader's next heartbeat may announce a pause. */
+export function mayPause(s: RaftState): boolean {
+  if (s.idleHeartbeats < IDLE_HEARTBEATS) return false;
+  for (const id of s.progress.keys()) if (id !== s.id && !s.pausers.has(id)) return false;
+  return true;
+}
+
+/** A pause lasts one election timeout, so the election after a silent leader is that much later. */
+export function beginPause(s: RaftState): void {
+  s.pausedTicks = s.config.electionTicks;
+}
+
+export function endPause(s: RaftState): void {
+  s.pausedTicks = 0;
+  s.idleHeartbeats = 0;
+}
