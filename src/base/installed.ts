@@ -21,7 +21,7 @@ export function missingOf(
 }
 
 /**
- * Caches the folder where each program was last found. Agents check all programs every 20 s, and
+ * Caches the folder where each program was last found. Agents check some programs every 20 s, and
  * with the cache a check usually searches only one folder. Holds at most one entry per name in
  * {@link PROGRAMS}.
  */

@@ -4,7 +4,7 @@ import { disk } from "../adapters/health/machine.ts";
 import { realClock } from "../adapters/host/real_clock.ts";
 import type { BlobStore } from "../adapters/images/blob_store.ts";
 import { SavedMap } from "../adapters/images/saved_map.ts";
-import { pause } from "../base/abortable.ts";
+import { sleep, untilBeat } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import { Group } from "../base/group.ts";
 import type { Logger } from "../base/log.ts";
@@ -106,7 +106,7 @@ export class ImageCleanup {
    */
   async #watchDisk(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await pause(WATCH_DISK_MS, signal);
+      await sleep(realClock, untilBeat(realClock, WATCH_DISK_MS), signal).catch(() => {});
       try {
         if (disk(this.#folder).free < LAST_BYTES) this.noSpace();
       } catch (error) {

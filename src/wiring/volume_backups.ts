@@ -16,7 +16,7 @@ const PROGRESS_MS = 1_000;
 
 /** Returns the reason why this node cannot back up volumes, if there is one. */
 export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
-  const missing = missingOf(programsOf("agent")).filter(({ name }) => name === "restic");
+  const missing = missingOf(programsOf("agent").filter(({ name }) => name === "restic"));
   return missing.length === 0 ? {} : {
     BackupProblem: `restic is not installed: ${installCommand(missing, machineFamily())}`,
   };

@@ -46,9 +46,10 @@ export class OwnVolumes {
    * the node's description.
    */
   support(): VolumeSupport {
-    const missing = missingOf(programsOf("agent")).filter(({ name }) => name === "rsync");
+    const missing = missingOf(programsOf("agent").filter(({ name }) => name === "rsync"));
+    if (missing.length === 0) return backupSupport();
     const Problem = `rsync is not installed: ${installCommand(missing, machineFamily())}`;
-    return { ...(missing.length === 0 ? {} : { Problem }), ...backupSupport() };
+    return { Problem, ...backupSupport() };
   }
 
   /**

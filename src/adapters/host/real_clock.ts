@@ -2,11 +2,17 @@ import { networkInterfaces } from "node:os";
 import { parseHostPort } from "../../base/addresses.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
+import { SharedTimers } from "./shared_timers.ts";
+
+/** Timers of at least this length may fire a few milliseconds late, to share a wake-up. */
+const LEAST_SHARED_MS = 2_000;
+const sharedTimers = new SharedTimers();
 
 export const realClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
   after(ms, fn) {
+    if (ms >= LEAST_SHARED_MS) return sharedTimers.after(ms, fn);
     const timer = setTimeout(fn, ms);
     return () => clearTimeout(timer);
   },

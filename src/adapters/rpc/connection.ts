@@ -82,7 +82,6 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
   #midFrameSince: number | undefined;
   #heardAny = false;
   #onPong: (() => void) | undefined;
-  #tickedAt: number;
   #cancelTick: () => void = () => {};
   #cancelLinger: () => void = () => {};
 
@@ -93,7 +92,7 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
     this.#clock = options.clock;
     this.#decoder = new FrameDecoder(options.limits.maxFrameBytes);
     this.#nextId = options.dialler ? 1 : 2;
-    this.#openedAt = this.#heardAt = this.#tickedAt = this.#clock.monotonic();
+    this.#openedAt = this.#heardAt = this.#clock.monotonic();
     this.#scheduleTick();
     options.channel.start(this);
   }
@@ -383,19 +382,23 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
   // --- time ---
 
   #scheduleTick(): void {
-    this.#cancelTick = this.#clock.after(untilBeat(this.#clock, bound.CONNECTION_TICK_MS), () => {
-      this.#tick();
+    const now = this.#clock.monotonic();
+    const untilDead = this.#heardAt + bound.IDLE_TIMEOUT_MS - now;
+    const ms = Math.min(
+      untilBeat(this.#clock, bound.CONNECTION_TICK_MS),
+      untilDead > 0 ? untilDead : bound.LATE_TICK_MS,
+    );
+    this.#cancelTick = this.#clock.after(ms, () => {
+      this.#tick(now + ms);
       if (!this.#farewell) this.#scheduleTick();
     });
   }
 
-  #tick(): void {
+  #tick(plannedAt: number): void {
     const now = this.#clock.monotonic();
     // A late tick means that this process was blocked. The peer's data may still be unread, so
     // postpone the timeout checks until the next tick.
-    const late = now - this.#tickedAt >= 2 * bound.CONNECTION_TICK_MS;
-    this.#tickedAt = now;
-    if (late) return this.write(FrameKind.Ping, 0, PING_PAYLOAD);
+    if (now - plannedAt >= bound.LATE_TICK_MS) return this.write(FrameKind.Ping, 0, PING_PAYLOAD);
     const silence = now - this.#heardAt;
     const label = this.#options.peerLabel;
     if (!this.#options.dialler && !this.#heardAny && silence >= bound.FIRST_FRAME_TIMEOUT_MS) {

@@ -52,9 +52,11 @@ export const FIRST_FRAME_TIMEOUT_MS = 10_000;
  */
 export const FRAME_TIMEOUT_MS = 30_000;
 /** How often a connection checks its time limits. */
-export const CONNECTION_TICK_MS = 2_500;
-/** A ping is sent after this much silence. */
-export const PING_AFTER_MS = 5_000;
+export const CONNECTION_TICK_MS = 5_000;
+/** A check that comes this much too late shows that the process was blocked. */
+export const LATE_TICK_MS = 2_500;
+/** A check sends a ping after this much silence. */
+export const PING_AFTER_MS = 4_000;
 /** After this much silence, the peer is considered dead. */
 export const IDLE_TIMEOUT_MS = 15_000;
 /**

@@ -1,5 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
-import { sleep } from "../../base/clock.ts";
+import { sleep, untilBeat } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { Group } from "../../base/group.ts";
 import type { Logger } from "../../base/log.ts";
@@ -304,15 +304,17 @@ export class Agent {
     for await (const message of session.messages) {
       signal.throwIfAborted();
       switch (message.type) {
-        case "session":
-          if (heartbeatPeriodMs === 0) {
+        case "session": {
+          const isFirst = heartbeatPeriodMs === 0;
+          heartbeatPeriodMs = message.heartbeatPeriodMs;
+          if (isFirst) {
             logger.log("info", "session with the managers", { session: message.sessionId });
             group.go("heartbeat", (inner) => this.#beat(session, () => heartbeatPeriodMs, inner));
           }
-          heartbeatPeriodMs = message.heartbeatPeriodMs;
           onSession(heartbeatPeriodMs);
           this.#options.onSession(message);
           break;
+        }
         case "ack":
           this.#reporter.acknowledged(message.count);
           break;
@@ -347,9 +349,10 @@ export class Agent {
   }
 
   async #beat(session: OpenSession, periodMs: () => number, signal: AbortSignal): Promise<void> {
-    const { clock, random } = this.#options;
+    const { clock } = this.#options;
     for (;;) {
-      await sleep(clock, periodMs() * (0.8 + random.float() * 0.2), signal);
+      // Nodes do not all send at once, because each counts its beats from its own start.
+      await sleep(clock, untilBeat(clock, periodMs()), signal);
       await session.send({ type: "heartbeat" });
     }
   }
@@ -388,6 +391,7 @@ export class Agent {
     told: NodeDescription,
     signal: AbortSignal,
   ): Promise<void> {
+    const { clock } = this.#options;
     let known = told;
     for (;;) {
       const current = this.#withTls(known);
@@ -395,7 +399,7 @@ export class Agent {
         known = current;
         await session.send({ type: "hello", description: known });
       }
-      if (await this.#untilTlsChange(DESCRIBE_EVERY_MS, signal)) continue;
+      if (await this.#untilTlsChange(untilBeat(clock, DESCRIBE_EVERY_MS), signal)) continue;
       const description = await this.#options.executor.describe(signal).catch(() => undefined);
       if (!description || JSON.stringify(this.#withTls(description)) === JSON.stringify(known)) {
         continue;

@@ -1,4 +1,4 @@
-import { sleep } from "../../base/clock.ts";
+import { sleep, untilBeat } from "../../base/clock.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import {
@@ -133,7 +133,7 @@ export class VolumeBackups {
       this.#startDue().catch((error: unknown) =>
         noteFailure(this.#work.options, "a scheduled backup did not begin", error)
       );
-      cancel = clock.after(LOOK_EVERY_MS, regularly);
+      cancel = clock.after(untilBeat(clock, LOOK_EVERY_MS), regularly);
     };
     signal.addEventListener("abort", () => {
       unsubscribe();

@@ -1,0 +1,50 @@
+/** Timers that are due within the same slot of this length fire together, at the slot's end. */
+const SLOT_MS = 10;
+
+interface Slot {
+  readonly timer: ReturnType<typeof setTimeout>;
+  readonly due: Set<() => void>;
+}
+
+/**
+ * Runs timers that are due at nearly the same time from one timer of the runtime. An idle agent
+ * aligns its periodic work (`untilBeat`), so all of it needs only one wake-up.
+ */
+export class SharedTimers {
+  /** Has at most one slot for each waiting timer. */
+  readonly #slots = new Map<number, Slot>();
+
+  /** Calls `fn` once after `ms`, up to a slot late. Returns a function that cancels it. */
+  after(ms: number, fn: () => void): () => void {
+    const now = performance.now();
+    // Beats fall on the border of two slots. The extra millisecond puts them all in the same one.
+    const at = (Math.floor((now + ms + 1) / SLOT_MS) + 1) * SLOT_MS;
+    const slot = this.#slots.get(at) ?? this.#open(at, now);
+    // The wrapper keeps two timers with the same function apart.
+    const call = () => fn();
+    slot.due.add(call);
+    return () => {
+      if (!slot.due.delete(call) || slot.due.size > 0) return;
+      clearTimeout(slot.timer);
+      if (this.#slots.get(at) === slot) this.#slots.delete(at);
+    };
+  }
+
+  #open(at: number, now: number): Slot {
+    const due = new Set<() => void>();
+    const timer = setTimeout(() => {
+      this.#slots.delete(at);
+      for (const call of due) {
+        try {
+          call();
+        } catch (error) {
+          // Report the error as that of a timer of its own, and still run the other timers.
+          reportError(error);
+        }
+      }
+    }, Math.ceil(at - now));
+    const slot = { timer, due };
+    this.#slots.set(at, slot);
+    return slot;
+  }
+}
