@@ -7,6 +7,7 @@ import { HostResolvers } from "../adapters/dns/host_resolvers.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { IpvsHost } from "../adapters/network/ipvs_host.ts";
+import { KernelChanges } from "../adapters/network/kernel_changes.ts";
 import { DirectHost } from "../adapters/network/direct_host.ts";
 import { HardwareAddressHost } from "../adapters/network/hardware_addresses.ts";
 import { OverlayHost } from "../adapters/network/overlay_host.ts";
@@ -67,6 +68,7 @@ export function overlayNetworks(
       logger,
     }),
     others,
+    watchChanges: () => KernelChanges.watch(),
     clock: realClock,
     logger,
   });

@@ -28,7 +28,8 @@ export async function timed(act: () => Promise<unknown>): Promise<number> {
 const TICKS_PER_SECOND = 100;
 
 /** CPU time (user plus system) that a process has used so far, in seconds. */
-export function cpuSeconds(pid: number = Deno.pid): number {
+export function cpuSeconds(pid: number = Deno.pid, { withChildren = false } = {}): number {
   const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /, "").split(" ");
-  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
+  const ticks = fields.slice(11, withChildren ? 15 : 13).map(Number);
+  return ticks.reduce((sum, one) => sum + one) / TICKS_PER_SECOND;
 }

@@ -1,57 +1,87 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
+import { loadNetworkImage, NETWORK_IMAGE } from "../lab/support/network_image.ts";
 import { FleetLab } from "../support/fleet_lab.ts";
 import { cpuSeconds, printTable } from "./figures.ts";
 
 /**
- * How long to wait after an agent starts or joins a cluster, so that the agent can release the
- * memory that starting or joining needed.
+ * How long to wait after the clusters are formed. By then, the agents have released the memory that
+ * starting and joining needed, and have stopped checking their new networks.
  */
-const CALM_SECONDS = 60;
-const SECONDS = 60;
+const CALM_SECONDS = 150;
+const SECONDS = 120;
 
 /**
- * Measures the memory and CPU time of idle agents. First measures a sole manager, a worker and an
- * agent outside any cluster, then the leader and a follower in a three-manager cluster.
+ * Measures the memory and CPU time of idle agents in each role, all at the same time. The CPU time
+ * includes the programs that an agent starts.
  */
 export async function run(): Promise<void> {
-  const lab = await FleetLab.up("bench", 3);
-  const rows = [["agent", "RSS", "without mapped files", "CPU of one core"]];
+  const labs: FleetLab[] = [];
+  const up = async (name: string, hosts: number) => {
+    labs.push(await FleetLab.up(name, hosts));
+    return labs.at(-1)!;
+  };
   try {
-    await lab.fleet("h1", "init", "--advertise-addr", lab.host("h1").address);
-    const join = async (host: string, role: string) => {
-      const token = (await lab.fleet("h1", "join-token", "-q", role)).trim();
-      await lab.fleet(host, "join", "--token", token, `${lab.host("h1").address}:2377`);
-    };
-    await join("h2", "worker");
-    rows.push(
-      ...await measured(lab, [["h1", "manager"], ["h2", "worker"], ["h3", "outside"]]),
-    );
-    await join("h3", "manager");
-    await lab.fleet("h1", "node", "promote", "h2");
-    await until(
-      "three managers",
-      async () => /3 managers, 3 reachable/.test((await lab.try("h1", "info")).stdout),
-    );
-    rows.push(...await measured(lab, [["h1", "leader of three"], ["h3", "follower"]]));
+    const roles = [
+      ...await oneManager(await up("bench", 3)),
+      ...await threeManagers(await up("bench3", 3)),
+      ...await withTasks(await up("benchtasks", 2)),
+    ];
+    await wait(CALM_SECONDS);
+    const used = (pid: number) => cpuSeconds(pid, { withChildren: true });
+    const before = roles.map(([, pid]) => used(pid));
+    await wait(SECONDS);
+    printTable([
+      ["agent", "RSS", "without mapped files", "CPU of one core"],
+      ...roles.map(([role, pid], i) => [
+        role,
+        memory(pid, "VmRSS"),
+        memory(pid, "RssAnon"),
+        `${((used(pid) - before[i]!) / SECONDS * 100).toFixed(2)} %`,
+      ]),
+    ]);
   } finally {
-    await lab.down();
+    for (const lab of labs) await lab.down();
   }
-  printTable(rows);
 }
 
-async function measured(
-  lab: FleetLab,
-  hosts: readonly (readonly [host: string, role: string])[],
-): Promise<string[][]> {
-  await new Promise((resolve) => setTimeout(resolve, CALM_SECONDS * 1000));
-  const before = hosts.map(([host]) => cpuSeconds(lab.host(host).pid("agent")!));
-  await new Promise((resolve) => setTimeout(resolve, SECONDS * 1000));
-  return hosts.map(([host, role], i) => {
-    const pid = lab.host(host).pid("agent")!;
-    const share = (cpuSeconds(pid) - before[i]!) / SECONDS;
-    return [role, memory(pid, "VmRSS"), memory(pid, "RssAnon"), `${(share * 100).toFixed(2)} %`];
-  });
+type Role = readonly [name: string, pid: number];
+
+const role = (name: string, lab: FleetLab, host: string): Role => [
+  name,
+  lab.host(host).pid("agent")!,
+];
+
+async function oneManager(lab: FleetLab): Promise<Role[]> {
+  const { address } = lab.host("h1");
+  await lab.fleet("h1", "init", "--advertise-addr", address);
+  const token = (await lab.fleet("h1", "join-token", "-q", "worker")).trim();
+  await lab.fleet("h2", "join", "--token", token, `${address}:2377`);
+  return [role("only manager", lab, "h1"), role("worker", lab, "h2"), role("outside", lab, "h3")];
 }
+
+async function threeManagers(lab: FleetLab): Promise<Role[]> {
+  await lab.form({ managers: 3 });
+  await until(
+    "three managers",
+    async () => /3 managers, 3 reachable/.test((await lab.try("h1", "info")).stdout),
+  );
+  return [role("leader of three", lab, "h1"), role("follower", lab, "h3")];
+}
+
+async function withTasks(lab: FleetLab): Promise<Role[]> {
+  await lab.form();
+  await loadNetworkImage(lab.lab.hosts);
+  await lab.docker("h1", "network", "create", "-d", "overlay", "back");
+  await lab.docker(
+    "h1",
+    ...["service", "create", "--detach", "--no-resolve-image", "--name", "web", "--replicas", "6"],
+    ...["--network", "back", "--publish", "8080:80", NETWORK_IMAGE, "sleep", "100000"],
+  );
+  await lab.converged("web", 6);
+  return [role("worker with 3 tasks, a network and a published port", lab, "h2")];
+}
+
+const wait = (seconds: number) => new Promise((resolve) => setTimeout(resolve, seconds * 1000));
 
 function memory(pid: number, field: string): string {
   const status = Deno.readTextFileSync(`/proc/${pid}/status`);

@@ -1,3 +1,4 @@
+import { untilBeat } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { Balancing } from "../../core/network/balancing/balancing.ts";
@@ -5,6 +6,8 @@ import { nameTable } from "../../core/network/names/name_table.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../core/network/picture.ts";
 import type { Picture } from "../../core/network/picture.ts";
 import type { Assignments } from "../../model/session.ts";
+import { AuditNeed } from "./audit_need.ts";
+import type { ChangeWatch } from "./audit_need.ts";
 import { NetworkPasses } from "./network_passes.ts";
 import type { PassOptions } from "./network_passes.ts";
 import { NetworkWaiters } from "./network_waiters.ts";
@@ -15,6 +18,8 @@ export interface NetworkSyncOptions extends PassOptions {
    * network problems. Each key names the thing that has the problem.
    */
   readonly others?: (() => ReadonlyMap<string, string> | undefined) | undefined;
+  /** Starts watching the kernel, so that idle nodes can skip audits (`audit_need.ts`). */
+  readonly watchChanges?: () => ChangeWatch | undefined;
 }
 
 /** The current state of a node's overlay networks, as shown to users. */
@@ -26,6 +31,7 @@ export interface NetworkState {
   readonly subnets: Readonly<Record<string, string>>;
   /** The number of repairs since the agent started. A repair undoes another program's change. */
   readonly drift: number;
+  /** The checks for such changes, including those that only asked the kernel for its reports. */
   readonly audits: number;
   /** Problems on this node, keyed by what they concern, such as a network name or a port. */
   readonly problems: Readonly<Record<string, string>>;
@@ -45,12 +51,15 @@ const PORTS_RETRY_MS = 250;
 /**
  * Keeps the node's overlay networks in sync with the desired state from the managers. Starts a pass
  * (`network_passes.ts`) when that state changes, and again after a failure. Every 10 s, a pass is
- * also an audit: it reads the node's state again, to find changes by other programs.
+ * also an audit: it reads the node's state again, to find changes by other programs. An idle node
+ * skips most audits (`audit_need.ts`).
  */
 export class NetworkSync {
   readonly #options: NetworkSyncOptions;
   readonly #passes: NetworkPasses;
   readonly #waiters: NetworkWaiters;
+  readonly #need: AuditNeed;
+  #skippedAudits = 0;
   #picture: Picture = EMPTY_PICTURE;
   /**
    * False until the managers have sent the desired state. Until then, the node's networks stay as
@@ -73,6 +82,7 @@ export class NetworkSync {
 
   constructor(options: NetworkSyncOptions) {
     this.#options = options;
+    this.#need = new AuditNeed(() => options.watchChanges?.());
     this.#passes = new NetworkPasses(options, {
       wanted: () => this.#picture,
       onInForce: (picture) => {
@@ -125,6 +135,7 @@ export class NetworkSync {
         [...this.#picture.networks.values()].map(({ name, subnet }) => [name, subnet]),
       ),
       ...figures,
+      audits: figures.audits + this.#skippedAudits,
       problems: Object.fromEntries(
         [
           ...[...this.#passes.results().problems].map(([id, problem]) => [nameOf(id), problem]),
@@ -149,6 +160,7 @@ export class NetworkSync {
   async run(signal: AbortSignal): Promise<void> {
     const { direct, hardware } = this.#options;
     await Promise.all([this.#run(signal), direct?.run(signal), hardware?.run(signal)]);
+    this.#need.reset();
     await this.#passes.settled();
   }
 
@@ -177,9 +189,10 @@ export class NetworkSync {
       if (signal.aborted) return;
       const audit = this.#passes.observed === undefined || clock.monotonic() >= nextAudit;
       let retry = false;
-      if (this.#told && (this.#changed || (audit && this.#isUsed()))) {
+      const isDue = this.#told && (this.#changed || (audit && this.#isUsed()));
+      if (isDue && audit) nextAudit = clock.monotonic() + untilBeat(clock, AUDIT_EVERY_MS);
+      if (isDue && !this.#skipsAudit()) {
         this.#changed = false;
-        if (audit) nextAudit = clock.monotonic() + AUDIT_EVERY_MS;
         try {
           retry = !await this.#passes.run(audit, signal);
           this.#trouble = undefined;
@@ -220,6 +233,18 @@ export class NetworkSync {
       await this.#rest(this.#isUsed() || retry ? restMs : Infinity);
       if (retry || isPassing) this.#changed = true;
     }
+  }
+
+  /** Whether the pass that is due is only an audit, and one that can find nothing. */
+  #skipsAudit(): boolean {
+    const hasProblems = () => Object.keys(this.state().problems).length > 0;
+    if (this.#changed || this.#passes.observed === undefined || hasProblems()) {
+      this.#need.reset();
+      return false;
+    }
+    if (this.#need.isNeeded()) return false;
+    this.#skippedAudits++;
+    return true;
   }
 
   #tellDone(): void {

@@ -13,6 +13,7 @@ import { desiredState } from "../../core/network/desired.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../core/network/picture.ts";
 import type { Assignments } from "../../model/session.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { AUDITS_AFTER_WORK, type ChangeWatch } from "./audit_need.ts";
 import { NetworkSync } from "./network_sync.ts";
 import { NOTHING_OBSERVED } from "../../../tests/support/observed_state.ts";
 
@@ -42,7 +43,7 @@ const ASSIGNED: Assignments = {
  * attempts that fail. If `foreign` is set, the host's engine has a local network with the same name
  * as the cluster's network.
  */
-function setUp(options: { failures?: number; foreign?: boolean } = {}) {
+function setUp(options: { failures?: number; foreign?: boolean; watch?: ChangeWatch } = {}) {
   const clock = new ManualClock();
   const warnings: string[] = [];
   const logger: Logger = { ...silentLogger, log: (_level, message) => warnings.push(message) };
@@ -104,6 +105,7 @@ function setUp(options: { failures?: number; foreign?: boolean } = {}) {
     host,
     names,
     relays: { tcp: relay("tcp"), udp: relay("udp"), sctp: relay("sctp") },
+    ...(options.watch && { watchChanges: () => options.watch }),
     clock,
     logger,
   });
@@ -527,4 +529,49 @@ Deno.test("network sync: the problem of the last network ends with it, also if n
   await clock.advance(60_000);
   deepStrictEqual(sync.state().problems, {});
   await end();
+});
+
+/** A node with one network and a kernel that reports changes. `reads` counts the real audits. */
+async function watchedNode(options: { foreign?: boolean } = {}) {
+  const kernel = { changed: false, closed: 0, reads: 0 };
+  const watch = {
+    hasChanged: () => [kernel.changed, kernel.changed = false][0]!,
+    close: () => void kernel.closed++,
+  };
+  const node = setUp({ ...options, watch });
+  const { observe } = node.host;
+  node.host.observe = () => (kernel.reads++, observe());
+  node.sync.apply(ASSIGNED);
+  await node.clock.advance((AUDITS_AFTER_WORK + 1) * 10_000);
+  const readsIn = async (ms: number) => {
+    const before = kernel.reads;
+    await node.clock.advance(ms);
+    return kernel.reads - before;
+  };
+  return { ...node, kernel, readsIn };
+}
+
+Deno.test("network sync: an idle node reads its state once a minute, and within 10 s of a change", async () => {
+  const { sync, host, kernel, readsIn, end } = await watchedNode();
+  const { audits } = sync.state();
+  strictEqual(await readsIn(600_000), 10);
+  strictEqual(sync.state().audits, audits + 60);
+  const whole = host.state();
+  host.change({ ...whole, links: new Map() });
+  kernel.changed = true;
+  strictEqual(await readsIn(10_000), 1);
+  deepStrictEqual(host.state().links, whole.links);
+  await end();
+  strictEqual(kernel.closed, 1);
+});
+
+Deno.test("network sync: no audit is skipped after new assignments, or while there is a problem", async () => {
+  const changed = await watchedNode();
+  changed.sync.apply(ASSIGNED);
+  strictEqual(await changed.readsIn(120_000), 12);
+  strictEqual(changed.kernel.closed, 1);
+  await changed.end();
+  const troubled = await watchedNode({ foreign: true });
+  strictEqual(await troubled.readsIn(60_000) >= 6, true);
+  await troubled.end();
 });
