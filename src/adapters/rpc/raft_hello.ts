@@ -1,26 +1,11 @@
 /** The hello message that two members exchange on their raft stream before any raft message. */
 import { FleetError } from "../../base/errors.ts";
-
-/**
- * Identifies one run of a raft member's process. Other members compare this run with the member's
- * earlier runs, so that they can refuse a member that was started from an outdated copy of its
- * data.
- */
-export interface Run {
-  readonly joinedIndex: number;
-  readonly starts: number;
-  readonly name: string;
-}
+import type { Abilities, Run } from "../../model/raft_link.ts";
 
 const MAX_NAME_CHARS = 64;
 
 export function helloOf({ joinedIndex, starts, name }: Run): unknown {
   return { hello: { joinedIndex, starts, name }, pauses: true };
-}
-
-/** What a member's version of fleet can do, according to its hello. */
-export interface Abilities {
-  readonly understandsPauses: boolean;
 }
 
 export function readAbilities(value: unknown): Abilities {

@@ -11,9 +11,10 @@ import { rolesOf } from "../../core/pki/route_roles.ts";
 import type { Message } from "../../core/raft/message.ts";
 import type { RaftId } from "../../core/raft/types.ts";
 import { decodeBatch } from "../../core/raft/message_codec.ts";
+import type * as link from "../../model/raft_link.ts";
+import type { Run } from "../../model/raft_link.ts";
 import type { Peer, RouteTable, RpcDialer, RpcStream } from "../../model/rpc.ts";
 import { helloOf, readAbilities, readHello } from "./raft_hello.ts";
-import type { Abilities, Run } from "./raft_hello.ts";
 import { MESSAGES_ROUTE, RaftPeer } from "./raft_peer.ts";
 import { RaftSendQueue } from "./raft_send_queue.ts";
 import { receiveSnapshot, SNAPSHOT_ROUTE } from "./raft_snapshot_stream.ts";
@@ -29,53 +30,8 @@ const ALIVE_MS = 1_000;
 /** Maximum number of concurrent incoming snapshots; each is held in memory until it is complete. */
 const MAX_INCOMING_SNAPSHOTS = 2;
 
-/**
- * The callbacks through which the transport reports events to raft. The transport never calls them
- * from inside its `send` method.
- */
-export interface RaftInbox {
-  /**
-   * @throws FleetError forbidden when the sender's messages must be refused, for example after its
-   * removal
-   */
-  receive(message: Message): void;
-  /**
-   * A connection with this member ended. If the member is the leader, an election can start early.
-   */
-  peerClosed(nodeId: RaftId): void;
-  /** Messages to this member were dropped, or a connection to it failed or ended. */
-  unreachable(nodeId: RaftId): void;
-  /** Called once per snapshot message. `ok` is true if the member received the whole snapshot. */
-  snapshotSent(nodeId: RaftId, ok: boolean): void;
-  /**
-   * Checks that a newly connected node is a member. If the local log does not list the node as a
-   * member, asks the other members. Called before `admit`.
-   * @throws FleetError forbidden when the node is not a member
-   */
-  enquire(nodeId: RaftId, run: Run): Promise<void>;
-  /**
-   * Called when a member's hello message arrives, whichever side opened the connection.
-   * @throws FleetError if the member's messages must be refused: corrupt if the member runs on an
-   * outdated copy of its data, forbidden if the member was removed
-   */
-  admit(nodeId: RaftId, run: Run, abilities: Abilities): void;
-  /**
-   * Called when another member refuses this node. Either this node's data is an outdated copy, or
-   * another process is running with the same id on a copy of the data. The error has the kind
-   * `corrupt`.
-   */
-  refused(error: FleetError): void;
-}
-
-export interface RaftTransport {
-  /** Never blocks and never throws. */
-  send(messages: readonly Message[]): void;
-  /** The members to stay connected to; a member with a changed address gets a new connection. */
-  setPeers(peers: readonly { readonly nodeId: RaftId; readonly addr: string }[]): void;
-  /** Whether a connection to or from this member is open. */
-  connected(nodeId: RaftId): boolean;
-  close(): void;
-}
+export type RaftInbox = link.RaftInbox<Message>;
+export type RaftTransport = link.RaftTransport<Message>;
 
 export interface RaftEndpointOptions {
   readonly clock: Clock;

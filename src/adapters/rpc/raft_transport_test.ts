@@ -74,8 +74,8 @@ class Member implements AsyncDisposable {
         peerClosed: (id) => void this.closed.push(id),
         unreachable: (id) => void this.unreachable.push(id),
         snapshotSent: (id, ok) => void this.snapshots.push([id, ok]),
-        admit: (id, run, { understandsPauses }) => {
-          if (understandsPauses) this.pausers.add(id);
+        admit: (id, run, abilities) => {
+          if (abilities?.understandsPauses) this.pausers.add(id);
           const refusal = this.outdated.get(`${id}/${run.name}`);
           if (refusal) throw refusal;
         },

@@ -17,6 +17,7 @@ import { encodeSnapshot } from "../../core/store/codec.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import type { Transaction } from "../../core/store/transaction.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
+import type * as link from "../../model/raft_link.ts";
 import type { RpcDialer } from "../../model/rpc.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
@@ -29,49 +30,24 @@ import { Lead } from "./lead.ts";
 import { LeaderCalls } from "./leader_calls.ts";
 import type { LeaderWork } from "./leader_work.ts";
 import { MemberMemory } from "./member_memory.ts";
-import type { MemoryRecordStorage, Run } from "./member_memory.ts";
+import type { MemoryRecordStorage } from "./member_memory.ts";
 import { MemberDoor } from "./member_door.ts";
 import { Membership } from "./membership.ts";
 import type { Address, Member } from "./membership.ts";
 import { lostAcknowledgedEntries, RaftRunner } from "./raft_runner.ts";
-import type { RaftLog, RaftTransport } from "./raft_runner.ts";
+import type { RaftLog } from "./raft_runner.ts";
 import { runRoleManager } from "./role_manager.ts";
 import { StoreMachine } from "./store_machine.ts";
 import { Writer } from "./writer.ts";
 
-/** The callbacks through which the transport delivers events to raft. */
-export interface RaftInbox {
-  /** @throws FleetError forbidden when the sender is not a member */
-  receive(message: Message): void;
-  peerClosed(nodeId: string): void;
-  unreachable(nodeId: string): void;
-  snapshotSent(nodeId: string, ok: boolean): void;
-  /**
-   * Checks that a newly connected node is a member. Called before `admit`.
-   * @throws FleetError forbidden
-   */
-  enquire(nodeId: string, run: Run): Promise<void>;
-  /**
-   * Accepts a member that has connected. `run` identifies the current start of its process.
-   * @throws FleetError corrupt if the member runs on an outdated copy of its data
-   * @throws FleetError forbidden if the node is not a member
-   */
-  admit(nodeId: string, run: Run, abilities?: { understandsPauses: boolean }): void;
-  /** Called when another member finds that this one runs on an outdated copy of its data. */
-  refused(error: FleetError): void;
-}
-
-export interface ManagerTransport extends RaftTransport {
-  /** Whether a connection to or from this member is open. */
-  connected(nodeId: string): boolean;
-  close(): void;
-}
+export type RaftInbox = link.RaftInbox<Message>;
+export type ManagerTransport = link.RaftTransport<Message>;
 
 export interface ManagerOptions {
   readonly nodeId: string;
   readonly addr: string;
   readonly log: RaftLog & MemoryRecordStorage;
-  readonly openTransport: (inbox: RaftInbox, run: Run) => ManagerTransport;
+  readonly openTransport: (inbox: RaftInbox, run: link.Run) => ManagerTransport;
   readonly dialer: RpcDialer;
   readonly trust: Trust;
   readonly external: ExternalCa;

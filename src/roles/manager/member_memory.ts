@@ -1,18 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import type { ConfState, RaftId } from "../../core/raft/types.ts";
-
-/**
- * Identifies one start (incarnation) of a member's process. A member's starts are ordered by
- * `joinedIndex`, then by `starts`. If two starts are equal in both but differ in `name`, they come
- * from two copies of the same data directory.
- */
-export interface Run {
-  readonly joinedIndex: number;
-  /** How many times a manager process has been started with this member's raft log. */
-  readonly starts: number;
-  /** A random id for this start of the process. */
-  readonly name: string;
-}
+import type { Run } from "../../model/raft_link.ts";
 
 /** The data that a member saves about the other members, in addition to raft's own state. */
 export interface MemoryRecord {

@@ -15,6 +15,7 @@ import type {
   RaftLogStorage,
   Snapshot,
 } from "../../core/raft/types.ts";
+import type { Abilities, RaftTransport } from "../../model/raft_link.ts";
 import { HeldCommits } from "./held_commits.ts";
 import { RaftTicker } from "./raft_ticker.ts";
 import { ReadBarriers } from "./read_barriers.ts";
@@ -39,13 +40,6 @@ export interface RaftLog extends RaftLogStorage {
    * call may run at a time.
    */
   saveSnapshot(snapshot: Snapshot, keepFrom: number): Promise<void>;
-}
-
-/** Sends messages to the other members, without ever blocking. */
-export interface RaftTransport {
-  send(messages: readonly Message[]): void;
-  /** The members to stay connected to. */
-  setPeers(peers: readonly { readonly nodeId: RaftId; readonly addr: string }[]): void;
 }
 
 /** The state machine to which the log's entries are applied. */
@@ -85,7 +79,7 @@ export interface RaftRunnerOptions {
   readonly run: string;
   readonly node: RaftNode;
   readonly log: RaftLog;
-  readonly transport: RaftTransport;
+  readonly transport: Pick<RaftTransport<Message>, "send" | "setPeers">;
   readonly machine: StateMachine;
   readonly events: RaftEvents;
   readonly clock: Clock;
@@ -210,7 +204,7 @@ export class RaftRunner implements Proposer {
     this.#schedule();
   }
 
-  peerConnected(id: RaftId, abilities: { understandsPauses: boolean }): void {
+  peerConnected(id: RaftId, abilities: Abilities): void {
     if (this.#stopped) return;
     this.#ticker.catchUp();
     this.#options.node.reportConnected(id, abilities);
