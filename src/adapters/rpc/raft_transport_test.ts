@@ -19,7 +19,8 @@ import {
   issue,
   silentLogger,
 } from "./test_support.ts";
-import { helloOf, type Run } from "./raft_hello.ts";
+import type { Run } from "../../model/raft_link.ts";
+import { helloOf } from "./raft_hello.ts";
 
 class Member implements AsyncDisposable {
   readonly received: Message[] = [];
