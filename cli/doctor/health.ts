@@ -1,4 +1,5 @@
 import { humanDuration } from "../../src/base/duration.ts";
+import { gigabytes } from "../../src/base/quantities.ts";
 import { isInstallCommand, notInstalled } from "../../src/base/programs.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import type { Finding } from "./findings.ts";
@@ -238,8 +239,6 @@ function disks(name: string, { Disks, Engine }: Health): Finding[] {
     return ok(name, text);
   });
 }
-
-const gigabytes = (bytes: number) => `${(bytes / 1e9).toFixed(1)} GB`;
 
 function clock(name: string, skewMs: number): Finding {
   const away = Math.abs(skewMs);

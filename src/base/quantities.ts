@@ -11,6 +11,9 @@ export function parseBytes(text: string): number {
   return safeInteger(Math.floor(bytes), text);
 }
 
+/** Disk space for messages, such as `1.5 GB`. */
+export const gigabytes = (bytes: number): string => `${(bytes / 1e9).toFixed(1)} GB`;
+
 /** Parses a decimal number of CPUs; the result is in 10⁻⁹ CPUs, as in Docker's API. */
 export function parseCpus(text: string): number {
   if (!/^\d*\.?\d{0,9}$/.test(text) || !/\d/.test(text)) {

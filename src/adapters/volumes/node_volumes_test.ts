@@ -328,3 +328,30 @@ Deno.test("data that fills its new node's disk is removed there, and the move en
     })
   );
 });
+
+Deno.test("a volume's name cannot be mistaken for a note about another volume", async () => {
+  await withNode(async (node, root) => {
+    const names = ["data.adopted", "data", "data.separate"];
+    await fill(`${root}/fleet-volumes/incoming/data.adopted/next`, "data.adopted");
+    await assert.rejects(
+      node.received.adopt("data", "incoming", {}, never()),
+      /has received no data/,
+    );
+    for (const name of names.slice(1)) {
+      await fill(`${root}/fleet-volumes/incoming/${name}/next`, name);
+    }
+    for (const name of [names[1]!, names[0]!, names[2]!]) {
+      await node.received.adopt(name, "incoming", {}, never());
+      assert.equal(await Deno.readTextFile(`${root}/volumes/${name}/_data/file`), name);
+    }
+  });
+});
+
+Deno.test("a move that an older agent has finished can be confirmed again", async () => {
+  await withNode(async (node, root) => {
+    await Deno.mkdir(`${root}/fleet-volumes/incoming`, { recursive: true });
+    await Deno.writeTextFile(`${root}/fleet-volumes/incoming/data.adopted`, "");
+    await node.received.adopt("data", "incoming", {}, never());
+    assert.ok(!namesIn(`${root}/fleet-volumes/incoming`).includes("data.adopted"));
+  });
+});

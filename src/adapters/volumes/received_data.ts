@@ -1,6 +1,7 @@
 import { dirname } from "node:path";
 import { close } from "../../base/duplex.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { gigabytes } from "../../base/quantities.ts";
 import { disk } from "../health/machine.ts";
 import { connectWithTicket } from "./door.ts";
 import type { Ticket } from "./door.ts";
@@ -37,6 +38,14 @@ const DISK_FULL = "No space left on device";
  * copies, which are used if the node with the data is lost.
  */
 export type Store = "incoming" | "copies";
+
+const MARKERS = ["adopted", "separate"] as const;
+
+/**
+ * The path of an empty file beside a volume's folder, whose presence records a fact about the
+ * received data. No volume can have this name, because of the `@`.
+ */
+const marker = (place: string, kind: typeof MARKERS[number]): string => `${place}@${kind}`;
 
 export interface Fetch {
   readonly name: string;
@@ -89,14 +98,14 @@ export class ReceivedData {
     return await this.#alone(name, "incoming", caller, async (signal) => {
       await removeTree(await this.#place("incoming", name, signal));
       const place = await this.#place("incoming", name, signal);
-      await Deno.remove(`${place}.adopted`).catch(() => {});
+      await Deno.remove(marker(place, "adopted")).catch(() => {});
       try {
         await this.#checkSpace(name, place, bytes);
         const folder = await Deno.makeTempDir({ dir: place, prefix: "restored-" });
         await work(folder, signal);
         const [first] = [...Deno.readDirSync(folder)];
         if (!first) throw new FleetError("unavailable", `the backup of volume ${name} is empty`);
-        await Deno.writeTextFile(`${place}.separate`, "");
+        await Deno.writeTextFile(marker(place, "separate"), "");
         await Deno.rename(`${folder}/${first.name}`, `${place}/next`);
         return await sizeOf(`${place}/next`, signal) ?? 0;
       } catch (error) {
@@ -121,7 +130,7 @@ export class ReceivedData {
     const { name, store, address, ticket, bytes, holes, first, compare, continues } = request;
     await this.#alone(name, store, caller, async (signal) => {
       const place = await this.#place(store, name, signal);
-      await Deno.remove(`${place}.adopted`).catch(() => {});
+      await Deno.remove(marker(place, "adopted")).catch(() => {});
       if (store === "copies" && first) await this.#beginCopy(place, request, signal);
       if (store === "incoming" && !compare) await this.#beginMove(place, continues);
       if (bytes > 0) await this.#checkSpace(name, place, bytes);
@@ -171,12 +180,12 @@ export class ReceivedData {
    * standby copy is an older version of the same data, and unchanged files are hard-linked from the
    * copy.
    *
-   * Otherwise the received data must not share files with the copy. The marker file `.separate`
+   * Otherwise the received data must not share files with the copy. The marker `separate`
    * records that no files are shared. If the marker is missing, data left by an interrupted
    * transfer may contain hard links to the copy, so that data is removed first.
    */
   async #beginMove(place: string, continues: boolean): Promise<void> {
-    const separate = `${place}.separate`;
+    const separate = marker(place, "separate");
     if (continues) return await Deno.remove(separate).catch(() => {});
     if (exists(separate)) return;
     await removeTree(`${place}/next`);
@@ -217,24 +226,26 @@ export class ReceivedData {
       const { folder } = await this.#engine.ensure(name, labels, signal);
       if (from === undefined) {
         // An earlier call adopted the data, but the leader did not get the answer and asks again.
-        if (exists(`${place}.adopted`)) return;
+        if (exists(marker(place, "adopted"))) return;
         throw new FleetError("not-found", `this node has received no data of volume ${name}`);
       }
       if ((await this.#engine.inUse(signal)).has(name)) {
         throw new FleetError("conflict", `a container uses volume ${name} on this node`);
       }
-      if (store === "incoming") await this.#endCopy(name, exists(`${place}.separate`), signal);
+      if (store === "incoming") {
+        await this.#endCopy(name, exists(marker(place, "separate")), signal);
+      }
       const aside = exists(folder) && !isEmpty(folder)
         ? await this.#place("aside", `${name}@${new Date().toISOString()}`, signal)
         : undefined;
       // The remaining steps must not be cancellable or depend on the engine: an interruption could
       // leave the volume without its data.
-      await Deno.writeTextFile(`${place}.adopted`, "");
+      await Deno.writeTextFile(marker(place, "adopted"), "");
       if (aside !== undefined) await move(folder, `${aside}/data`);
       else if (exists(folder)) await Deno.remove(folder);
       await move(from, folder);
       await removeTree(place);
-      await Deno.remove(`${place}.separate`).catch(() => {});
+      await Deno.remove(marker(place, "separate")).catch(() => {});
     });
   }
 
@@ -327,6 +338,11 @@ export class ReceivedData {
   async #place(store: Store | "aside", name: string, signal: AbortSignal): Promise<string> {
     const folder = `${await this.#engine.ownFolder(signal)}/${store}/${name}`;
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
+    for (const kind of MARKERS) {
+      // Older agents put a dot before the marker's name.
+      const old = await Deno.lstat(`${folder}.${kind}`).catch(() => undefined);
+      if (old?.isFile) await Deno.rename(`${folder}.${kind}`, marker(folder, kind)).catch(() => {});
+    }
     return folder;
   }
 
@@ -344,5 +360,3 @@ export class ReceivedData {
     );
   }
 }
-
-const gigabytes = (bytes: number) => `${(bytes / 1e9).toFixed(1)} GB`;
