@@ -1,10 +1,11 @@
-import forge from "node-forge";
+// The whole package would add ciphers, RSA and TLS to each agent's memory.
+// @ts-types="./node_forge.d.ts"
+import asn1 from "node-forge/lib/asn1.js";
+import type { Asn1 } from "./node_forge.d.ts";
 
-const { asn1 } = forge;
+export type { Asn1 };
+
 const { Class, Type } = asn1;
-
-/** ASN.1 values as node-forge builds them. */
-export type Asn1 = forge.asn1.Asn1;
 
 export const sequence = (...values: Asn1[]) =>
   asn1.create(Class.UNIVERSAL, Type.SEQUENCE, true, values);
@@ -12,7 +13,7 @@ export const set = (...values: Asn1[]) => asn1.create(Class.UNIVERSAL, Type.SET,
 export const oid = (dotted: string) =>
   asn1.create(Class.UNIVERSAL, Type.OID, false, asn1.oidToDer(dotted).getBytes());
 const utf8 = (text: string) =>
-  asn1.create(Class.UNIVERSAL, Type.UTF8, false, forge.util.encodeUtf8(text));
+  asn1.create(Class.UNIVERSAL, Type.UTF8, false, toBinary(new TextEncoder().encode(text)));
 /**
  * Encodes text as PrintableString if possible, otherwise as UTF8String. RFC 5280 recommends this,
  * and other certificate tools do the same.
@@ -50,10 +51,7 @@ export function fromDer(bytes: Uint8Array): Asn1 {
   // The bit strings that fleet reads hold keys and signatures, so the parser must not try to decode
   // their contents as nested ASN.1.
   const options = { strict: true, parseAllBytes: true, decodeBitStrings: false };
-  return (asn1.fromDer as unknown as (bytes: string, options: object) => Asn1)(
-    toBinary(bytes),
-    options,
-  );
+  return asn1.fromDer(toBinary(bytes), options);
 }
 
 export function toBinary(bytes: Uint8Array): string {
@@ -71,5 +69,5 @@ export function child(value: Asn1, index: number): Asn1 {
   const children = value.value;
   const found = Array.isArray(children) ? children[index] : undefined;
   if (!found) throw new Error(`ASN.1 value ${index} is missing`);
-  return found as Asn1;
+  return found;
 }
