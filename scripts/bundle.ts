@@ -1,6 +1,6 @@
 import { bundleUi } from "./bundle_ui.ts";
-import { withLazyModules } from "./lazy_modules.ts";
 import { fromRoot, run } from "./run.ts";
+import { splitBundle } from "./split_bundle.ts";
 
 /**
  * V8's garbage collector settings:
@@ -36,36 +36,31 @@ export const RUN_FLAGS: readonly string[] = [
  */
 export const COMMAND_FLAGS: readonly string[] = ["--unstable-lazy-dynamic-imports"];
 
+const AGENT_BUNDLER = fromRoot("scripts/bundle_agent.ts");
+
 /**
- * Bundles `main.ts` into `folder`, and adds `install.sh` and the dashboard (in `ui`). The bundle is
- * split into chunks, so that a short command does not load the agent's code. `values` contains the
- * text for each placeholder in `build_info.ts`.
+ * Fills `folder` with the bundle of `main.ts`, the agent's own bundle, `install.sh` and the dashboard
+ * (in `ui`). `values` contains the text for each placeholder in `build_info.ts`.
  */
 export async function bundle(
   folder: string,
   values: Readonly<Record<string, string>>,
 ): Promise<void> {
-  await run([
-    Deno.execPath(),
-    "bundle",
-    // Fail if deno.lock does not match the imports.
-    "--frozen",
-    "--quiet",
-    "--platform",
-    "deno",
-    "--code-splitting",
-    "--outdir",
-    folder,
-    fromRoot("main.ts"),
-  ], { cwd: fromRoot("") });
-  for await (const entry of Deno.readDir(folder)) {
-    const path = `${folder}/${entry.name}`;
-    const before = await Deno.readTextFile(path);
-    let text = withLazyModules(before);
+  await Deno.mkdir(folder, { recursive: true });
+  const [scripts] = await Promise.all([
+    splitBundle("main.ts"),
+    // A separate process lets terser minify the agent and the dashboard at the same time.
+    run([Deno.execPath(), "run", "--frozen", "--quiet", "-A", AGENT_BUNDLER, folder]),
+    bundleUi(`${folder}/ui`),
+  ]);
+  // A chunk's name has a hash of its code, so chunks of both bundles with one name are equivalent.
+  for await (const { name, isFile } of Deno.readDir(folder)) {
+    if (isFile) scripts.set(name, await Deno.readTextFile(`${folder}/${name}`));
+  }
+  for (let [name, text] of scripts) {
     for (const [word, value] of Object.entries(values)) text = text.replaceAll(word, value);
-    if (text !== before) await Deno.writeTextFile(path, text);
+    await Deno.writeTextFile(`${folder}/${name}`, text);
   }
   // `fleet machine add` copies this script to other machines.
   await Deno.copyFile(fromRoot("install.sh"), `${folder}/install.sh`);
-  await bundleUi(`${folder}/ui`);
 }

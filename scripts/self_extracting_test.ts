@@ -72,13 +72,13 @@ Deno.test("simultaneous first runs unpack once, and all of them work", async () 
   });
 });
 
-Deno.test("only the agent loads all code at its start", async () => {
+Deno.test("only the agent loads all code at its start, from its own bundle", async () => {
   await withPackage(async (folder) => {
     await packSelfExtracting({ ...optionsOf(folder), commandFlags: ["--lazy"] });
     const argumentsOf = async (...args: string[]) =>
-      (await start(folder, ...args)).stdout.split("\n")[0]!.replace(/\S*\/main\.js/, "main.js");
+      (await start(folder, ...args)).stdout.split("\n")[0]!.replace(/\S*\//, "");
     assert.equal(await argumentsOf("node", "ls"), "run --lazy main.js node ls");
-    assert.equal(await argumentsOf("agent", "-x"), "run main.js agent -x");
+    assert.equal(await argumentsOf("agent", "-x"), "run agent_main.js agent -x");
   });
 });
 

@@ -22,3 +22,18 @@ Deno.test("short commands start without Node's modules, which take longer to loa
   assert(files.length > 20 && files.includes("src/wiring/cli_environment.ts"));
   assert.deepEqual(found, []);
 });
+
+Deno.test("the agent's bundle leaves out the table of commands, which imports every verb", async () => {
+  const files = ["src/wiring/agent_main.ts"];
+  for (const file of files) {
+    const code = await Deno.readTextFile(fromRoot(file));
+    const later = [...code.matchAll(/(?<!@link )\bimport\("([^"]+)"\)/g)].map(([, path]) => path!);
+    for (const specifier of [...await loadedWith(file), ...later]) {
+      if (!specifier.startsWith(".")) continue;
+      const next = new URL(specifier, `file:///${file}`).pathname.slice(1);
+      if (!files.includes(next)) files.push(next);
+    }
+  }
+  assert(files.includes("src/wiring/agent.ts"));
+  assert(!files.includes("cli/commands.ts"));
+});
