@@ -70,7 +70,8 @@ export class DnsServer {
   /** Rebuilt lazily from the table, at the first query after a change. */
   #index: NameIndex | undefined;
   readonly #cache = new AnswerCache<Known>();
-  #batches = DatagramBatches.open();
+  /** Opened for the first listener, because its buffers can take 2 MiB. */
+  #batches: DatagramBatches | undefined;
   readonly #listeners = new Map<string, Listener>();
   readonly #forwarder: Forwarder;
   readonly #stopping = new AbortController();
@@ -137,6 +138,7 @@ export class DnsServer {
 
   async #listen(address: string): Promise<Listener> {
     const port = this.options.port ?? 53;
+    this.#batches ??= DatagramBatches.open();
     const udp = await listenUdp(
       address,
       port,
