@@ -125,15 +125,13 @@ const MADV_DONTNEED = 4;
 
 /**
  * Parses `/proc/PID/smaps` and returns the process's read-only file mappings, such as its
- * executable. Mappings with modified pages are left out, because releasing them would lose the
- * changes.
+ * executable and Deno's code cache. Mappings with modified pages, in memory or in swap, are left
+ * out, because releasing them would lose the changes.
  */
 export function untouchedFiles(smaps: string): { start: bigint; bytes: bigint }[] {
   return smaps.split(/^(?=[0-9a-f]+-[0-9a-f]+ )/m).flatMap((part) => {
-    const [, from, to] = /^([0-9a-f]+)-([0-9a-f]+) r-[-x]p .* \//.exec(part) ?? [];
-    if (!from || !/^Anonymous: +0 kB$/m.test(part) || !/^Private_Dirty: +0 kB$/m.test(part)) {
-      return [];
-    }
+    const [, from, to] = /^([0-9a-f]+)-([0-9a-f]+) r-[-x][ps] .* \//.exec(part) ?? [];
+    if (!from || !/^Anonymous: +0 kB$/m.test(part) || !/^Swap: +0 kB$/m.test(part)) return [];
     const start = BigInt(`0x${from}`);
     return [{ start, bytes: BigInt(`0x${to}`) - start }];
   });

@@ -106,16 +106,20 @@ Deno.test("memory that the agent has freed is returned to the system", async () 
 });
 
 Deno.test("only unchanged read-only parts of files are removed from a process", () => {
-  const part = (head: string, anonymousKib: number) =>
-    `${head}\nRss: 8 kB\nPrivate_Dirty: ${anonymousKib} kB\nAnonymous: ${anonymousKib} kB\n`;
+  const part = (head: string, anonymousKib: number, swapKib = 0) =>
+    `${head}\nRss: 8 kB\nAnonymous: ${anonymousKib} kB\nSwap: ${swapKib} kB\n`;
   const smaps = part("1000-3000 r-xp 00000000 fe:00 12 /usr/bin/deno", 0) +
     part("3000-4000 r--p 00002000 fe:00 12 /usr/bin/deno", 4) +
     part("4000-5000 rw-p 00003000 fe:00 12 /usr/bin/deno", 0) +
     part("6000-7000 r--p 00000000 00:00 0 ", 0) +
     part("8000-9000 r-xp 00000000 00:00 0 [vdso]", 0) +
-    part("a000-b000 r--p 00000000 fe:00 13 /usr/lib/libc.so.6", 0);
+    part("a000-b000 r--p 00000000 fe:00 13 /usr/lib/libc.so.6", 0) +
+    part("b000-c000 r--p 00001000 fe:00 13 /usr/lib/libc.so.6", 0, 4) +
+    part("c000-d000 r--s 00000000 fe:00 14 /var/cache/v8_code_cache_v2", 0) +
+    part("d000-e000 rw-s 00000000 fe:00 15 /var/cache/v8_code_cache_v2-shm", 0);
   assert.deepEqual(untouchedFiles(smaps), [
     { start: 0x1000n, bytes: 0x2000n },
     { start: 0xa000n, bytes: 0x1000n },
+    { start: 0xc000n, bytes: 0x1000n },
   ]);
 });
