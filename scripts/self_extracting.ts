@@ -201,6 +201,8 @@ case \${1-} in agent)
   check_machine
   read -r sum <"$app/.complete"; [ "$sum" = "$(checksum "$app")" ] || { : >"$app/.complete"; need_app; }
   read -r sum <"$deno/.complete"; [ "$sum" = "$(checksum "$deno")" ] || { : >"$deno/.complete"; need_deno; }
+  # With one arena, the C library can return all free memory: malloc_trim leaves the ends of other arenas.
+  export MALLOC_ARENA_MAX=1
   # Write no core file after a crash: an agent's memory has keys and secrets.
   ulimit -c 0 ;;
 esac

@@ -20,6 +20,7 @@ async function withPackage(body: (folder: string) => Promise<void>): Promise<voi
     await Deno.mkdir(`${folder}/app/ui`, { recursive: true });
     await Deno.writeTextFile(`${folder}/app/ui/page.gz`, "a page");
     await Deno.writeTextFile(`${folder}/app/main.js`, "the bundle");
+    await Deno.writeTextFile(`${folder}/app/agent_main.js`, "the bundle");
     const script = '#!/bin/sh\necho "$@"\ncat "${2}"\necho " $FLEET_EXECUTABLE"\nexit 3\n';
     await Deno.writeTextFile(`${folder}/deno`, script, { mode: 0o755 });
     await packSelfExtracting(optionsOf(folder));
@@ -79,6 +80,15 @@ Deno.test("only the agent loads all code at its start, from its own bundle", asy
       (await start(folder, ...args)).stdout.split("\n")[0]!.replace(/\S*\//, "");
     assert.equal(await argumentsOf("node", "ls"), "run --lazy main.js node ls");
     assert.equal(await argumentsOf("agent", "-x"), "run agent_main.js agent -x");
+  });
+});
+
+Deno.test("only the agent runs with a single malloc arena", async () => {
+  await withPackage(async (folder) => {
+    await Deno.writeTextFile(`${folder}/deno`, '#!/bin/sh\necho "${MALLOC_ARENA_MAX-unset}"\n');
+    await packSelfExtracting(optionsOf(folder));
+    assert.equal((await start(folder, "agent")).stdout, "1\n");
+    assert.equal((await start(folder, "node", "ls")).stdout, "unset\n");
   });
 });
 

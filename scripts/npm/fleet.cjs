@@ -152,6 +152,8 @@ function programArguments(deno) {
 }
 
 const deno = findDeno();
+// The header in scripts/self_extracting.ts has the reason.
+if (process.argv[2] === "agent") process.env.MALLOC_ARENA_MAX = "1";
 const child = spawn(deno, [...programArguments(deno), ...process.argv.slice(2)], {
   stdio: "inherit",
   env: { ...process.env, DENO_NO_UPDATE_CHECK: "1" },
