@@ -3,11 +3,11 @@ import type { Message } from "../../core/raft/message.ts";
 import type { RaftId } from "../../core/raft/types.ts";
 
 /**
- * How long the leader waits before it tells followers of a commit: long enough for a client's next
- * write to arrive. A follower cannot apply the change until then. The wait does not delay reads,
- * because heartbeats also carry the commit index.
+ * How long the leader may wait before it tells followers of a commit. The wait must be short,
+ * because a follower cannot apply a change until it knows that the change is committed. The wait
+ * does not delay reads, because heartbeats also carry the commit index.
  */
-const LEAST_MS = 10;
+const LEAST_MS = 2;
 /**
  * The longest time that the leader delays telling followers of a commit. It waits beyond `LEAST_MS`
  * only while another log entry is being prepared, which takes several milliseconds under load.
@@ -44,7 +44,6 @@ export class HeldCommits {
    */
   send(messages: readonly Message[]): void {
     const now: Message[] = [];
-    const wasEmpty = this.#held.size === 0;
     for (const message of messages) {
       if (message.type === "append") {
         if (message.entries.length === 0) {
@@ -56,24 +55,22 @@ export class HeldCommits {
       now.push(message);
     }
     if (now.length > 0) this.#send(now);
-    if (this.#held.size === 0) return;
-    if (wasEmpty) this.#heldSinceMs = this.#clock.monotonic();
-    // A running timer is kept, because setting one for every write would be slower.
-    this.#cancel ??= this.#clock.after(LEAST_MS, () => this.#flush());
+    if (this.#held.size === 0 || this.#cancel) return;
+    this.#heldSinceMs = this.#clock.monotonic();
+    this.#wait();
+  }
+
+  #wait(): void {
+    this.#cancel = this.#clock.after(LEAST_MS, () => this.#flush());
   }
 
   #flush(): void {
+    const isOver = this.#clock.monotonic() - this.#heldSinceMs >= MOST_MS;
+    if (!isOver && this.#held.size > 0 && this.#expectsEntry()) return this.#wait();
     this.#cancel = undefined;
-    if (this.#held.size === 0) return;
-    const dueMs = this.#heldSinceMs + (this.#expectsEntry() ? MOST_MS : LEAST_MS);
-    const leftMs = dueMs - this.#clock.monotonic();
-    if (leftMs >= 1) {
-      this.#cancel = this.#clock.after(leftMs, () => this.#flush());
-      return;
-    }
     const messages = [...this.#held.values()];
     this.#held.clear();
-    this.#send(messages);
+    if (messages.length > 0) this.#send(messages);
   }
 
   stop(): void {

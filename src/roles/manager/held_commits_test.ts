@@ -37,7 +37,7 @@ Deno.test("a new commit index waits for the next append with entries", async () 
   assert.deepEqual(sent, []);
   held.send([append("b", 6, 1)]);
   assert.deepEqual(sent, ["append b 6"]);
-  await clock.advance(10);
+  await clock.advance(2);
   assert.deepEqual(sent, ["append b 6", "append c 5"]);
   await clock.advance(50);
   assert.equal(sent.length, 2);
@@ -57,7 +57,7 @@ Deno.test("a commit index waits longer while another entry is prepared, but not 
   held.send([append("b", 8)]);
   await clock.advance(5);
   isBusy = false;
-  await clock.advance(5);
+  await clock.advance(2);
   assert.deepEqual(sent.at(-1), "append b 8");
 });
 
@@ -71,17 +71,4 @@ Deno.test("only the newest commit index is sent, once, and nothing after the sto
   held.stop();
   await clock.advance(100);
   assert.equal(sent.length, 1);
-});
-
-Deno.test("a client that writes every few milliseconds causes no message for commits alone", async () => {
-  const { clock, sent, held } = setUp();
-  for (let index = 1; index <= 20; index++) {
-    held.send([append("b", index, 1)]);
-    await clock.advance(1);
-    held.send([append("b", index + 1)]);
-    await clock.advance(2);
-  }
-  assert.equal(sent.length, 20);
-  await clock.advance(10);
-  assert.equal(sent.at(-1), "append b 21");
 });
