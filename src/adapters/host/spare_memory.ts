@@ -9,8 +9,8 @@ const CALM_MS = 10_000;
 const LOOK_EVERY_MS = 60_000;
 /** An agent counts as idle if its heap has changed by less than this between two checks. */
 const IDLE_BYTES = 4 * 1024 * 1024;
-/** An idle agent releases memory if the heap has grown by this much since the last release. */
-const WORTH_BYTES = 12 * 1024 * 1024;
+/** An idle agent releases memory if it has grown by this much since the last release. */
+const WORTH_BYTES = 8 * 1024 * 1024;
 /**
  * Garbage collection is forced only for heaps up to this size, in which V8 lets garbage pile up
  * (see `scripts/bundle.ts`). V8 collects a larger heap by itself, in small steps. Forcing it would
@@ -28,9 +28,9 @@ const MAX_PAUSE_MS = 250;
 export interface ProcessMemory {
   /**
    * Returns the memory usage in bytes. `heapUsed` is the size of all objects, including garbage.
-   * `heapTotal` is all the memory that V8 holds for these objects. It includes buffers outside the
-   * heap, such as those with the output of child processes. An idle agent allocates a few megabytes
-   * of such buffers per minute, and V8 rarely collects them unless the heap grows.
+   * `heapTotal` is the process's resident memory without mapped files. It includes the runtime's
+   * buffers, such as those with the output of child processes. V8 does not know their size, so it
+   * lets them pile up.
    */
   usage(): { readonly heapUsed: number; readonly heapTotal: number };
   release(): void;
@@ -48,7 +48,7 @@ export class SpareMemory {
   #cancelLook: () => void = () => {};
   #usedBytes = 0;
   #isSlow = false;
-  /** The heap's size after the last release. */
+  /** `heapTotal` after the last release. */
   #keptBytes = Infinity;
 
   constructor(clock: Clock, memory: ProcessMemory = ownMemory) {
@@ -94,7 +94,7 @@ declare const gc: ((options: { type: "major"; flavor: "last-resort" }) => void) 
 const ownMemory: ProcessMemory = {
   usage: () => {
     const { heapUsed, heapTotal, external } = Deno.memoryUsage();
-    return { heapUsed, heapTotal: heapTotal + external };
+    return { heapUsed, heapTotal: anonymousBytes() ?? heapTotal + external };
   },
   release() {
     if (typeof gc === "function" && Deno.memoryUsage().heapUsed <= MAX_HEAP_BYTES) {
@@ -116,6 +116,16 @@ const ownMemory: ProcessMemory = {
     }
   },
 };
+
+/** Undefined on systems without `/proc`. */
+function anonymousBytes(): number | undefined {
+  try {
+    const kibibytes = /^RssAnon:\s+(\d+)/m.exec(Deno.readTextFileSync("/proc/self/status"))?.[1];
+    return kibibytes === undefined ? undefined : Number(kibibytes) * 1024;
+  } catch {
+    return undefined;
+  }
+}
 
 /**
  * For a mapped file, this advice only unmaps the pages from the process (madvise(2)). The pages
