@@ -7,8 +7,12 @@ import { type Clock, untilBeat } from "../../base/clock.ts";
 const CALM_MS = 10_000;
 /** How often an agent checks whether a burst of work has left unused memory. */
 const LOOK_EVERY_MS = 60_000;
-/** An agent counts as idle if its heap has changed by less than this between two checks. */
+/**
+ * An agent counts as idle if its heap has changed by less than `IDLE_BYTES` between two checks, or
+ * if it has used less than `IDLE_CPU_MS` of processor time.
+ */
 const IDLE_BYTES = 4 * 1024 * 1024;
+const IDLE_CPU_MS = LOOK_EVERY_MS / 100;
 /** An idle agent releases memory if it has grown by this much since the last release. */
 const WORTH_BYTES = 8 * 1024 * 1024;
 /**
@@ -33,6 +37,8 @@ export interface ProcessMemory {
    * lets them pile up.
    */
   usage(): { readonly heapUsed: number; readonly heapTotal: number };
+  /** The processor time that the process has used so far. */
+  cpuMs?(): number;
   release(): void;
 }
 
@@ -47,6 +53,7 @@ export class SpareMemory {
   #cancel: () => void = () => {};
   #cancelLook: () => void = () => {};
   #usedBytes = 0;
+  #cpuMs = 0;
   #isSlow = false;
   /** `heapTotal` after the last release. */
   #keptBytes = Infinity;
@@ -71,7 +78,10 @@ export class SpareMemory {
   #planLook(): void {
     this.#cancelLook = this.#clock.after(untilBeat(this.#clock, LOOK_EVERY_MS), () => {
       const { heapUsed, heapTotal } = this.#memory.usage();
-      const isIdle = Math.abs(heapUsed - this.#usedBytes) < IDLE_BYTES;
+      const cpuMs = this.#memory.cpuMs?.() ?? NaN;
+      const isIdle = Math.abs(heapUsed - this.#usedBytes) < IDLE_BYTES ||
+        cpuMs - this.#cpuMs < IDLE_CPU_MS;
+      this.#cpuMs = cpuMs;
       this.#usedBytes = heapUsed;
       if (isIdle && !this.#isSlow && heapTotal >= this.#keptBytes + WORTH_BYTES) this.#release();
       this.#planLook();
@@ -95,6 +105,10 @@ const ownMemory: ProcessMemory = {
   usage: () => {
     const { heapUsed, heapTotal, external } = Deno.memoryUsage();
     return { heapUsed, heapTotal: anonymousBytes() ?? heapTotal + external };
+  },
+  cpuMs() {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1000;
   },
   release() {
     if (typeof gc === "function" && Deno.memoryUsage().heapUsed <= MAX_HEAP_BYTES) {

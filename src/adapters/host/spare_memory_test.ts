@@ -52,6 +52,22 @@ Deno.test("after a burst of work, memory is released once the agent is idle", as
   spare.close();
 });
 
+Deno.test("an agent whose few periodic jobs make much garbage counts as idle", async () => {
+  const clock = new ManualClock();
+  const { state, ...memory } = fakeMemory();
+  let cpuMs = 0;
+  const spare = new SpareMemory(clock, { ...memory, cpuMs: () => cpuMs });
+  spare.releaseSoon();
+  await clock.advance(20_000);
+  for (const [usedMs, released] of [[5_000, 1], [5_000, 1], [200, 2]] as const) {
+    cpuMs += usedMs;
+    Object.assign(state, { heapUsed: state.heapUsed + 6 * MIB, heapTotal: 60 * MIB });
+    await clock.advance(60_000);
+    assert.equal(state.released, released);
+  }
+  spare.close();
+});
+
 Deno.test("a machine that releases memory too slowly does not repeat this while the agent works", async () => {
   const clock = new ManualClock();
   const { state, ...memory } = fakeMemory();

@@ -14,7 +14,7 @@ export const AUDITS_AFTER_WORK = 13;
  * At most this many audits in a row are skipped, because the kernel does not report everything: a
  * program that starts to listen at a published port, for example.
  */
-export const MAX_SKIPPED_AUDITS = 5;
+const MAX_SKIPPED_AUDITS = 5;
 
 /**
  * Decides whether an audit that is due has to run. An audit starts about ten programs, which takes
