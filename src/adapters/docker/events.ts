@@ -1,5 +1,7 @@
+import { untilBeat } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { messageOf } from "../../base/errors.ts";
+import { realClock } from "../host/real_clock.ts";
 import type { EngineApi } from "./engine.ts";
 import { followEvents } from "./event_stream.ts";
 import type { EngineEvent } from "./event_stream.ts";
@@ -96,7 +98,12 @@ export class ContainerEvents {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const safety = setInterval(() => this.#wakeAll(), SAFETY_LOOK_MS);
+    const planLook = (): () => void =>
+      realClock.after(untilBeat(realClock, SAFETY_LOOK_MS), () => {
+        cancelLook = planLook();
+        this.#wakeAll();
+      });
+    let cancelLook = planLook();
     let away = false;
     const listener = {
       onOpen: () => {
@@ -129,7 +136,7 @@ export class ContainerEvents {
     try {
       await followEvents(this.#engine, this.#filters, listener, signal);
     } finally {
-      clearInterval(safety);
+      cancelLook();
     }
   }
 

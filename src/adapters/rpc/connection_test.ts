@@ -31,7 +31,7 @@ function idleConnection() {
   return { clock, connection, pings, pong };
 }
 
-Deno.test("a silent peer has 6 s or more to answer a ping, and is given up after 15 s", async () => {
+Deno.test("a silent peer has more than 5 s to answer a ping, and is given up after 15 s", async () => {
   for (let phaseMs = 0; phaseMs < 5_000; phaseMs += 250) {
     const { clock, connection, pings, pong } = idleConnection();
     await clock.advance(phaseMs);
@@ -40,7 +40,7 @@ Deno.test("a silent peer has 6 s or more to answer a ping, and is given up after
     assert.ok(!connection.closed.aborted);
     await clock.advance(1);
     assert.match(connection.closed.reason.message, /silent for 15000 ms/);
-    assert.ok(clock.monotonic() - pings[0]! >= 6_000);
+    assert.ok(clock.monotonic() - pings[0]! > 5_000);
   }
 });
 

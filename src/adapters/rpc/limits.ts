@@ -55,8 +55,8 @@ export const FRAME_TIMEOUT_MS = 30_000;
 export const CONNECTION_TICK_MS = 5_000;
 /** A check that comes this much too late shows that the process was blocked. */
 export const LATE_TICK_MS = 2_500;
-/** A check sends a ping after this much silence. */
-export const PING_AFTER_MS = 4_000;
+/** A check sends a ping if nothing has arrived since shortly after the check before it. */
+export const PING_AFTER_MS = 4_750;
 /** After this much silence, the peer is considered dead. */
 export const IDLE_TIMEOUT_MS = 15_000;
 /**

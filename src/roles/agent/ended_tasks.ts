@@ -3,6 +3,7 @@ import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Executor } from "../../core/task/controller.ts";
+import { isTerminal } from "../../model/task_state.ts";
 import type { Worker } from "./worker.ts";
 
 /**
@@ -40,6 +41,7 @@ export async function keepEnded(
       if (!rung) await new Promise<void>((resolve) => wake = resolve);
       rung = false;
       await sleep(clock, GATHER_MS, signal);
+      if (!worker.tasks().some(({ status }) => isTerminal(status.State))) continue;
       try {
         const failures: unknown[] = [];
         for (const id of await executor.runningTaskIds(signal)) {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { FakeExecutor } from "../../../tests/support/fake_executor.ts";
+import { makeTask } from "../../../tests/support/make_task.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { keepEnded } from "./ended_tasks.ts";
@@ -12,7 +13,8 @@ Deno.test("a container that cannot be stopped does not keep those of other ended
     runningTaskIds: () => Promise.resolve([...running]),
     watchStarts: () => () => {},
   });
-  const worker: Pick<Worker, "stopEnded"> = {
+  const worker: Pick<Worker, "stopEnded" | "tasks"> = {
+    tasks: () => [{ task: makeTask("t1"), status: { State: "failed" } }],
     stopEnded(id) {
       if (id === "t1") return Promise.reject(new Error("did not receive an exit event"));
       return Promise.resolve(running.delete(id));
