@@ -1,7 +1,7 @@
 import { globMatcher } from "../src/base/glob.ts";
 import type { Role } from "../src/model/roles.ts";
 
-/** The agent's description of this session. */
+/** The current browser session, as fleet's API returns it. */
 export interface Session {
   readonly role: "operator" | "read-only";
   readonly user: string;

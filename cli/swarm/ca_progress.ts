@@ -15,8 +15,8 @@ export async function rotationLines(
     Description?.TLSInfo?.CertIssuerPublicKey !== swarm.TLSInfo?.CertIssuerPublicKey ||
     Description?.TLSInfo?.CertIssuerSubject !== swarm.TLSInfo?.CertIssuerSubject
   );
-  // Count the nodes that trust the new root. Nodes report the old root until the rotation ends, so
-  // the count is 0 during the rotation.
+  // During a rotation, all nodes still report the old root. So no node counts as trusting the new
+  // root until the rotation ends.
   const trusted = swarm.RootRotationInProgress
     ? 0
     : nodes.filter((node) => node.Description?.TLSInfo?.TrustRoot === root).length;

@@ -168,7 +168,7 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
         third.signal("agent", "SIGCONT");
         await allBack(lab);
         for (let i = 0; i < 5; i++) assert.equal((await write(lab, "h1")).code, 0);
-        // Wait until h1 and h2 have persisted which entries h3 has acknowledged. This takes a few
+        // Wait until h1 and h2 have saved h3's log position on their disks. This takes a few
         // seconds.
         await until("it is remembered", async () => {
           return (await write(lab, "h1")).code === 0 && await remembers(lab);

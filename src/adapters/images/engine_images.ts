@@ -22,8 +22,8 @@ interface EngineInfo {
 }
 
 /**
- * Finds an image by its name in the files of the engine, whichever image store the engine uses.
- * @throws FleetError unimplemented if the image cannot be read from these files
+ * Locates an image in the engine's data folder. Works with both of Docker's image stores.
+ * @throws FleetError unimplemented if the image cannot be read from that folder
  */
 export async function openEngineImage(
   engine: EngineApi,

@@ -160,8 +160,8 @@ export class ReceivedData {
    * Prepares to receive a standby copy in the folder `next`. A leftover `next` is removed first:
    * its files are hard links into the folder `current`, so writing to them would damage `current`.
    *
-   * If `continues` is false, the new copy is unrelated to the data in `current`. That data is set
-   * aside, in case no other node has it. With `isSpare`, it is deleted instead.
+   * If the new copy is unrelated to the old one (`continues` is false), the old copy is set aside.
+   * The old copy is deleted instead if another node still has its data (`isSpare`).
    */
   async #beginCopy(
     place: string,

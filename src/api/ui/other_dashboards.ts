@@ -13,8 +13,8 @@ export interface OtherDashboard {
 }
 
 /**
- * The login that a link transfers to another manager's dashboard. For a person with an account, the
- * login consists of a session that is valid across the cluster.
+ * Identifies the logged-in user to another manager's dashboard. For a user with an account, it
+ * includes the session, which is valid on all managers.
  */
 type Login =
   & Continued

@@ -34,7 +34,7 @@ export type Operation =
     readonly op: "remove-engine-network";
     readonly engineId: string;
     readonly name: string;
-    /** Id of the cluster network. Set only if the engine network is removed to be recreated. */
+    /** Id of the cluster network. Set only if the engine network will be created again. */
     readonly network?: string;
   }
   | { readonly op: "add-vxlan"; readonly network: string; readonly spec: DesiredNetwork }

@@ -29,8 +29,8 @@ export interface SessionOptions {
 /** How long changes to assignments are batched before they are sent to a node. */
 const ASSIGNMENT_DELAY_MS = 5;
 /**
- * Maximum number of warnings per session about the node claiming another task's container. A
- * dishonest node could send any number of such claims.
+ * Maximum number of warnings about refused container claims in one session. Without a limit, a
+ * dishonest node could flood the log.
  */
 const MAX_REFUSALS_LOGGED = 10;
 
