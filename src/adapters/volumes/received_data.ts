@@ -160,8 +160,8 @@ export class ReceivedData {
    * Prepares to receive a standby copy in the folder `next`. A leftover `next` is removed first:
    * its files are hard links into the folder `current`, so writing to them would damage `current`.
    *
-   * If the new copy is unrelated to the old one (`continues` is false), the old copy is set aside.
-   * The old copy is deleted instead if another node still has its data (`isSpare`).
+   * Without `continues`, `current` holds unrelated data and must go. It is deleted if another node
+   * has the same data (`isSpare`), and set aside otherwise.
    */
   async #beginCopy(
     place: string,

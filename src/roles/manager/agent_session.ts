@@ -29,8 +29,8 @@ export interface SessionOptions {
 /** How long changes to assignments are batched before they are sent to a node. */
 const ASSIGNMENT_DELAY_MS = 5;
 /**
- * Maximum number of warnings about refused container claims in one session. Without a limit, a
- * dishonest node could flood the log.
+ * A warning is logged when a node reports a container that belongs to another task. This is the
+ * limit for one session, so that a dishonest node cannot flood the log.
  */
 const MAX_REFUSALS_LOGGED = 10;
 
