@@ -13,8 +13,13 @@ const LOOK_EVERY_MS = 60_000;
  */
 const IDLE_BYTES = 4 * 1024 * 1024;
 const IDLE_CPU_MS = LOOK_EVERY_MS / 100;
-/** An idle agent releases memory if it has grown by this much since the last release. */
+/**
+ * An idle agent releases memory if it has grown by `WORTH_BYTES` since the last release. A release
+ * takes about 150 ms, so within `RECENT_MS` of the last one the growth must be `MUCH_BYTES`.
+ */
 const WORTH_BYTES = 8 * 1024 * 1024;
+const MUCH_BYTES = 24 * 1024 * 1024;
+const RECENT_MS = 5 * 60_000;
 /**
  * Garbage collection is forced only for heaps up to this size, in which V8 lets garbage pile up
  * (see `scripts/bundle.ts`). V8 collects a larger heap by itself, in small steps. Forcing it would
@@ -57,6 +62,7 @@ export class SpareMemory {
   #isSlow = false;
   /** `heapTotal` after the last release. */
   #keptBytes = Infinity;
+  #releasedAt = -Infinity;
 
   constructor(clock: Clock, memory: ProcessMemory = ownMemory) {
     this.#clock = clock;
@@ -83,15 +89,20 @@ export class SpareMemory {
         cpuMs - this.#cpuMs < IDLE_CPU_MS;
       this.#cpuMs = cpuMs;
       this.#usedBytes = heapUsed;
-      if (isIdle && !this.#isSlow && heapTotal >= this.#keptBytes + WORTH_BYTES) this.#release();
+      const isRecent = this.#clock.monotonic() - this.#releasedAt < RECENT_MS;
+      const isWorth = heapTotal - this.#keptBytes >= (isRecent ? MUCH_BYTES : WORTH_BYTES);
+      if (isIdle && isWorth && !this.#isSlow) this.#release();
       this.#planLook();
     });
   }
 
   #release(): void {
-    const began = this.#clock.monotonic();
+    const [began, cpuBefore] = [this.#clock.monotonic(), this.#memory.cpuMs?.() ?? 0];
     this.#memory.release();
-    this.#isSlow = this.#clock.monotonic() - began > MAX_PAUSE_MS;
+    this.#releasedAt = this.#clock.monotonic();
+    // Time in which other programs had the processor does not show that this machine is slow.
+    const cpuMs = (this.#memory.cpuMs?.() ?? Infinity) - cpuBefore;
+    this.#isSlow = Math.min(this.#releasedAt - began, cpuMs) > MAX_PAUSE_MS;
     const { heapUsed, heapTotal } = this.#memory.usage();
     this.#usedBytes = heapUsed;
     this.#keptBytes = heapTotal;

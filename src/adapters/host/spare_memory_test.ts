@@ -68,6 +68,39 @@ Deno.test("an agent whose few periodic jobs make much garbage counts as idle", a
   spare.close();
 });
 
+Deno.test("a little garbage is released only every five minutes", async () => {
+  const clock = new ManualClock();
+  const { state, ...memory } = fakeMemory();
+  const spare = new SpareMemory(clock, memory);
+  spare.releaseSoon();
+  await clock.advance(20_000);
+  state.heapTotal += 10 * MIB;
+  await clock.advance(240_000);
+  assert.equal(state.released, 1);
+  await clock.advance(120_000);
+  assert.equal(state.released, 2);
+  spare.close();
+});
+
+Deno.test("a release that only waited for a busy machine is repeated later", async () => {
+  const clock = new ManualClock();
+  const { state, ...memory } = fakeMemory();
+  const spare = new SpareMemory(clock, {
+    ...memory,
+    cpuMs: () => 100 * state.released,
+    release: () => {
+      memory.release();
+      clock.work(900);
+    },
+  });
+  spare.releaseSoon();
+  await clock.advance(20_000);
+  state.heapTotal = 60 * MIB;
+  await clock.advance(120_000);
+  assert.equal(state.released, 2);
+  spare.close();
+});
+
 Deno.test("a machine that releases memory too slowly does not repeat this while the agent works", async () => {
   const clock = new ManualClock();
   const { state, ...memory } = fakeMemory();
