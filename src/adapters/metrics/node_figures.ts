@@ -47,7 +47,7 @@ export function registerAgentFigures(
   });
   const audits = following(registry, {
     name: "network_audits_total",
-    help: "Comparisons of the kernel with the desired state.",
+    help: "Checks whether other programs have changed the networks.",
   });
   const dns = following(registry, {
     name: "dns_queries_total",

@@ -44,15 +44,25 @@ const SUBSCRIPTIONS: readonly Subscription[] = [
     // NETLINK_NETFILTER: nftables, which also holds the rules of a modern iptables.
     protocol: 12,
     groups: 0x40,
-    // Each audit renews the lease of the shortcut, which is an element in the netdev family.
+    // Each audit renews the lease of the shortcut.
     isHarmless: (type, body) =>
       type === NFT_NEW_GENERATION ||
-      ((type === NFT_NEW_ELEMENT || type === NFT_DELETE_ELEMENT) &&
-        body.getUint8(0) === NFPROTO_NETDEV),
+      ((type === NFT_NEW_ELEMENT || type === NFT_DELETE_ELEMENT) && isLease(body)),
   },
   // NETLINK_XFRM: the associations and policies of encrypted networks.
   { protocol: 6, groups: 0x4 | 0x8, optional: true, isHarmless: () => false },
 ];
+
+/** Whether a notification about elements of a set is about the set `lease` of the shortcut. */
+function isLease(body: DataView): boolean {
+  // The family comes first, and then two attributes: the names of the table and the set. Each has
+  // four bytes for its size and type, and is padded to a multiple of four bytes.
+  const setAt = 4 + aligned(body.getUint16(4, true));
+  const name = new Uint8Array(body.buffer, body.byteOffset + setAt + 4, "lease\0".length);
+  return body.getUint8(0) === NFPROTO_NETDEV && String.fromCharCode(...name) === "lease\0";
+}
+
+const aligned = (size: number): number => (size + 3) & ~3;
 
 type Libc = ReturnType<typeof openLibc>;
 
@@ -143,7 +153,7 @@ export class KernelChanges {
       if (size < HEAD_BYTES || at + size > length) return true;
       const body = new DataView(view.buffer, at + HEAD_BYTES);
       if (!isHarmless(view.getUint16(at + 4, true), body, (i) => this.#deviceName(i))) return true;
-      at += (size + 3) & ~3;
+      at += aligned(size);
     }
     return false;
   }

@@ -256,6 +256,11 @@ export class OverlayHost {
     return success ? normalizeRuleset(stdout) : "";
   }
 
+  /** The listing of fleet's rules for bridges; empty when there are none. */
+  async listBridgeRules(signal: AbortSignal): Promise<string> {
+    return (await runTool(["nft", "list", "chain", "bridge", TABLE, "preserve"], signal)).stdout;
+  }
+
   /**
    * Adds rules to DOCKER-USER that let packets from outside and from other bridges reach `bridge`,
    * the bridge of the ingress network. Without these rules, the engine drops the packets. Removes

@@ -6,7 +6,7 @@ export interface ChangeWatch {
 }
 
 /**
- * After a change or a problem, this many audits always run. They finish what takes several audits:
+ * After new assignments or a problem, this many audits always run. They finish what takes several audits:
  * probing new peers (`offload_probe.ts`), and forgetting removed tasks (`mesh_rules.ts`).
  */
 export const AUDITS_AFTER_WORK = 13;

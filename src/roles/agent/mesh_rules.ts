@@ -23,6 +23,8 @@ export interface RulesHost {
   applyRuleset(script: string, signal: AbortSignal): Promise<string>;
   /** Atomically applies a script that changes some of the rules. */
   patchRuleset(script: string, signal: AbortSignal): Promise<void>;
+  /** A listing of fleet's rules for bridges; empty if there are none. */
+  listBridgeRules?(signal: AbortSignal): Promise<string>;
   /**
    * Applies a script that shortens conntrack's timeouts. Returns false if the kernel or `nft`
    * refuses the script.
@@ -61,6 +63,8 @@ export class MeshRules {
   #script: string | undefined;
   /** The current rules for bridges; undefined when the agent has just started. */
   #bridgeScript: string | undefined;
+  /** The kernel's listing of these rules, right after they were written. */
+  #bridgeListing: string | undefined;
   #memoryScript: string | undefined;
   #canShorten = true;
   /**
@@ -117,8 +121,11 @@ export class MeshRules {
   async after(desired: DesiredState, audit: boolean, signal: AbortSignal): Promise<void> {
     const script = nftBridgeScript(desired);
     if (script !== undefined) {
-      if (script === this.#bridgeScript && !audit) return;
+      // Unchanged rules are not written again: the kernel would report that as a change, and the
+      // node could never skip an audit.
+      if (script === this.#bridgeScript && (!audit || await this.#isBridgeIntact(signal))) return;
       await this.#host.patchRuleset(script, signal);
+      this.#bridgeListing = await this.#host.listBridgeRules?.(signal);
     } else {
       if (this.#bridgeScript === NO_BRIDGE_RULES) return;
       try {
@@ -131,6 +138,11 @@ export class MeshRules {
       }
     }
     this.#bridgeScript = script ?? NO_BRIDGE_RULES;
+  }
+
+  async #isBridgeIntact(signal: AbortSignal): Promise<boolean> {
+    const listing = await this.#host.listBridgeRules?.(signal);
+    return Boolean(listing) && listing === this.#bridgeListing;
   }
 
   /**
