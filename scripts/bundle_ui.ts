@@ -8,7 +8,8 @@
 import { createHash } from "node:crypto";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { minify } from "terser";
-import { fromRoot, run } from "./run.ts";
+import { fromRoot } from "./run.ts";
+import { denoBundle } from "./split_bundle.ts";
 
 /**
  * Builds the dashboard into `folder`. Concurrent builds of the same source are safe: they produce
@@ -17,19 +18,7 @@ import { fromRoot, run } from "./run.ts";
 export async function bundleUi(folder: string): Promise<void> {
   const work = await Deno.makeTempDir({ prefix: "fleet-ui-" });
   try {
-    await run([
-      Deno.execPath(),
-      "bundle",
-      "--frozen",
-      "--quiet",
-      "--platform",
-      "browser",
-      "--minify",
-      "--code-splitting",
-      "--outdir",
-      work,
-      fromRoot("ui/main.tsx"),
-    ], { cwd: fromRoot("") });
+    await denoBundle("ui/main.tsx", work, ["--platform", "browser", "--minify"]);
     await Deno.mkdir(folder, { recursive: true });
     const written = new Set<string>();
     const write: Write = async (name, text) => {

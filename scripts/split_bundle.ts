@@ -8,19 +8,7 @@ import { fromRoot, run } from "./run.ts";
 export async function splitBundle(entry: string): Promise<Map<string, string>> {
   const work = await Deno.makeTempDir({ prefix: "fleet-bundle-" });
   try {
-    await run([
-      Deno.execPath(),
-      "bundle",
-      // Fail if deno.lock does not match the imports.
-      "--frozen",
-      "--quiet",
-      "--platform",
-      "deno",
-      "--code-splitting",
-      "--outdir",
-      work,
-      fromRoot(entry),
-    ], { cwd: fromRoot("") });
+    await denoBundle(entry, work, ["--platform", "deno"]);
     const scripts = new Map<string, string>();
     for await (const { name } of Deno.readDir(work)) {
       scripts.set(name, withLazyModules(await Deno.readTextFile(`${work}/${name}`)));
@@ -29,4 +17,24 @@ export async function splitBundle(entry: string): Promise<Map<string, string>> {
   } finally {
     await Deno.remove(work, { recursive: true });
   }
+}
+
+/** Runs `deno bundle` on `entry`, a path in the checkout, and writes the chunks into `folder`. */
+export async function denoBundle(
+  entry: string,
+  folder: string,
+  flags: readonly string[],
+): Promise<void> {
+  await run([
+    Deno.execPath(),
+    "bundle",
+    // Fail if deno.lock does not match the imports.
+    "--frozen",
+    "--quiet",
+    ...flags,
+    "--code-splitting",
+    "--outdir",
+    folder,
+    fromRoot(entry),
+  ], { cwd: fromRoot("") });
 }
