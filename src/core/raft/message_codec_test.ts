@@ -77,16 +77,7 @@ const bodies = {
     round: num,
     expect: num,
     known: fc.array(fc.tuple(id, num), { maxLength: 5 }),
-  }, PLAIN),
-  pause: fc.record({
-    type: fc.constant("heartbeat" as const),
-    term: num,
-    commit: num,
-    round: num,
-    expect: num,
-    known: fc.array(fc.tuple(id, num), { maxLength: 5 }),
-    pause: fc.constant(true as const),
-  }, PLAIN),
+  }, PLAIN).chain((plain) => fc.constantFrom(plain, { ...plain, pause: true as const })),
   heartbeatReply: fc.record({
     type: fc.constant("heartbeat-reply" as const),
     term: num,
