@@ -5,7 +5,7 @@ import { appendFrame, FrameKind } from "./frame.ts";
 import { GrowBuffer } from "./grow_buffer.ts";
 import { IDLE_TIMEOUT_MS, LIMITS } from "./limits.ts";
 
-/** A connection without streams, so all that it writes are pings. */
+/** The connection has no streams, so every write is a ping. */
 function idleConnection() {
   const clock = new ManualClock();
   const pings: number[] = [];
