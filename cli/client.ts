@@ -267,8 +267,9 @@ function causeText(error: unknown): string {
 }
 
 /**
- * Builds the error for a request that got no response. Pass true for `changes` if the request was a
- * write. If the connection broke, the message then warns that the write may have been applied.
+ * Builds the error for a request that got no response. `changes` is true if the request was a
+ * write. If the connection broke during a write, the message warns that the write may have been
+ * applied.
  */
 function connectError(host: string, error: unknown, changes = false): ConnectError {
   const cause = causeText(error).replaceAll(FETCH_PREFIXES, "");

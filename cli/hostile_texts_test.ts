@@ -8,8 +8,8 @@ import { answerMore } from "./testing/more_fixture.ts";
 const EVIL = "\x1b[2J\x1b]0;x\x07\x9b1A\r\x7f\u202e";
 const CONTROLS = /(?!\n|\t)[\p{Cc}\p{Bidi_Control}]/u;
 /**
- * Matches the fields that the test leaves unchanged: ids, times and enumerations. The CLI's logic
- * depends on their values, so they cannot hold escape sequences.
+ * Matches the fields that the test leaves unchanged: ids, times and enumerations. The test cannot
+ * add escape sequences to these fields, because the CLI's logic depends on their values.
  */
 const MEANT =
   /ID$|Id$|^(Container|State|DesiredState|Role|Availability|Mode|Type|Protocol)$|Time|At$/;

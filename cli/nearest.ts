@@ -8,7 +8,8 @@ const MAX_LENGTH = 64;
 
 /**
  * Returns the suffix of an error message about the unknown name `word`. The suffix suggests the
- * closest name. If no name is close, it refers the user to `list`, a command that lists the names.
+ * closest of `names`. If none is close, the suffix points to the command given in `list`, which
+ * shows the names.
  */
 export function orDidYouMean(word: string, names: readonly string[], list: string): string {
   const found = nearest(word, names);

@@ -21,9 +21,9 @@ const PLAIN_PATH = /^(?!.*\/\.)\/[\w./~%!$&'()*+,;=:@?-]*$/;
 const encoder = new TextEncoder();
 
 /**
- * Sends a request to a unix socket on a new connection. Most commands send only one or two
- * requests, and merely loading the built-in `fetch` takes longer than this function needs for a
- * whole request.
+ * Sends a request to a unix socket on a new connection, without the built-in `fetch`. Merely
+ * loading `fetch` takes longer than a whole request through this function, and most commands send
+ * only one or two requests.
  * @throws the connection's error
  */
 export async function sendShort(socket: string, request: ShortRequest): Promise<ShortAnswer> {

@@ -43,9 +43,9 @@ Deno.test("each problem is named with its fix", () => {
     { CertificateUntilMs: NOW - 1 },
     /error: certificate has expired -> it is renewed as soon as a manager answers n1.*log/,
   );
-  // The warning means that the renewal is overdue. An imminent expiry is not enough, because a
-  // one-day certificate always has less than a day left. Only a report without a renewal time
-  // (`CertificateDueMs`) is judged by its expiry.
+  // The doctor warns once the renewal time (`CertificateDueMs`) has passed. An imminent expiry is
+  // not enough, because a one-day certificate always has less than a day left. The doctor warns
+  // based on the expiry only if the node reports no renewal time.
   expect(
     { CertificateUntilMs: NOW + 3_600_000 },
     /warning: certificate expires in .* and has not been renewed/,

@@ -115,9 +115,9 @@ function programs(name: string, { Programs = {} }: Health): Finding[] {
 }
 
 /**
- * Returns advice on installing the missing programs. The install command comes from the node, and
- * users will paste it into a shell. It is therefore shown only if it is a plain package
- * installation.
+ * Returns advice on installing the missing programs. The node supplies the install command, and
+ * users will paste that command into a shell. The command is therefore shown only if it does
+ * nothing but install packages.
  */
 const installText = (name: string, { Install }: Lacking) =>
   `${isInstallCommand(Install) ? Install : "install the missing programs"} on ${name}`;

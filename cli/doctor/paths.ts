@@ -82,9 +82,9 @@ async function dataPaths(
 }
 
 /**
- * Evaluates a UDP test between two nodes. `sure` is true if the test used the real data path port.
- * If the test used another port, getting no answer is only a warning, because a firewall may block
- * that port and still allow the data path.
+ * Evaluates a UDP test between two nodes. `sure` is true if the test used `dataPort`, the real port
+ * of the data path. Otherwise a missing answer is only a warning, because a firewall may block the
+ * tested port and still allow `dataPort`.
  */
 export function verdict(
   from: string,
@@ -130,8 +130,8 @@ function summed(found: readonly (Finding | undefined)[], fine: string): Finding[
 
 /**
  * Calls `tryOne` for pairs of nodes. Each node in `from` is paired with the next `count` nodes in
- * `to`, wrapping around at the end of the list. By default, it is paired with all other nodes in
- * `to`.
+ * `to`, wrapping around at the end of `to`. By default, `count` covers all of `to`. A node is never
+ * paired with itself.
  */
 async function eachPair(
   from: readonly ApiNode[],

@@ -93,8 +93,8 @@ async function install(
     warn(`Installing fleet on ${machine} from ${releases} …`);
     const settings = `${keyed}FLEET_RELEASES=${quoted(releases)}`;
     if (keyed !== "" && !unsigned) {
-      // Send our own copy of install.sh, which verifies the downloaded release against the known
-      // key. The download is then safe even over an untrusted connection.
+      // Send our own copy of install.sh, which verifies the downloaded release against the local
+      // release key. The download is then safe even over an untrusted connection.
       const run = `${SUDO}$sudo env ${settings} sh -s -- --yes >&2`;
       await onMachine(env, machine, run, await env.installScript());
       return;

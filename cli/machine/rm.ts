@@ -88,9 +88,10 @@ async function refuseOwnManager(client: ApiClient, node: ApiNode): Promise<void>
 }
 
 /**
- * Refuses to remove a machine that is one of this cluster's managers under another name. A manager
- * that is removed without a demotion still counts towards the quorum. The check trusts the node id
- * that the machine reports, which is safe because the id is not used to change anything.
+ * Refuses to remove `machine` if it turns out to be a manager that the cluster knows by another
+ * name. Removed without a demotion, that manager would still count towards the quorum. The check
+ * trusts the node id that the machine reports. This is safe, because the id is not used to change
+ * anything.
  * @throws FleetError conflict
  */
 async function refuseUnknownManager({ client, env }: VerbContext, machine: string): Promise<void> {

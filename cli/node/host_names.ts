@@ -4,7 +4,7 @@ import { hostname } from "../upgrade/nodes.ts";
 
 /**
  * A note about a node whose machine has a new host name. `fix` tells the user how to rename the
- * node. There is no `fix` if another node already has the new name, unless that node is down.
+ * node. `fix` is absent if the new name belongs to another node that is not down.
  */
 export interface HostNameNote {
   readonly node: string;
@@ -16,8 +16,8 @@ const isCalled = ({ Spec, Description }: ApiNode, name: string) =>
   [Spec.Name, Description?.Hostname].some((each) => each?.toLowerCase() === name.toLowerCase());
 
 /**
- * Reports machines that were renamed after they joined. A node keeps its old name, because
- * constraints may refer to the name. Nodes that a user has renamed are skipped.
+ * Reports machines whose host name changed after they joined. Such a machine's node keeps the old
+ * name, because constraints may refer to it. Skips nodes to which a user has given a name.
  */
 export function hostNameNotes(nodes: readonly ApiNode[]): HostNameNote[] {
   return nodes.flatMap((node) => {

@@ -61,8 +61,8 @@ export function renderTasks(
 function placeOf(task: ApiTask, names: Names): string {
   const service = names.service(task.ServiceID ?? "");
   const slot = task.Slot ?? 0;
-  // Slot 0 means either "no slot" or a job's first slot. In both cases, show the node id instead,
-  // as Docker's client does. A job's task that has no node yet shows "0".
+  // Slot 0 means either "no slot" or a job's first slot. In both cases, show the node id instead of
+  // the slot, as Docker's client does. If a job's task has no node yet, show "0".
   const isJob = task.JobIteration !== undefined && slot === 0;
   return `${service}.${slot !== 0 || (isJob && !task.NodeID) ? slot : task.NodeID ?? ""}`;
 }

@@ -23,7 +23,7 @@ const RESIZE_ATTEMPTS = 5;
 const RESIZE_WAIT_MS = 10;
 /**
  * After the connection closes, the exit code is polled for up to two seconds. If the command is
- * still running by then, the connection must have been lost.
+ * still running by then, the connection did not close normally but was lost.
  */
 const EXIT_LOOKS = 20;
 const EXIT_WAIT_MS = 100;
@@ -119,8 +119,8 @@ function terminal(
         await client.post(`${path}/resize`, { query: { h: size.rows, w: size.columns } });
         return;
       } catch {
-        // The command may not have started yet, so try again. If the command has already ended, the
-        // terminal's size no longer matters.
+        // The command may not have started yet, so try again. If instead the command has already
+        // ended, the failure is harmless: the terminal's size no longer matters.
         await env.sleep(RESIZE_WAIT_MS * attempt);
       }
     }

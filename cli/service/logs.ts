@@ -59,9 +59,9 @@ export const verb: Verb<Flags> = {
           since: flags.since === undefined ? undefined : sinceText(flags.since, env.now()),
           timestamps: flags.timestamps,
           tail: flags.tail,
-          // A line's `details` name the task that wrote it. This command parses them and hides
-          // them. TTY output is not parsed, so request its details only if the user passed
-          // `--details`.
+          // Each log line's `details` name the task that wrote the line, so they are requested and
+          // parsed even when they are not shown. TTY output is not parsed: in that case, request
+          // the details only if the user passed `--details`.
           details: !source.tty || flags.details,
         },
         signal: controller.signal,

@@ -5,8 +5,9 @@ import { assertGolden } from "../testing/golden.ts";
 import { answerAnything } from "../testing/answer_anything.ts";
 
 /**
- * Arguments of `service update`, each applied to the result of the previous one. The results were
- * compared with those of Docker's client 28.2, which sorts some lists; fleet keeps their order.
+ * Arguments of `service update`. Each case is applied to the result of the previous case. The
+ * results were compared with those of Docker's client 28.2. Docker's client sorts some lists,
+ * whereas fleet keeps them in their original order.
  */
 const CASES: readonly (readonly string[])[] = [
   [

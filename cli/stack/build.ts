@@ -13,8 +13,8 @@ import { platformsToBuild } from "./build_platforms.ts";
 import { cacheArguments, canReuseBuilds, sameInCluster } from "./earlier_build.ts";
 
 /**
- * Removes `build:` from services whose image must be pulled instead. With `--build=false`, that
- * applies to every service. Otherwise it applies where the build folder is missing on this machine,
+ * Removes `build:` from services whose image must be pulled instead. With `--build=false`, all
+ * images are pulled. Otherwise an image is pulled if its build folder is missing on this machine,
  * as is common with a published compose file.
  * @throws FleetError invalid if such a service has no image
  */
@@ -77,8 +77,9 @@ export async function buildImages(
       say(`Building ${name}`);
       const tools = { client: builder.client, hasBuildx };
       const platforms = await platformsToBuild(context, tools, name, entry.build!.platforms ?? []);
-      // Use the inline cache only for single-platform builds. An embedded cache can change the
-      // digest of an unchanged image. `sameInCluster` detects that case, but only for one platform.
+      // Embed the build cache in the image only for single-platform builds. An embedded cache can
+      // change the digest of an unchanged image. `sameInCluster` still recognizes such an image as
+      // unchanged, but it cannot compare multi-platform images.
       const reuses = canReuse && platforms.length <= 1;
       await build(context, builder, {
         ...{ name, image, file, lookup, flags, hasBuildKit },
@@ -109,8 +110,9 @@ interface Job {
 }
 
 /**
- * Whether the docker client can use BuildKit. Since version 23, BuildKit needs the separate program
- * buildx. Without buildx, the client refuses to build unless BuildKit is turned off.
+ * Whether the docker client can use BuildKit. Since version 23, the client needs the separate
+ * program buildx for BuildKit. Without buildx, the client refuses to build unless BuildKit is
+ * turned off.
  */
 async function buildsWithBuildKit(
   { env, warn }: VerbContext,

@@ -3,7 +3,8 @@ import type { ApiNetwork } from "../api_types.ts";
 
 /**
  * Returns a message for each of the stack's networks whose settings differ from those in the
- * compose file. A deployment cannot change a network while tasks are attached to it.
+ * compose file. The differences are only reported, because a deployment cannot change a network
+ * while tasks are attached to it.
  */
 export function changedNetworks(
   { networks }: DesiredStack,

@@ -31,8 +31,8 @@ async function deployed(...composeFiles: string[]): Promise<Written[]> {
 }
 
 /**
- * Removes the intended differences between fleet's requests and those of Docker's client. They
- * arise because fleet supports some compose keys that Docker's client silently ignores.
+ * Removes the intended differences between fleet's requests and those of Docker's client. The
+ * requests differ because fleet supports some compose keys that Docker's client silently ignores.
  */
 function withoutIntended(written: readonly Written[]): unknown {
   return written.map((each) => {

@@ -1,7 +1,8 @@
 /**
- * Lets a build reuse the image that the cluster has under the same name. Without this, another
- * engine, or one that has lost its build cache, would run each step again. It would get a new image
- * from unchanged sources, and the service's tasks would be replaced.
+ * Lets a build reuse the image that the cluster has under the same name. This matters for an engine
+ * that did not build that image, or that has lost its build cache. Such an engine would otherwise
+ * run each step again and produce a new image from unchanged sources. The service's tasks would
+ * then be replaced.
  */
 import { isOlder } from "../../src/base/versions.ts";
 import { clusterImage } from "../../src/model/image.ts";
@@ -9,8 +10,8 @@ import type { ApiClient } from "../client.ts";
 import type { Builder } from "../image/engines.ts";
 
 /**
- * The oldest engine that is given the cache of an earlier build. Some older engines build wrong
- * images from another image's cache, and some omit settings when they inspect an image.
+ * The oldest engine version that may use the cache of an earlier build. Some older engines build
+ * wrong images from another image's cache, and some omit settings when they inspect an image.
  */
 const FIRST_ENGINE = "25.0.0";
 
@@ -37,8 +38,8 @@ interface EarlierBuild {
 }
 
 /**
- * Fetches the cluster's image named `image`. Returns undefined if there is none, or if this agent
- * may not read it.
+ * Fetches the cluster's image named `image`. Returns undefined if the lookup fails, for example
+ * because there is no such image or the agent behind `client` may not read it.
  */
 async function earlierBuild(
   client: ApiClient,

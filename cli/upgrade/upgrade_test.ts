@@ -18,7 +18,8 @@ Deno.test("workers are upgraded first, the leader last", () => {
 });
 
 /**
- * A fake cluster of two workers and a manager that run 1.0.0 and can upgrade to a newer version.
+ * A fake cluster of two workers and a manager. All three nodes run 1.0.0 and can upgrade to a newer
+ * version.
  */
 class Upgradable {
   /** Version of each node. */
