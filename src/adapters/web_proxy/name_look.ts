@@ -8,9 +8,9 @@ const MAX_ADDRESSES = 10;
 const MAX_ANSWER_BYTES = 4_096;
 
 /**
- * Checks whether the cluster's proxy answers at every address of a host. Each address gets a
- * request for an ACME challenge with a random token. The proxy answers with the token and the
- * account's thumbprint, as it does for a certificate authority.
+ * Checks whether the cluster's proxy answers at every address of a host (up to `MAX_ADDRESSES`).
+ * Sends each address a request for an ACME challenge with a random token. The proxy answers with
+ * the token and the ACME account's thumbprint, just as it would answer a certificate authority.
  */
 export async function lookAtName(
   host: string,

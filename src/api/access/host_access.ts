@@ -8,8 +8,8 @@ const LOG_DRIVERS = new Set(["", "json-file", "local", "journald", "none"]);
 
 /**
  * Checks whether a service has access to its hosts, which would let the service's author become
- * root on them. Returns a phrase for error messages that names the setting that grants the access,
- * or undefined if the service has no such access.
+ * root on them. If so, returns a description of the setting that grants the access, for use in
+ * error messages. Otherwise returns undefined.
  */
 export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined {
   const { ContainerSpec: container = {}, LogDriver, Runtime = "", Networks = [] } =
@@ -44,8 +44,8 @@ export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined 
 }
 
 /**
- * Describes how a mount gives access to the host; undefined if it does not. A volume of the driver
- * `local` can mount any folder of the host with the option `device`.
+ * Describes how a mount gives access to the host; undefined if it does not. Even a volume can give
+ * access: the `device` option of the `local` driver can mount any folder of the host.
  */
 function ofMount({ Type = "bind", Source = "", VolumeOptions }: Mount): string | undefined {
   if (Type === "tmpfs" || Type === "image") return undefined;

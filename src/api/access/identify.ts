@@ -36,7 +36,7 @@ export async function clientOfToken(backend: Backend, token: string): Promise<Cl
 
 /**
  * Identifies a client by the name in its certificate. A client without an account has administrator
- * rights, because the user's own CA has signed the certificate.
+ * rights, because its certificate was signed by the CA that the cluster's owner chose to trust.
  * @throws FleetError forbidden for a disabled account, unavailable when no manager answers
  */
 export async function clientOfCertificate(backend: Backend, name: string): Promise<Client> {

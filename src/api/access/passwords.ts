@@ -48,8 +48,8 @@ interface Count {
 
 /**
  * Checks passwords, and refuses further attempts for a while after many wrong passwords. An
- * attacker who keeps guessing is locked out. The account's owner can still log in from any other
- * address from which they have logged in before.
+ * attacker who keeps guessing is locked out. The account's owner can still log in from an address
+ * that they have logged in from before, unless the attacker uses the same address.
  */
 export class Passwords {
   readonly #hasher: PasswordHasher;

@@ -56,9 +56,9 @@ export function checkUses(
 }
 
 /**
- * Keeps a person away from the volumes of services with host access, including volumes that these
- * services used earlier. Such a service could run a file that the person wrote there, as root on
- * the host. The check is skipped if the cluster's policy gives all deployers host access anyway.
+ * Refuses a volume that a service with host access uses now or has used earlier. The person could
+ * write a file to the volume, and that service could then run the file as root on the host. The
+ * check is skipped if the cluster's policy gives all deployers host access anyway.
  * @throws FleetError forbidden
  */
 function checkVolumeReaders(view: View, person: Person, name: string): void {

@@ -62,7 +62,7 @@ function runEvents(change: Applied, event: ClusterEvent): ClusterEvent[] {
 
 /**
  * The event that a change produces, or undefined for internal changes. A removal event gets `nowMs`
- * as its time, because objects only record when they were created and updated.
+ * as its time, because objects have timestamps only for their creation and their last update.
  */
 function eventOf(change: Applied, nowMs: number): ClusterEvent | undefined {
   if (change.table === "volume") return volumeEvent(change);
@@ -96,8 +96,8 @@ function ofRepo(change: Applied<"repo">): ClusterEvent | undefined {
 }
 
 /**
- * The event for a change to a volume's data. The engines report the creation and removal of volumes
- * themselves.
+ * The event for a change to a volume's data. Does not report the creation or removal of a volume,
+ * because the engines already report both.
  */
 function volumeEvent(change: Applied<"volume">): ClusterEvent | undefined {
   const event = change.op === "remove" ? undefined : backupEvent(change) ?? dataEvent(change);

@@ -188,8 +188,8 @@ async function readHead(
   hurry: () => void,
 ): Promise<{ head: RequestHead; after: Uint8Array } | undefined> {
   let bytes = rest;
-  // The buffer doubles when it is full, so a head that arrives in small pieces is not copied or
-  // searched again for every piece.
+  // A head can arrive in many small pieces. To avoid copying it for every piece, `bytes` doubles in
+  // size when it is full. To avoid searching it again, `seen` counts the bytes already searched.
   let held = bytes.length;
   let seen = 0;
   for (;;) {

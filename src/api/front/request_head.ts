@@ -115,9 +115,9 @@ export function header(head: RequestHead, name: string): string | undefined {
 }
 
 /**
- * The request head to forward to the engine. Unless the request upgrades the connection, it gets
- * `Connection: close`. The client's next request then passes through fleet again instead of going
- * straight to the engine.
+ * The request head to forward to the engine. Sets `Connection: close`, unless the request upgrades
+ * the connection. The client must then reconnect for its next request, so that request passes
+ * through fleet again instead of going straight to the engine.
  */
 export function engineHead(head: RequestHead): Uint8Array {
   const upgrade = header(head, "upgrade") !== undefined;

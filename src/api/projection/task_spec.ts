@@ -5,8 +5,8 @@ import type { TaskSpec } from "../../model/service_spec.ts";
 type Json = Record<string, unknown>;
 
 /**
- * Fields that Docker's API returns whenever they were set, even if they are empty or zero. Docker
- * does not omit them because they are pointers in its Go structs.
+ * Fields that Docker's API returns whenever they were set, even if they are empty or zero. They are
+ * pointers in Docker's Go structs, so Docker omits them only when they are unset.
  */
 const GIVEN: ReadonlySet<string> = new Set([
   "Privileges",

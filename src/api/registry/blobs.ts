@@ -40,9 +40,10 @@ export async function getBlob(
 }
 
 /**
- * Whether containerd is looking for an image here because `/manifests` did not have it. This node
- * may still have the manifest's file. containerd would record that file with the wrong media type,
- * and could not run the image even after a new push.
+ * Whether containerd is asking `/blobs` for a manifest that it did not find under `/manifests`.
+ * Such a request must be refused, even if this node still has the manifest's file. Otherwise
+ * containerd would record the file with the wrong media type, and could not run the image even
+ * after a new push.
  */
 function looksForManifest(headers: Headers): boolean {
   const accepted = headers.get("accept") ?? "";

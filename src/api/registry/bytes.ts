@@ -25,8 +25,9 @@ export async function* upTo(
 }
 
 /**
- * A response body that copies the pieces into its reader's buffer. This lets `bytes` reuse its own
- * buffer. If the reader reuses its buffer too, a layer is transferred without allocating memory.
+ * A response body that copies each piece of `bytes` into the reader's buffer. The producer of
+ * `bytes` can therefore use one buffer for all pieces. If the reader reuses its buffer too, a layer
+ * is transferred without allocating memory.
  */
 export function byteStream(bytes: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
   const pieces = bytes[Symbol.asyncIterator]();

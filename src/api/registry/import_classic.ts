@@ -37,7 +37,7 @@ export async function importClassic(
         const known = await findStored(parts, [...kept, ...layer.knownAs], current, stopped);
         const blob = known ?? await storeFile(parts, name, layer.pack(stopped));
         if (!known) sent++;
-        // `remember` sets the preferred version of the layer for later imports. If the version was
+        // `remember` sets which compressed version of the layer later imports prefer. If `blob` was
         // picked only because the tag's current image has it, leave the preference unchanged: other
         // images may use the preferred version.
         layer.remember(kept.includes(blob.Digest) ? layer.knownAs[0]! : blob.Digest);
@@ -82,8 +82,8 @@ async function currentFiles(
 }
 
 /**
- * Returns the first of the files that the cluster has. Its size goes into the new manifest, so it
- * must not come from a truncated file on this node's disk.
+ * Returns the digest and size of the first file in `digests` that the cluster has. The size goes
+ * into the new manifest, so it must not be taken from a truncated copy on this node's disk.
  */
 async function findStored(
   { files, cluster }: RegistryParts,

@@ -121,9 +121,9 @@ class MissingFileError extends FleetError {
 }
 
 /**
- * Fetches the manifest's missing files from other nodes. This node can lack files, because the
- * engine does not upload a file that already exists on some node. Returns the image's blobs and
- * manifests.
+ * Fetches the manifest's missing files from other nodes. Files can be missing on this node even
+ * after a push, because the engine does not upload a file that any node already has. Returns the
+ * image's blobs and manifests.
  * @throws MissingFileError if a file exists on no node
  */
 async function collect(

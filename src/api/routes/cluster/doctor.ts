@@ -97,8 +97,8 @@ function gather(
 }
 
 /**
- * Whether the service should always have running tasks. Jobs end by themselves, and a service with
- * 0 replicas needs none.
+ * Whether the service should always have running tasks. False for jobs, which end by themselves,
+ * and for services with 0 replicas.
  */
 function isWanted({ Spec }: Service): boolean {
   const mode = modeOf(Spec);

@@ -16,8 +16,8 @@ const CreateBody = obj({
 const NS_PER_MS = 1e6;
 
 /**
- * Routes under /fleet/ for additional join tokens, besides Docker's worker and manager tokens. A
- * token's secret is only returned when it is created.
+ * Routes under /fleet/ for additional join tokens, besides Docker's worker and manager tokens. Only
+ * the request that creates a token returns the token's secret.
  */
 export function tokenRoutes(app: Hono, backend: Backend): void {
   app.get("/fleet/tokens", (c) =>

@@ -146,8 +146,8 @@ function isManager(backend: Backend): boolean {
 /** @throws FleetError unavailable if this node is not a manager */
 function requireManager(backend: Backend): void {
   if (isManager(backend)) return;
-  // Called only for its error: in some node states, it throws a more specific error than the one
-  // below.
+  // Call `managerState` only so that it can throw. In some node states, its error is more specific
+  // than the one below.
   backend.managerState();
   throw new FleetError(
     "unavailable",
