@@ -72,8 +72,8 @@ export class TaskFiles {
 
   /**
    * Writes the task's secrets and configs. Idempotent. `root` is the host user to which the
-   * container's root user is mapped. Each file's uid and gid from the spec are offset by those of
-   * `root`, so that the file has the right owner inside the container.
+   * container's root user is mapped. The uid and gid of `root` are added to those that the spec
+   * gives each file, so that the file has the right owner inside the container.
    * @throws FleetError not-found when a secret or config has not arrived, unavailable without a
    * tmpfs, invalid for an owner that is not a number or a template that cannot be expanded
    */

@@ -122,7 +122,8 @@ const none = Promise.resolve(undefined);
 
 /**
  * A git credential helper that supplies the user name and token. git calls the helper only for the
- * server in the repository's URL, never for another server that it is redirected to.
+ * server in the repository's URL. If that server redirects git to another server, the helper is not
+ * called for the other server.
  */
 const HELPER =
   `!f() { test "$1" = get && printf 'username=%s\\npassword=%s\\n' "$GIT_LOGIN_USER" "$GIT_LOGIN_TOKEN"; }; f`;

@@ -162,8 +162,8 @@ export class DayRecorder {
       const known = before?.containers.get(Id);
       const now = stats ? countersOf(stats, atMs) : known;
       if (now) containers.set(Id, now);
-      // A container created since the last measurement started with all counters at 0. Any other
-      // container without previous counters is skipped.
+      // If a container was created after the last measurement, use 0 as its previous counters. Skip
+      // any other container that has no previous counters.
       const isNew = before !== undefined && Created * 1000 >= before.wallMs;
       const from = known ?? (isNew ? zero(before.machine.atMs) : undefined);
       if (service === "" || !stats || !now || !from) continue;

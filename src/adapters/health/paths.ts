@@ -41,9 +41,9 @@ const echoes = new Map<string, number>();
  * Opens a UDP echo server on `address`, or reuses an open one. Returns its port: `wanted` if that
  * is free, otherwise any free port.
  *
- * `wanted` is the VXLAN port, which is free until the node has an overlay network. The echo server
- * would block the kernel from using that port, so it closes after {@link ECHO_IDLE_MS} without
- * datagrams.
+ * `wanted` is the VXLAN port, which is free until the node has an overlay network. While the echo
+ * server holds that port, the kernel cannot use it for VXLAN. The server therefore closes after
+ * {@link ECHO_IDLE_MS} without datagrams.
  */
 export function echo(address: string, wanted: number): { readonly port: number } {
   const known = echoes.get(address);

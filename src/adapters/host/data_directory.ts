@@ -9,8 +9,8 @@ const OTHERS = 0o077;
 /**
  * Creates a folder that only this user can access. If the folder exists, checks that no other user
  * can access it. `allowLooseModes` accepts wider permissions.
- * @throws FleetError forbidden if another user owns or can use the folder (with the command that
- * fixes it), or if it cannot be created; invalid if the path is not a folder
+ * @throws FleetError forbidden if the folder cannot be created, or if another user owns it or can
+ * use it (the message then includes a command to fix that); invalid if the path is not a folder
  */
 export function ensurePrivateDirectory(
   path: string,

@@ -7,8 +7,8 @@ interface Slot {
 }
 
 /**
- * Runs timers that are due at nearly the same time from one timer of the runtime. An idle agent
- * aligns its periodic work (`untilBeat`), so all of it needs only one wake-up.
+ * Lets timers that are due at nearly the same time share one `setTimeout`. An idle agent aligns its
+ * periodic work with `untilBeat`, so one wake-up is enough for all of that work.
  */
 export class SharedTimers {
   /** Has at most one slot for each waiting timer. */

@@ -14,16 +14,18 @@ const LOOK_EVERY_MS = 60_000;
 const IDLE_BYTES = 4 * 1024 * 1024;
 const IDLE_CPU_MS = LOOK_EVERY_MS / 100;
 /**
- * An idle agent releases memory if it has grown by `WORTH_BYTES` since the last release. A release
- * takes about 150 ms, so within `RECENT_MS` of the last one the growth must be `MUCH_BYTES`.
+ * An idle agent releases memory if its memory usage has grown by `WORTH_BYTES` since the last
+ * release. A release takes about 150 ms and should not happen often. So for `RECENT_MS` after a
+ * release, the threshold is raised to `MUCH_BYTES`.
  */
 const WORTH_BYTES = 8 * 1024 * 1024;
 const MUCH_BYTES = 24 * 1024 * 1024;
 const RECENT_MS = 5 * 60_000;
 /**
- * Garbage collection is forced only for heaps up to this size, in which V8 lets garbage pile up
- * (see `scripts/bundle.ts`). V8 collects a larger heap by itself, in small steps. Forcing it would
- * block the process: 32 MiB of live objects already take about 130 ms.
+ * Garbage collection is forced only for heaps up to this size. Below this size, V8 lets garbage
+ * pile up (see `scripts/bundle.ts`). V8 collects a larger heap by itself, in small steps. A forced
+ * collection of such a heap would block the process: 32 MiB of live objects already take about
+ * 130 ms.
  */
 const MAX_HEAP_BYTES = 64 * 1024 * 1024;
 /**
@@ -37,9 +39,9 @@ const MAX_PAUSE_MS = 250;
 export interface ProcessMemory {
   /**
    * Returns the memory usage in bytes. `heapUsed` is the size of all objects, including garbage.
-   * `heapTotal` is the process's resident memory without mapped files. It includes the runtime's
-   * buffers, such as those with the output of child processes. V8 does not know their size, so it
-   * lets them pile up.
+   * `heapTotal` is the process's resident memory without mapped files. That figure includes the
+   * runtime's buffers, such as those that hold the output of child processes. These buffers pile
+   * up, because V8 does not know their size.
    */
   usage(): { readonly heapUsed: number; readonly heapTotal: number };
   /** The processor time that the process has used so far. */

@@ -64,8 +64,9 @@ export class BlobStore {
   }
 
   /**
-   * Size of the file; undefined if it is not on this node. Also resets the file's age, so that the
-   * next {@link sweep} keeps the file, because the caller may rely on it.
+   * Size of the file; undefined if it is not on this node. The caller may go on to rely on the
+   * file. This method therefore also resets the file's age, so that the next {@link sweep} keeps
+   * the file.
    */
   async size(digest: string): Promise<number | undefined> {
     if (!isDigest(digest)) return undefined;
@@ -90,7 +91,8 @@ export class BlobStore {
   /**
    * The file's bytes from `offset` up to, but not including, `end`. The pieces share one buffer, so
    * each is only valid until the next one is requested. If the whole file is read, it is checked
-   * against its digest before the last piece is yielded, and deleted if it does not match.
+   * against its digest before the last piece is yielded, and deleted if it does not match. The
+   * check is skipped if the file has passed it recently.
    * @throws FleetError not-found; unavailable if the file is damaged; invalid for a bad `digest`
    */
   async *read(digest: string, offset = 0, end = Infinity): AsyncGenerator<Uint8Array> {

@@ -1,8 +1,8 @@
 /**
- * Reads images straight from the files of Docker's classic image store (driver overlay2). The engine
- * has no API that returns single layers: `docker save` copies the whole image, and `docker push`
- * compresses each layer slowly. The files' layout has not changed since Docker 1.12. Nothing is
- * written there, and all bytes are checked against their digests.
+ * Reads images straight from the files of Docker's classic image store (driver overlay2). The
+ * engine has no API that returns single layers: `docker save` copies the whole image, and
+ * `docker push` compresses each layer slowly. The store's layout has not changed since Docker 1.12.
+ * Nothing is written to the store, and all bytes are checked against their digests.
  */
 import { digestOf } from "../../base/digest.ts";
 import { messageOf } from "../../base/errors.ts";

@@ -8,8 +8,8 @@ const raw = (text: string) => ({ type: 2, payload: btoa(text) });
 const file = (name: string, size: number) => ({ type: 1, name, size });
 
 /**
- * Creates a folder for a layer's files, and a function that rebuilds the layer's archive. The
- * function's `expected` argument is the content that the archive should have.
+ * Creates a folder for a layer's files, and a function `rebuild` that rebuilds the layer's archive.
+ * The `expected` argument of `rebuild` is the content that the archive should have.
  */
 async function world() {
   const root = await Deno.makeTempDir();

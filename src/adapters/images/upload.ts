@@ -7,8 +7,8 @@ import { READ_BYTES } from "./read_pieces.ts";
 
 /**
  * Size in bytes of each write to an upload's file. Engines send chunks of only 32 KiB. The chunks
- * are batched because every write wakes an I/O thread and the readers that stream the upload to
- * other nodes.
+ * are batched, because every write wakes an I/O thread, and also wakes the readers that stream the
+ * upload to other nodes.
  */
 const WRITE_BYTES = 1024 * 1024;
 /**

@@ -7,9 +7,9 @@ const INHERITED =
 const SYSTEM_FOLDERS = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
 
 /**
- * The script of a host's first process. Its arguments are the host's folder, its name, and the
- * lines of `/etc/hosts` for all hosts of the lab. The script gives the host its own /run, /sys and
- * /etc, prints `ready`, and stays as process 1, which reaps orphans.
+ * The script of a host's first process. The arguments are the host's folder, the host's name, and
+ * the lines of `/etc/hosts` for all hosts of the lab. The script gives the host its own /run, /sys
+ * and /etc, prints `ready`, and stays as process 1, which reaps orphans.
  *
  * `/sys` is remounted to show the devices of this network namespace. The new mount hides the
  * cgroups, so they are remounted too. `/etc` is an overlay, because each host needs its own name,
@@ -101,7 +101,7 @@ export async function ownExecutable(
   } catch {
     await Deno.mkdir(`${host.folder}/bin`, { recursive: true });
     // A hard link saves space. The original file is safe, because an upgrade never writes through
-    // the link: it replaces the link by renaming a new file.
+    // the link. Instead, the upgrade renames a new file over the link.
     await Deno.link(file, own).catch(() => Deno.copyFile(file, own));
   }
   return [own];

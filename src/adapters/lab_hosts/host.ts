@@ -49,8 +49,8 @@ const ENDED_LOOKS = 3;
 
 /**
  * A Docker host with an engine, an agent, and its own network, mounts, processes and host name. The
- * host's first process keeps its namespaces alive. When this process dies, the kernel ends all
- * others on the host, as a power cut would.
+ * host's first process keeps its namespaces alive. When the first process dies, the kernel ends all
+ * other processes on the host, as a power cut would.
  */
 export class LabHost {
   readonly layout: HostLayout;
@@ -314,8 +314,8 @@ export class LabHost {
   }
 
   /**
-   * Starts a daemon that outlives this process, and waits until it answers on `socket`. Its pid and
-   * output go to files.
+   * Starts a daemon that outlives this process, and waits until the daemon answers on `socket`. The
+   * daemon's pid and output go to files.
    */
   async #start(
     daemon: Daemon,

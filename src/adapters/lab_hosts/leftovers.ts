@@ -103,7 +103,7 @@ export async function removeEverything(name: string): Promise<void> {
   await killAll(() => processesOf(name));
   removeCgroup(labCgroup(id));
   await unmountUnder(labFolder(name));
-  // Remove the lab's device explicitly, because the kernel removes the devices of a deleted
+  // Remove the lab's uplink device explicitly, because the kernel removes the devices of a deleted
   // namespace only after a delay.
   if (await exists(`/sys/class/net/${uplinkName(id)}`)) {
     await capture(["ip", "link", "del", uplinkName(id)]);

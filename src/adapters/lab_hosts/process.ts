@@ -132,8 +132,8 @@ export function signalPid(pid: number, signal: Deno.Signal): void {
 }
 
 /**
- * Kills a process and its children, down to {@link MAX_DEPTH} levels. `nsenter` runs its program as
- * a child process, which would otherwise survive.
+ * Kills a process and its children, down to {@link MAX_DEPTH} levels. Killing only `pid` is not
+ * enough: `nsenter` runs its program as a child process, and that child would survive.
  */
 export function killTree(pid: number, depth = 0): void {
   let children: number[] = [];

@@ -39,8 +39,8 @@ export interface ContainerCable {
  * device inside the container reports the interface index of the pair's host end.
  *
  * `known` caches earlier results. An entry is reused only if its device still exists and its MAC
- * address is the one that other nodes expect. An unexpected MAC address may be out of date, because
- * `hardware_addresses.ts` corrects such addresses.
+ * address is the one that other nodes expect. An entry with any other MAC address may be out of
+ * date, because `hardware_addresses.ts` may have corrected the address in the meantime.
  */
 export async function cablesOf(
   engine: EngineApi,

@@ -69,8 +69,8 @@ export class EngineProxy {
   readonly #options: EngineProxyOptions;
   readonly #processes = new Map<number, Process>();
   /**
-   * A promise for each published port, which resolves when all processes of the port have ended. A
-   * new process waits for this promise.
+   * For each published port, a promise that resolves when all of the port's processes have ended. A
+   * new process for the port is started only after this promise has resolved.
    */
   readonly #work = new Map<number, Promise<void>>();
 

@@ -119,8 +119,8 @@ export class HardwareAddressHost {
   }
 
   /**
-   * Sets the MAC address of a container's device; false when the container has ended or left the
-   * network in the meantime.
+   * Sets the MAC address of a container's device. Returns false if the container has ended or left
+   * the network in the meantime.
    */
   async #set(
     container: string,
@@ -173,8 +173,8 @@ async function strangeNeighbours(signal: AbortSignal): Promise<ReadonlySet<strin
 
 /**
  * Deletes a container's previous MAC address from a bridge's forwarding table. A container on
- * another node may use this address now, and the stale entry would send its packets to the local
- * container.
+ * another node may use this address now, and the stale entry would send packets meant for that
+ * container to the local one.
  */
 async function forget(mac: string, bridge: string, signal: AbortSignal): Promise<void> {
   const { stdout } = await runTool(["bridge", "-j", "fdb", "show", "br", bridge], signal);
