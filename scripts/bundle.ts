@@ -30,17 +30,18 @@ export const RUN_FLAGS: readonly string[] = [
   V8_FLAGS,
 ];
 /**
- * Extra flags for every command except `fleet agent`. They stop Deno from reading all dynamically
- * imported files at start-up, which takes half of a short command's time. The agent must read those
- * files at start-up, because its cache folder may be deleted while it runs.
+ * Extra flags for every command except `fleet agent`. Without them, Deno reads all dynamically
+ * imported files at start-up, which takes half of a short command's time. The agent does need to
+ * read those files at start-up, because its cache folder may be deleted while it runs.
  */
 export const COMMAND_FLAGS: readonly string[] = ["--unstable-lazy-dynamic-imports"];
 
 const AGENT_BUNDLER = fromRoot("scripts/bundle_agent.ts");
 
 /**
- * Fills `folder` with the bundle of `main.ts`, the agent's own bundle, `install.sh` and the dashboard
- * (in `ui`). `values` contains the text for each placeholder in `build_info.ts`.
+ * Fills `folder` with the bundle of `main.ts`, the agent's own bundle, `install.sh` and the
+ * dashboard (in the subfolder `ui`). `values` contains the text for each placeholder in
+ * `build_info.ts`.
  */
 export async function bundle(
   folder: string,
@@ -53,7 +54,8 @@ export async function bundle(
     run([Deno.execPath(), "run", "--frozen", "--quiet", "-A", AGENT_BUNDLER, folder]),
     bundleUi(`${folder}/ui`),
   ]);
-  // A chunk's name has a hash of its code, so chunks of both bundles with one name are equivalent.
+  // Both bundles may have a chunk with the same name. Either chunk will do, because the name
+  // contains a hash of the code.
   for await (const { name, isFile } of Deno.readDir(folder)) {
     if (isFile) scripts.set(name, await Deno.readTextFile(`${folder}/${name}`));
   }

@@ -3,16 +3,18 @@
  *
  *     deno run -A scripts/bundle_agent.ts FOLDER
  *
- * An agent reads all files of its bundle at start-up (see `COMMAND_FLAGS` in `bundle.ts`). Deno then
- * keeps about 1.3 KB for each import and the text of each file, and V8 keeps a second copy of the
- * text. So the agent has its own bundle, which is minified and lacks the other commands.
+ * An agent reads all files of its bundle at start-up (see `COMMAND_FLAGS` in `bundle.ts`). Deno
+ * then keeps the text of each file in memory, plus about 1.3 KB per import. V8 keeps a second copy
+ * of the text. To save memory, the agent has its own bundle, which is minified and lacks the other
+ * commands.
  */
 import { minify } from "terser";
 import { splitBundle } from "./split_bundle.ts";
 
 /**
- * Removes comments and spaces. Names stay and functions are not inlined, so that stack traces are
- * readable: with short names for variables, terser also renames classes and private methods.
+ * Removes comments and spaces. To keep stack traces readable, it does not inline functions or
+ * shorten names. Even variables keep their names, because the terser option that shortens them also
+ * renames classes and private methods.
  */
 export async function minified(script: string): Promise<string> {
   const { code } = await minify(script, {

@@ -1,7 +1,8 @@
 /**
  * Builds the dashboard into a folder: the page, its icon, a style sheet, a script and the script's
- * chunks. Each file is written twice, compressed with gzip and with Brotli. The names of scripts
- * and style sheets contain a hash of the content, so that browsers can cache them.
+ * chunks. Each file is written in two forms: one compressed with gzip, the other with Brotli. The
+ * names of scripts and style sheets contain a hash of the content, so that browsers can cache these
+ * files.
  *
  *     deno run -A scripts/bundle_ui.ts        into dist/ui, for an agent that runs from source
  */

@@ -1,8 +1,9 @@
 /**
  * Makes a bundle load Node's built-in modules lazily. Loading them eagerly adds 25% to Deno's own
- * start-up time, or 50% in the case of `node:process` or `node:module`. Short commands need none of
- * these modules: Commander, the argument parser, imports them for features that fleet does not use,
- * and the bundler imports them for packages that only the agent uses.
+ * start-up time, or 50% in the case of `node:process` or `node:module`. Short commands need no
+ * built-in module, but the bundle still imports some. Commander, the argument parser, imports them
+ * for features that fleet does not use. The bundler adds imports for the sake of packages that only
+ * the agent uses.
  */
 const LAZY =
   "const fleetLazy=(name)=>new Proxy({},{get:(_,key)=>globalThis.process.getBuiltinModule(name)[key]});\n";

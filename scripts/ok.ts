@@ -1,6 +1,7 @@
 /**
- * Runs the checks for every commit: format, lint, types, and all tests that only need Deno. With an
- * argument, runs only the steps whose names begin with it, such as `types`.
+ * Runs the checks that every commit must pass: format, lint, types, all tests that need only Deno,
+ * and a short benchmark. With an argument, such as `types`, runs only the steps whose names begin
+ * with that argument.
  */
 import { close, OK_STEPS, runSteps } from "./steps.ts";
 

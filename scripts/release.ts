@@ -1,7 +1,7 @@
 /**
  * Creates a release in the layout that `install.sh` and `fleet upgrade` expect. Any file server can
- * serve the release. GitHub releases can, too: their files have paths of the form TAG/FILE, and
- * `channels` is one of the tags.
+ * serve the release. It can also be hosted on GitHub Releases, where paths have the form TAG/FILE.
+ * Each folder below, including `channels`, is then a tag.
  *
  *     install.sh                            for installing from a local copy of the folder
  *     channels/install.sh                   the same file, for installing from a server

@@ -1,7 +1,7 @@
 /**
  * Provides Deno's executables for both release architectures, so that a machine of either
- * architecture can build fleet for both. They come from Deno's npm packages, pinned by integrity
- * hash.
+ * architecture can build fleet for both. The executables come from Deno's npm packages, which are
+ * pinned by integrity hash.
  */
 import { createHash } from "node:crypto";
 import { run } from "./run.ts";

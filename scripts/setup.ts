@@ -1,6 +1,7 @@
 /**
- * Installs the programs that labs and tests need. Installing requires root on Debian; otherwise the
- * script lists the missing programs and exits. If nothing is missing, it only searches the PATH.
+ * Installs the programs that labs and tests need. The script can install them only as root and only
+ * on Debian. In any other case, it lists the missing programs and exits. If no program is missing,
+ * the script only searches the PATH and the system folders, and changes nothing.
  *
  *     deno run -A scripts/setup.ts [--vm]
  */

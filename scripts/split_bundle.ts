@@ -2,8 +2,8 @@ import { withLazyModules } from "./lazy_modules.ts";
 import { fromRoot, run } from "./run.ts";
 
 /**
- * Bundles `entry`, a path in the checkout, and returns the scripts by file name. The bundle is split
- * at dynamic imports, so that a program loads only the code that it uses.
+ * Bundles `entry`, a path in the checkout, and returns the scripts by file name. The bundle is
+ * split at dynamic imports, so that a program loads only the code that it uses.
  */
 export async function splitBundle(entry: string): Promise<Map<string, string>> {
   const work = await Deno.makeTempDir({ prefix: "fleet-bundle-" });

@@ -12,8 +12,9 @@ export interface Step {
    */
   readonly parts?: readonly (readonly string[])[];
   /**
-   * Treats `parts` as lists of folders. Each process imports all of its test files from one module,
-   * so that shared modules load once instead of once per file.
+   * Treats `parts` as lists of folders. Each process runs a single module that imports all test
+   * files in the process's folders. Code that the test files share then loads once instead of once
+   * per file.
    */
   readonly joined?: boolean;
   readonly deadlineSeconds: number;

@@ -3,8 +3,8 @@ import { capture } from "../../src/adapters/lab_hosts/process.ts";
 import { fromRoot } from "../run.ts";
 
 /**
- * Calls `body` with the npm package as npm installs it from the repository. `deno` is the source of
- * a shell script that stands in for Deno.
+ * Creates a stub of the npm package, laid out as if npm had installed it from fleet's repository,
+ * and calls `body`. `deno` is the text of a shell script that stands in for Deno.
  */
 async function withPackage(
   deno: string,

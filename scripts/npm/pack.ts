@@ -1,5 +1,6 @@
 /**
- * Builds the npm package with the bundled program and its launcher. Its only dependency is `deno`.
+ * Builds the npm package, which contains the bundled program and its launcher. The package's only
+ * dependency is `deno`.
  *
  *     deno task pack-fleet        dist/fleet-npm.tgz
  */

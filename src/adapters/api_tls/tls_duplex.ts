@@ -10,9 +10,9 @@ const READ_BYTES = 64 * 1024;
 
 /**
  * The server side of a TLS connection, with backpressure: it reads from the client only as fast as
- * `read` is called. It runs TLS over its own stream, because Deno's TLS socket keeps reading while
- * paused. With Deno's socket, a client could exhaust memory by uploading an image faster than the
- * engine accepts it.
+ * `read` is called. Deno's TLS socket keeps reading while paused, so a client could exhaust memory
+ * by uploading an image faster than the engine accepts it. This class therefore runs TLS over a
+ * stream that it feeds itself.
  */
 export class TlsDuplex {
   /** Resolves after the handshake; rejects when the handshake fails or the connection closes. */

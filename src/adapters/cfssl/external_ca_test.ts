@@ -14,8 +14,8 @@ const NAMES = { organization: "c1", organizationalUnit: "swarm-worker", commonNa
 async function world() {
   const nowMs = Date.now();
   const root = createRootCa(nowMs);
-  // Issues a node certificate. The test server gets one too: its name, `localhost`, is also a valid
-  // node id.
+  // Issues a node certificate. The test server also uses one as its TLS certificate. This works
+  // because the server's host name, `localhost`, is a valid node id.
   const certificateFor = (nodeId: string) => {
     const { keyPem, csrPem } = createKeyAndCsr();
     const { certPem } = issue({

@@ -4,8 +4,8 @@ import { FleetError } from "../../base/errors.ts";
 import { KEY_BYTES, open, seal } from "./sealing.ts";
 
 /**
- * The data key, which encrypts a node's databases, is stored as one of these prefixes followed by
- * base64. The prefix says whether the unlock key is needed to read it.
+ * The data key encrypts a node's databases. It is stored as text: one of these prefixes, then the
+ * key in base64. The prefix says whether the unlock key is needed to read the data key.
  */
 const CLEAR = "fleet-data-key-1";
 const SEALED = "fleet-sealed-data-key-1";

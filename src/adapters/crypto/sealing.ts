@@ -6,9 +6,9 @@ import { FleetError } from "../../base/errors.ts";
  *
  * Random nonces are safe for 2^32 records per key: the probability of a repeated nonce stays below
  * 2^-32 (section 8.3 of the standard). At 5,000 writes a second, a key reaches 2^32 records after
- * ten days. The probability grows with the square of the record count: with ten times as many
- * records, it is still below 2^-25. The data key changes when the unlock key changes; otherwise it
- * lasts as long as the data directory.
+ * ten days. A node's data key may be in use for longer: it lasts as long as the data directory,
+ * unless the unlock key changes. The probability of a repeat grows with the square of the record
+ * count. With ten times as many records, it is still below 2^-25.
  */
 const VERSION = 1;
 const NONCE_BYTES = 12;

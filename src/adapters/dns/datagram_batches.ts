@@ -108,8 +108,8 @@ export class DatagramBatches {
 
   /**
    * Calls `answer` for each waiting datagram, up to 128 of them, and sends what `answer` returns.
-   * The datagram's buffer is reused once `answer` returns. Answers that the kernel does not accept
-   * at once are passed to `send`.
+   * The datagram's buffer is reused once `answer` returns. If the kernel does not accept a reply
+   * immediately, the reply is passed to `send`.
    */
   answerWaiting(
     fd: number,

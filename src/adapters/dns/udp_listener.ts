@@ -9,8 +9,9 @@ export interface Listener {
 }
 
 /**
- * Answers DNS queries on this address and port. Deno's socket delivers one query at a time. With
- * `batches`, each delivery also reads the other queued queries in bulk.
+ * Answers DNS queries on this address and port. Deno's socket delivers one query at a time. If
+ * `batches` is given, the listener uses it after each such query to read and answer the queued
+ * queries in bulk.
  */
 export function listenUdp(
   address: string,

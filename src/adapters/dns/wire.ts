@@ -218,8 +218,9 @@ export function withId(message: Uint8Array, id: number): Uint8Array {
 }
 
 /**
- * Whether `response` answers `request`: it has the same id, is a response, and repeats the question
- * byte for byte, ignoring case. The caller must ignore all other messages (RFC 5452 section 9.1).
+ * Whether `response` answers `request`. A valid response has the same id and the response flag, and
+ * repeats the question byte for byte, ignoring case. Only an error response may omit the question.
+ * The caller must ignore any message that fails this test (RFC 5452 section 9.1).
  */
 export function answers(request: Uint8Array, response: Uint8Array): boolean {
   if (response.length < HEADER_BYTES || !(word(response, 2) & RESPONSE)) return false;

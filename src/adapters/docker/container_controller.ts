@@ -202,7 +202,8 @@ export class ContainerController implements Controller {
 
   /**
    * Decides whether to retry a start that failed because a port is taken.
-   * @throws TemporaryError to request a retry, if the ports belong to tasks that are about to stop
+   * @throws TemporaryError to request a retry, if the ports may soon be free (see
+   * {@link areHandedOver}) and the task has waited no longer than {@link PORT_WAIT_MS}
    */
   async #waitForPorts(error: unknown, signal: AbortSignal): Promise<void> {
     this.#portsSinceMs ??= Date.now();

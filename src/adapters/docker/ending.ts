@@ -61,8 +61,8 @@ export async function endedBy(
 }
 
 /**
- * When the engine started, in milliseconds: the creation time of its default network, which it
- * recreates at every start.
+ * Returns the engine's start time in milliseconds. The engine recreates its default network at
+ * every start, so this function uses that network's creation time.
  */
 async function engineBegan(engine: EngineApi, signal: AbortSignal): Promise<number | undefined> {
   try {

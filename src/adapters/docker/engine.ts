@@ -14,8 +14,8 @@ const OLDEST_API = [1, 41] as const;
 const NEWEST_API = [1, 51] as const;
 const DEFAULT_SOCKET = "/var/run/docker.sock";
 /**
- * Maximum number of idle connections to the engine. The pool serves the parallel calls that occur
- * when many tasks start or stop.
+ * Maximum number of idle connections to the engine. They are kept open for the parallel calls that
+ * occur when many tasks start or stop.
  */
 const MAX_IDLE_CONNECTIONS = 16;
 const IDLE_TIMEOUT_MS = 30_000;
@@ -49,7 +49,7 @@ export interface EngineCall {
 }
 
 /**
- * The interface to the engine's HTTP API that the modules in this folder use.
+ * The modules in this folder call the engine's HTTP API through this interface.
  * `tests/support/fake_engine.ts` has an in-memory fake.
  */
 export interface EngineApi {

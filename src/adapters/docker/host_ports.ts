@@ -43,8 +43,8 @@ export async function taskPorts(engine: EngineApi, signal: AbortSignal): Promise
 
 /**
  * Whether a task should wait for these ports instead of failing. True if each port is free, or is
- * held by a task or the routing mesh. Such a port may be moving from one service to another, and
- * then becomes free once the old tasks have stopped.
+ * held by another task or the routing mesh. A port held in this way may be moving from one service
+ * to another. In that case, it becomes free once the old service's tasks have stopped.
  */
 export async function areHandedOver(
   engine: EngineApi,

@@ -136,11 +136,12 @@ export class Images {
   }
 
   /**
-   * Makes sure that the image is on this node, by the rules of Docker's agent: an image named by
-   * its digest is pulled only when it is missing, and a failed pull is tolerated when the image is
-   * present. Returns the image's local name in the engine.
-   * @throws PullError when the image is missing and cannot be pulled, FleetError unavailable
-   * without an engine, Error when this machine cannot run the image
+   * Makes sure that the image is on this node, and returns the image's local name in the engine.
+   * Follows the same rules as Docker's agent: an image named by its digest is pulled only when it
+   * is missing, and a failed pull is tolerated when the image is present.
+   * @throws PullError when the image is missing and cannot be pulled
+   * @throws FleetError unavailable when the engine does not answer
+   * @throws Error when this machine cannot run the image
    */
   async ensure(
     image: string,
