@@ -1,6 +1,7 @@
 /**
- * Notices changes to the kernel's network state without starting a program. It subscribes to the
- * kernel's notifications (netlink(7)), and reads them only when asked, so they cause no wake-ups.
+ * Notices changes to the kernel's network state without starting a program. This module subscribes
+ * to the kernel's notifications (netlink(7)). It reads the notifications only when a caller asks
+ * for changes, so they never wake the process.
  */
 
 const AF_NETLINK = 16;
@@ -55,8 +56,9 @@ const SUBSCRIPTIONS: readonly Subscription[] = [
 
 /** Whether a notification about elements of a set is about the set `lease` of the shortcut. */
 function isLease(body: DataView): boolean {
-  // The family comes first, and then two attributes: the names of the table and the set. Each has
-  // four bytes for its size and type, and is padded to a multiple of four bytes.
+  // The body starts with the protocol family. Two attributes follow: the table's name and the set's
+  // name. Each attribute starts with four bytes for its size and type, and is padded to a multiple
+  // of four bytes.
   const setAt = 4 + aligned(body.getUint16(4, true));
   const name = new Uint8Array(body.buffer, body.byteOffset + setAt + 4, "lease\0".length);
   return body.getUint8(0) === NFPROTO_NETDEV && String.fromCharCode(...name) === "lease\0";

@@ -1,6 +1,6 @@
 /**
- * Names of fleet's own network devices. The agent does not listen on their addresses, because
- * containers on overlay networks have no IPv6.
+ * Matches the names of fleet's overlay network devices. The agent does not listen on the IPv6
+ * addresses of these devices, because containers on overlay networks have no IPv6.
  */
 const OVERLAY = /^flx?-\d+$/;
 const LINK_LOCAL = /^fe[89ab]/i;

@@ -36,8 +36,8 @@ const OPEN_MODE = "nat-unprotected";
 /** Matches the output of `nft list tables` when the engine uses nftables for its firewall. */
 const ENGINE_TABLE = /^table ip docker-bridges$/m;
 /**
- * Limit for the number of addresses whose conntrack entries are deleted after one change. The
- * entries of any further addresses are left to expire.
+ * Maximum number of addresses whose conntrack entries one call of `forget` deletes. The entries of
+ * any further addresses are left to expire.
  */
 const MAX_FORGOTTEN = 64;
 /**
@@ -105,8 +105,8 @@ export class OverlayHost {
   }
 
   /**
-   * Reads the whole state of the networks from the engine and the kernel. If `leaving` is true,
-   * missing IPVS support is not an error.
+   * Reads the whole state of the networks from the engine and the kernel. If this node is leaving
+   * the cluster (`leaving`), missing IPVS support is not an error.
    * @throws FleetError unavailable if the engine or a required tool is missing
    */
   async observe(signal: AbortSignal, leaving = false): Promise<ObservedState> {
@@ -206,9 +206,9 @@ export class OverlayHost {
   }
 
   /**
-   * Deletes conntrack entries of half-open connections to removed tasks; otherwise the kernel would
-   * keep sending the clients' retries to those tasks. This covers all UDP flows, and TCP
-   * connections that are still waiting for their first reply.
+   * Deletes the conntrack entries of removed tasks for all UDP flows, and for TCP connections that
+   * are still waiting for their first reply. Otherwise the kernel would keep sending the clients'
+   * retries to the removed tasks.
    */
   async forget(addresses: readonly string[], signal: AbortSignal): Promise<void> {
     const there = new Set(await this.unanswered(signal));

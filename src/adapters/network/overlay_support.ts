@@ -9,8 +9,8 @@ import { NO_VXLAN } from "./render.ts";
 import { runTool } from "./run_tool.ts";
 
 /**
- * The maximum number of subnets that a node reports to the managers. The same limit applies to
- * routes. Real nodes stay below the limit.
+ * The maximum number of subnets that a node reports to the managers. The same limit applies to the
+ * routes that it reports. In practice, nodes stay below the limit.
  */
 const MAX_SUBNETS = 64;
 /**

@@ -40,8 +40,8 @@ export class PortRelay {
   }
 
   /**
-   * Listens on these ports and no others; existing connections stay open. Returns an error message
-   * for each port that cannot be served, keyed by `tcp/port`.
+   * Listens on `ports` and no others; existing connections stay open. Returns a map from `tcp/port`
+   * to an error message, for each port that cannot be served.
    */
   serve(ports: readonly RelayedPort[]): ReadonlyMap<string, string> {
     const problems = new Map<string, string>();

@@ -20,10 +20,10 @@ export function batchLines(operation: Operation): BatchLine[] {
     case "add-vxlan": {
       const { vxlan, vni, port, local, mtu, bridge: master, gateway } = operation.spec;
       return [
-        // With `proxy`, the device answers ARP requests for known addresses, so that they need not
-        // be flooded. The MAC address is set explicitly. Otherwise the kernel would pick a random
-        // address and udev would replace it (MACAddressPolicy), which makes the kernel drop the
-        // device's neighbour entries.
+        // With `proxy`, the device answers ARP requests for known IP addresses, so that the
+        // requests need not be flooded. The device's MAC address is set explicitly. Otherwise the
+        // kernel would pick a random one and udev would replace it (MACAddressPolicy). That change
+        // would make the kernel drop the device's neighbour entries.
         ip(
           `link add ${vxlan} address ${
             vxlanMac(gateway)
@@ -62,8 +62,8 @@ export function batchLines(operation: Operation): BatchLine[] {
     }
     case "remove-forwarding": {
       const { mac, device, vtep } = operation;
-      // Also delete the forwarding entry that the bridge has learned. Otherwise, if a new container
-      // on this node reused the MAC address, it would receive no packets until it sent a packet.
+      // Also delete the forwarding entry that the bridge has learned. Otherwise a new container on
+      // this node that reused the MAC address would receive nothing until it had sent a packet.
       return [
         bridge(`fdb del ${mac} dev ${device} dst ${vtep} self`),
         bridge(`fdb del ${mac} dev ${device} master`),

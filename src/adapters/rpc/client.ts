@@ -23,8 +23,8 @@ export interface DialerOptions {
   /** The cluster that the server must belong to. */
   readonly clusterId: string;
   /**
-   * An extra check for a manager whose certificate is valid. Returns the reason if the manager must
-   * not be trusted, and undefined otherwise.
+   * An extra check for a manager whose certificate is valid. If the manager must not be trusted,
+   * returns the reason; otherwise returns undefined.
    */
   readonly refuse?: (peer: Peer, certPem?: string) => string | undefined;
   readonly clock: Clock;

@@ -117,8 +117,8 @@ function headerFault(
 
 /**
  * Splits a byte stream into frames. `push` never throws for malformed data: it returns an error,
- * and so does every later call. The decoder buffers at most one incomplete frame, and only the
- * bytes received so far.
+ * and so does every later call. The decoder buffers at most one incomplete frame. Its buffer grows
+ * with the bytes that arrive, not with the length that the frame's header announces.
  */
 export class FrameDecoder {
   readonly #partial = new GrowBuffer(4096);

@@ -1,7 +1,7 @@
 /**
  * Collects bytes until they are taken. Small pieces are copied into one buffer, which starts at
- * `initialCapacity` and grows by doubling. Even if a peer sends one byte at a time, the buffer
- * never exceeds twice the size of the data or the initial capacity, whichever is larger.
+ * `initialCapacity` and grows by doubling. Beyond `initialCapacity`, the buffer never grows to more
+ * than twice the size of the data, even if a peer sends one byte at a time.
  */
 export class GrowBuffer {
   #bytes: Uint8Array<ArrayBuffer>;

@@ -47,8 +47,8 @@ export const HANDSHAKE_TIMEOUT_MS = 5_000;
 /** Time allowed from the handshake to the first frame. */
 export const FIRST_FRAME_TIMEOUT_MS = 10_000;
 /**
- * Time allowed from the first to the last byte of a frame, and from a call's Open frame to the end
- * of the call's body.
+ * Time allowed for receiving one frame, from its first byte to its last. The same limit applies to
+ * receiving a call's body, counted from the call's Open frame.
  */
 export const FRAME_TIMEOUT_MS = 30_000;
 /** How often a connection checks its time limits. */

@@ -40,8 +40,8 @@ export interface RaftPeerEvents {
    */
   admit(hello: unknown): void;
   /**
-   * Called when the member refuses this node. Either this node's data is an outdated copy, or
-   * another process is running with the same node id on a copy of the data.
+   * Called when the member refuses this node. There are two causes: this node runs on an outdated
+   * copy of its data, or another process with the same node id runs on a copy of this node's data.
    */
   refused(error: FleetError): void;
   /**
@@ -73,8 +73,8 @@ export class RaftPeer {
   /** Both sides have exchanged and accepted their hellos. */
   #admitted = false;
   /**
-   * True once this node has refused the member's hello. The refusal fails the stream, and this flag
-   * prevents that error from being reported as a refusal by the member.
+   * True once this node has refused the member's hello. Refusing it fails the stream with an error.
+   * Without this flag, that error would be taken to mean that the member had refused this node.
    */
   #refusing = false;
   #endWait: (() => void) | undefined;

@@ -18,8 +18,8 @@ const MAX_QUEUED_APPEND_BYTES = 16 * 1024 * 1024;
  */
 const MAX_QUEUED_BYTES = MAX_QUEUED_APPEND_BYTES + 1024 * 1024;
 /**
- * A batch is closed once it reaches this size. Until then, messages from the same turn of the event
- * loop are collected into one write.
+ * Messages from the same turn of the event loop are collected into a batch, which is sent in one
+ * write. Once a batch reaches this size, further messages go into a new batch.
  */
 const BATCH_BYTES = 256 * 1024;
 

@@ -23,8 +23,8 @@ import { limitedLogger } from "./log_limiter.ts";
 /** How long the connection to a removed member stays open, so that the last messages reach it. */
 const FAREWELL_MS = 1_000;
 /**
- * When a second process connects with the id of a connected member, the member is sent a liveness
- * check. If the member replies within this time, the second process is refused.
+ * When a second process connects with the id of a connected member, this node sends a liveness
+ * check to the first process. If the first process replies within this time, the second is refused.
  */
 const ALIVE_MS = 1_000;
 /** Maximum number of concurrent incoming snapshots; each is held in memory until it is complete. */
@@ -120,8 +120,9 @@ class Transport implements RaftTransport {
   readonly #leaving = new Map<RaftId, RaftPeer>();
   readonly #incoming = new Map<RaftId, Incoming>();
   /**
-   * Connected members. A member can have two connections, one from each side. The member is removed
-   * from this set as soon as either connection ends, so that raft gets only one `peerClosed` event.
+   * Connected members. A member can have two connections, one opened by each side. As soon as
+   * either connection ends, the member is removed from this set and raft gets a `peerClosed` event.
+   * The end of the other connection then causes no second event.
    */
   readonly #alive = new Set<RaftId>();
   readonly #incomingSnapshots = new Map<RaftId, RpcStream>();

@@ -235,8 +235,8 @@ export class MuxStream implements RpcStream {
   // --- receiving ---
 
   /**
-   * Raises the receive window from its initial size. Unary calls keep the initial size, because
-   * their bodies are rarely larger.
+   * Enlarges the receive window. Unary calls keep the initial window, because their bodies rarely
+   * exceed it.
    */
   widen(bytes: number = this.#host.limits.windowBytes): void {
     this.#window = bytes;

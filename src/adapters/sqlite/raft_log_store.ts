@@ -69,8 +69,8 @@ export class RaftLogStore implements RaftLogStorage {
   static create(path: string, key: RecordKeys | Uint8Array): RaftLogStore {
     Database.create<RaftSchema>(path, RAFT_FORMAT, (database) => {
       database.transaction(() => new RaftRows(database, recordKeys(key)).saveState(EMPTY_LOG));
-      // Remove the write mark, the file that counts transactions, if an earlier log left it behind.
-      // Its higher count would make the new log look like an outdated copy, which `open` refuses.
+      // Remove any write mark (the file that counts transactions) that an earlier log left behind.
+      // The old mark's higher count would make `open` refuse the new log as an outdated copy.
       RaftLogStore.#forgetMark(path);
     });
     return RaftLogStore.open(path, key);

@@ -210,8 +210,8 @@ export class RaftRows {
   }
 
   /**
-   * Encrypts up to `limit` entries with the current key, beginning with `index`. Returns the index
-   * of the last encrypted entry, or undefined if there was none.
+   * Re-encrypts up to `limit` entries with the current key, starting at the entry `index`. Returns
+   * the index of the last re-encrypted entry, or undefined if there was none.
    */
   resealEntries(index: number, limit: number): number | undefined {
     let last: number | undefined;
@@ -224,8 +224,8 @@ export class RaftRows {
   }
 
   /**
-   * Encrypts the snapshot part that follows `after` with the current key. Returns its position, or
-   * undefined if no part follows.
+   * Finds the next snapshot part after the position `after`, and re-encrypts it with the current
+   * key. Returns that part's position, or undefined if there is no next part.
    */
   resealPart(after: { index: number; part: number }): { index: number; part: number } | undefined {
     const row = this.#partsAfter.get(after.index, after.index, after.part, 1) as unknown as

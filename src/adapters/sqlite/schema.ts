@@ -29,8 +29,8 @@ export interface RaftSchema {
   raft_snapshot: { idx: number; term: number; conf: string; parts: number; seal: Uint8Array };
   raft_snapshot_part: { idx: number; part: number; record: Uint8Array };
   /**
-   * At most one row. It records what this member knows about each other member, such as that
-   * member's latest run and the commit index that it has persisted.
+   * At most one row. It records what this node knows about each other member, such as the latest
+   * start of the member's process, and the commit index that the member has persisted.
    */
   raft_memory: { id: 1; record: Uint8Array };
 }

@@ -22,8 +22,9 @@ export interface ReleaseMachine {
 /** Describes the release that matches a request. Its executable has not been fetched yet. */
 export interface Offer {
   /**
-   * The version in the signed file `RELEASE`. If the signature is not checked, this is the version
-   * that the release server reports, or an empty string if the source is a single executable.
+   * The version in the signed file `RELEASE`. If the signature is not checked, the version is the
+   * requested one, or else the newest of the requested channel. It is an empty string if the
+   * signature is not checked and the source is a single executable.
    */
   readonly version: string;
   /** The path or URL of the executable. */

@@ -22,7 +22,8 @@ export const guardPath = (dataDir: string): string => `${dataDir}/upgrade-guard.
 /**
  * A shell script that runs before each start of the agent. It counts the starts while a new
  * executable is on trial. After {@link TRIAL_STARTS} starts, it restores the previous executable.
- * It is a separate file, because it must work when the new executable does not start.
+ * The script is not part of the executable, because it must work even if the new executable does
+ * not start.
  */
 function guardScript(executable: string): string {
   const { previous, trial, rolledBack } = placesOf(executable);

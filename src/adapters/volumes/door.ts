@@ -5,7 +5,8 @@ import type { Logger } from "../../base/log.ts";
 import { createWebCertificate } from "../crypto/web_certificate.ts";
 
 /**
- * Swarm also uses this port between nodes, so a firewall that is set up for Swarm needs no change.
+ * The preferred port for transfers of volume data. Swarm also uses this port between nodes, so a
+ * firewall that is set up for Swarm needs no change.
  */
 const VOLUME_PORT = 7946;
 const TICKET_BYTES = 32;

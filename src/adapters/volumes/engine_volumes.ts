@@ -135,9 +135,9 @@ export class EngineVolumes {
   }
 
   /**
-   * Returns the folder where fleet keeps volume data that it has received or set aside, and standby
-   * copies. The folder is in the engine's data directory, like the volumes, so a rename is enough
-   * to move data into a volume. The engine ignores this folder.
+   * Returns the folder where fleet keeps standby copies, received volume data, and data that was
+   * set aside. The folder is in the engine's data directory, like the volumes, so a rename is
+   * enough to move data into a volume. The engine ignores this folder.
    */
   async ownFolder(signal: AbortSignal): Promise<string> {
     const { DockerRootDir } = await engineJson<{ DockerRootDir: string }>(

@@ -56,8 +56,9 @@ export class FrozenContainers {
   }
 
   async #during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
-    // Remember which containers an earlier agent left frozen, because they must be unpaused
-    // afterwards. Otherwise they would look like containers that a user paused, which stay paused.
+    // Remember which containers an earlier agent left frozen, because they must be unpaused after
+    // `work`. Without this record they would be mistaken for containers that a user paused, and
+    // would stay paused.
     const leftFrozen = new Set(this.#frozen);
     const own = new Set(ids);
     for (const id of ids) this.#frozen.add(id);
@@ -101,8 +102,9 @@ export class FrozenContainers {
   /**
    * Unfreezes containers, retrying until the engine has unpaused all of them.
    *
-   * Set `isStirred` if {@link stirProcesses} may already have run on these containers. It freezes
-   * processes without the engine's knowledge, so they are also thawed directly after the unpause.
+   * Set `isStirred` if {@link stirProcesses} may already have run on these containers. That
+   * function can leave processes frozen without the engine's knowledge. With `isStirred`, the
+   * processes are therefore also thawed through their cgroup, once the engine has unpaused them.
    */
   async #thaw(ids: readonly string[], isStirred = false): Promise<void> {
     await Promise.all(ids.map(async (id) => {

@@ -204,8 +204,8 @@ export class NodeBackups {
   }
 
   /**
-   * Saves the data while the containers are frozen. They are frozen only after restic has opened
-   * the repository, which can take seconds.
+   * Saves the data while the containers are frozen. restic can take seconds to open the repository,
+   * so the containers are frozen only after the repository is open.
    */
   async #saveFrozen(
     { access, name, parent }: { access: RepositoryAccess; name: string; parent: string },
@@ -378,9 +378,9 @@ export class NodeBackups {
     caller: AbortSignal,
   ): Promise<number> {
     const restic = this.#restic(access);
-    // Estimate the space that the restore needs. `raw-data` counts duplicate data only once, such
-    // as identical files and the holes in sparse files. The full size would overestimate, and a
-    // restore that fits on the disk could be refused.
+    // Estimate the space that the restore needs. `raw-data` counts duplicate data, such as
+    // identical files and the holes in sparse files, only once. The sum of all file sizes could be
+    // too high an estimate, and a restore that fits on the disk could then be refused.
     const size = ["stats", "--no-lock", "--mode", "raw-data", snapshot];
     const { total_size: least } = await restic.json<{ total_size: number }>(size, {
       signal: caller,

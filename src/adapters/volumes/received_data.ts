@@ -21,8 +21,8 @@ import { receiveFolder } from "./rsync.ts";
 /** Disk space that must remain free after a transfer. */
 const SPARE_BYTES = 256 * 1024 * 1024;
 /**
- * Timeout for measuring how much of a volume's data this node already has before a transfer. The
- * timeout is short, because the ticket that authorises the transfer expires soon.
+ * Before a transfer, this node may measure how much of the volume's data it already has. This is
+ * the timeout for measuring. It is short, because the transfer's ticket expires soon.
  */
 const HELD_TIMEOUT_MS = 10_000;
 /**
@@ -42,8 +42,9 @@ export type Store = "incoming" | "copies";
 const MARKERS = ["adopted", "separate"] as const;
 
 /**
- * The path of an empty file beside a volume's folder, whose presence records a fact about the
- * received data. No volume can have this name, because of the `@`.
+ * The path of a marker: an empty file beside the folder `place`. The marker's presence records a
+ * fact about the received data. Volume names cannot contain `@`, so a marker never collides with a
+ * volume's folder.
  */
 const marker = (place: string, kind: typeof MARKERS[number]): string => `${place}@${kind}`;
 
@@ -157,11 +158,12 @@ export class ReceivedData {
   }
 
   /**
-   * Prepares to receive a standby copy in the folder `next`. A leftover `next` is removed first:
-   * its files are hard links into the folder `current`, so writing to them would damage `current`.
+   * Prepares to receive a standby copy in the folder `next`. If an earlier copy exists in the
+   * folder `current`, a leftover `next` is removed first: its files are hard links into `current`,
+   * so writing to them would damage the earlier copy.
    *
-   * Without `continues`, `current` holds unrelated data and must go. It is deleted if another node
-   * has the same data (`isSpare`), and set aside otherwise.
+   * If `continues` is false, `current` is unrelated to the incoming data and must go. It is deleted
+   * if another node also has its data (`isSpare`), and set aside otherwise.
    */
   async #beginCopy(
     place: string,

@@ -26,8 +26,8 @@ interface Run {
   /** Receives each line that restic prints. */
   readonly onLine?: (line: string) => void;
   /**
-   * Receives the size of each chunk of output. Use this callback if the output can be of any
-   * length. If it is set, `onLine` is not called.
+   * Receives the size of each chunk of output. Use this callback for commands whose output can be
+   * arbitrarily long. If `onBytes` is set, `onLine` is not called.
    */
   readonly onBytes?: (count: number) => void;
 }

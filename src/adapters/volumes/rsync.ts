@@ -12,9 +12,9 @@ const VANISHED = 24;
 const MAX_ERROR_CHARS = 2_000;
 const LOOPBACK = "127.0.0.1";
 /**
- * Copies all properties of files: owners, links, devices, access lists, attributes. Times are
- * compared to the nanosecond, because a database can change a file many times a second without
- * changing its size.
+ * Options that make rsync copy all properties of files: owners, links, devices, access lists,
+ * attributes. Modification times are compared to the nanosecond, because a database can change a
+ * file many times a second without changing the file's size.
  */
 const OPTIONS = [
   ...["-aHAX", "--numeric-ids", "--delete", "--partial"],

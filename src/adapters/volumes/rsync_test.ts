@@ -37,7 +37,7 @@ Deno.test("a folder is copied unchanged, a link to the outside stays a link, and
     assert.equal(await Deno.readLink(`${to}/link`), `${root}/secret`);
     await copy({ compare: true });
     // Overwrite the file with content of the same size, within the same second as the first write.
-    // A comparison of only size and modification time would miss this change.
+    // rsync would miss this change if it compared modification times in whole seconds.
     await Deno.writeFile(`${from}/large`, new Uint8Array(3_000_000).fill(8));
     await assert.rejects(copy({ compare: true }), /the copy differs from the data: .*large/);
     await copy();

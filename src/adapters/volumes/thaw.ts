@@ -5,11 +5,12 @@ const START_MS = 200;
 /**
  * Briefly thaws a paused container's processes, bypassing the engine, to break a deadlock. If a
  * container is paused while a program is starting in it (`docker exec`, a health check), the engine
- * waits forever for that frozen program and never unpauses the container. The processes are frozen
- * again afterwards, because the engine refuses to unpause processes that are not frozen.
+ * waits forever for that frozen program and never unpauses the container. After the thaw, this
+ * function freezes the processes again, because the engine refuses to unpause processes that are
+ * not frozen.
  *
- * If the engine unpauses the container in the meantime, the processes end up frozen without its
- * knowledge. So call {@link thawProcesses} after the engine's next response.
+ * If the engine unpauses the container during the brief thaw, the processes end up frozen without
+ * the engine's knowledge. So call {@link thawProcesses} after the engine's next response.
  */
 export async function stirProcesses(id: string): Promise<void> {
   const files = await freezerFiles(id);
@@ -42,8 +43,9 @@ async function write(files: ReadonlySet<string>, isFrozen: boolean): Promise<voi
 }
 
 /**
- * The files that freeze and thaw the container `id`. `text` is the `/proc/PID/cgroup` of any
- * process (cgroups(7)); a process outside the container yields no files.
+ * Returns the cgroup files that freeze and thaw the container `id`. `text` is the content of
+ * `/proc/PID/cgroup` for some process (cgroups(7)). If that process is outside the container, the
+ * result is empty.
  */
 export function freezersOf(id: string, text: string): string[] {
   return text.split("\n").filter((line) => line.includes(id)).flatMap((line) => {

@@ -29,9 +29,9 @@ export interface HaproxyOptions {
 }
 
 /**
- * Configures HAProxy while it runs. Task changes and renewed certificates are applied to the
- * running process without closing any connection. New domains need a reload: the old process
- * finishes its open connections.
+ * Configures HAProxy while it runs. Renewed certificates and changes to the backend tasks are
+ * applied to the running process without closing any connection. New domains need a reload, which
+ * starts a new process and lets the old one finish its open connections.
  */
 export class Haproxy {
   readonly #options: HaproxyOptions;
@@ -61,9 +61,9 @@ export class Haproxy {
     const runs = await runningStructure(folder);
     await this.#certificates(folder, state.certificates, runs !== undefined);
     if (runs === undefined) {
-      // If HAProxy has already refused these files, write them without the user's custom settings
-      // (`web.config`), so that a new proxy task can still start. Custom settings that used to be
-      // valid can become invalid when a domain is added.
+      // If HAProxy has already refused this configuration, write it without the user's custom
+      // settings (`web.config`), so that a new proxy task can still start. Custom settings that
+      // used to be valid can become invalid when a domain is added.
       const isRefused = [...this.#refused.values()].some(({ name }) => name === files.name);
       const { config: _, ...web } = state.web;
       return await write(folder, isRefused ? this.#files({ ...state, web }) : files, "haproxy.cfg");
