@@ -22,8 +22,9 @@ const LAST_BYTES = 16 * 1024 * 1024;
  */
 const MIN_AGE_MS = 2 * 60 * 60_000;
 /**
- * Replaces `MIN_AGE_MS` when the disk is full or a user requests the cleanup. A push resets the age
- * of each existing file that it reuses, so the limit protects those files too.
+ * The minimum age that applies instead of `MIN_AGE_MS` when the disk is full or a user requests the
+ * cleanup. It also protects existing files that a running push reuses, because the push resets
+ * their age.
  */
 const PRUNE_AGE_MS = 10 * 60_000;
 const SWEEP_TIMEOUT_MS = 60_000;

@@ -140,9 +140,9 @@ export class OwnImages {
   }
 
   /**
-   * Gets a new copy of a file that was deleted because it was damaged. The file is reported as lost
-   * only if that fails. After such a report, the cluster no longer uses this node's other files of
-   * the image, although they may be the last good copies.
+   * Fetches a new copy of a file that was deleted because it was damaged. Reports the file as lost
+   * only if the fetch fails. The report is a last resort: it makes the cluster stop using this
+   * node's other files of the same image, although they may be the last good copies.
    */
   async #replace(digest: string): Promise<void> {
     const message = "a file of an image was damaged on this disk, and is deleted";

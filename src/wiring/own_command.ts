@@ -1,6 +1,6 @@
 /**
- * Returns the command that launches another instance of this program. It is either the compiled
- * executable, or Deno running the npm package or the source.
+ * Returns the command that launches another instance of this program. The command either runs the
+ * compiled executable, or runs Deno with the npm package or the source code.
  */
 export function ownCommand(): { command: string; args: string[] } {
   const launcher = Deno.env.get("FLEET_EXECUTABLE");

@@ -4,8 +4,7 @@ const NAMES: Readonly<Record<string, string>> = { darwin: "macOS", windows: "Win
 
 /**
  * Throws on any system except Linux, because agents and labs need features that only Linux has.
- * `what` names the unsupported feature in the error message.
- * @throws FleetError unimplemented
+ * `what` names, for the error message, the part of fleet that cannot run.
  */
 export function requireLinux(what: string, os: string = Deno.build.os): void {
   if (os === "linux") return;

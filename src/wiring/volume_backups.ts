@@ -45,8 +45,8 @@ export class OwnBackups {
     const { services = {}, execLabel, quiet = "freeze", isSaved = false } = request;
     const { create = false, prune = false, hosts = [], ownHistory = false } = request;
     const keep = decode(KeepRules, request.keep ?? {}, "keep");
-    // Validate the repository's URL and environment variables. Some values make restic run other
-    // programs, which would give managers root access to this node.
+    // Validate the repository's URL and environment variables, which come from a manager. Some
+    // values make restic run other programs, and would give that manager root access to this node.
     checkRepository(access.url, access.env);
     if (name !== "" && !isVolumeName(name)) {
       throw new FleetError("invalid", `"${name}" is not a volume name`);

@@ -37,8 +37,9 @@ const SHARED = "machine_trouble";
 
 /**
  * Calls that start a program whose name is only known at run time. Each entry is a file and the
- * expression that yields the name. An entry without a comment is fleet itself, Deno, or a helper
- * function's parameter. For a helper function, the test checks the callers instead.
+ * expression that yields the name. If an entry has no comment, its expression is the path of fleet
+ * or Deno, or a parameter of a helper function. In the last case, the test checks the helper's
+ * callers instead.
  */
 const BY_NAME = new Map([
   ["scripts/compile.ts", "Deno.execPath()"],

@@ -25,8 +25,8 @@ interface Side {
 
 /**
  * Measures how long a manager takes to list 1,000 services and 10,000 tasks, up to the last byte,
- * and how much memory it uses. fleet runs on one host, and Docker Swarm, as part of dockerd, on
- * another. Both have the same objects, and requests alternate between them.
+ * and how much memory it uses. fleet runs on one host. Docker Swarm, which is part of dockerd, runs
+ * on another. Both have the same objects, and requests alternate between the two systems.
  */
 export async function run(): Promise<void> {
   const lab = await FleetLab.up("bench", 2);

@@ -93,8 +93,8 @@ async function measure(nodeCount: number, copies: number): Promise<ClusterCost> 
 }
 
 /**
- * The control plane alone: five replicas of the store, the leader's real loops and dispatcher, and
- * real agents with stub engines, in this process.
+ * Runs only a cluster's control plane, all in this process: five replicas of the store, the
+ * leader's real loops and dispatcher, and real agents with stub engines.
  */
 class Cluster {
   readonly managers: Managers;

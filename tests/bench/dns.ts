@@ -57,8 +57,8 @@ async function serve(): Promise<void> {
   const failures = await server.listenOn([FLEET]);
   if (failures.length) throw new Error(failures[0]!.reason);
   console.log("ready");
-  // Serve until standard input closes. Its other end belongs to the benchmark's process, so the
-  // server ends with the benchmark.
+  // Serve until standard input closes. The benchmark's process holds the other end of that pipe, so
+  // the server ends with the benchmark.
   await Deno.stdin.readable.pipeTo(new WritableStream());
   await server.close();
 }

@@ -72,8 +72,8 @@ export async function run(): Promise<void> {
 }
 
 /**
- * Measures etcd. It runs only during its own measurement, because three idle members would take
- * processor time from fleet.
+ * Measures etcd. The etcd cluster runs only during this measurement, because even idle, its three
+ * members would take processor time from fleet.
  */
 async function etcdLoad(clients: number, value: string, tls: boolean): Promise<Load> {
   const etcd = await EtcdPeer.start({ tls });

@@ -146,7 +146,7 @@ async function measureFrames(page: Page, cluster: FakeCluster, ms: number) {
 
 /**
  * Returns the main thread's work time for each drawn frame, in milliseconds. The work includes
- * applying changes, scripts, style, layout and paint. Each event-loop task counts towards the frame
+ * scripts, style, layout, paint and applying changes. Each event-loop task counts towards the frame
  * that it draws. A task that draws nothing counts towards the next frame.
  */
 function frameWork(events: readonly TraceEvent[]): number[] {

@@ -30,8 +30,8 @@ export function refuseLeaveOutside(
 }
 
 /**
- * Refuses `leave` without `--force` on a manager. The message says what would be lost, based on the
- * leader's view of the group.
+ * Refuses `leave` without `--force` on a manager. The message says what would be lost. It counts
+ * the reachable managers as the leader sees them.
  */
 export async function refuseLeave(manager: Manager, lost = ""): Promise<never> {
   const { managers: members } = await heardManagersState(manager);
@@ -167,8 +167,8 @@ export async function tellLeaving(
 }
 
 /**
- * Asks the managers to remove this node's entry after its join has failed. Does not fail if they do
- * not answer.
+ * Called after a failed join. Asks the managers to remove this node's entry, and does not fail if
+ * they do not answer.
  */
 export async function takeBackJoin(
   { reply, credentials, managerAddr }: Joined,

@@ -72,8 +72,8 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
     return await door.pass(context.remoteAddress, renew, "an expired certificate was renewed");
   });
 
-  // Followers use this route to forward certificate requests to the leader. `nodeId` comes from the
-  // node's certificate, which the follower has checked.
+  // Followers use this route to forward a node's request for a new certificate to the leader. If
+  // `nodeId` is set, the follower has checked the node's old certificate and taken the id from it.
   table.route("ca.issueFor", rolesOf("ca.issueFor"), (body, context) => {
     assertManager(manager(), context.peer);
     const { request, nodeId } = (body ?? {}) as { request: IssueRequest; nodeId?: string };

@@ -32,8 +32,8 @@ const START_RETRY_MS = 3_000;
 const SEALED_RETRY_MS = 30_000;
 
 /**
- * Starts and stops the agent and the manager of this node, and changes its membership. Only one
- * change runs at a time.
+ * Starts and stops this node's agent and manager, and changes the node's cluster membership. Only
+ * one change runs at a time.
  */
 export class MemberLife {
   readonly #options: FleetNodeOptions;

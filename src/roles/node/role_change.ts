@@ -28,8 +28,9 @@ export async function becomeManager(
   };
   if (running.halted) throw new FleetError("unavailable", "this node is stopping");
   running.identity = { ...running.identity, role: "manager", advertiseAddr: addr, ...reply };
-  // An earlier membership in the consensus group, for example from a failed promotion, may have
-  // left a raft log. The join above has ended that membership, so remove the obsolete log.
+  // This node may still have a raft log from an earlier membership in the consensus group, for
+  // example after a failed promotion. The `raft.join` call above has replaced that membership with
+  // a new one, so the old log is obsolete.
   options.wipeLog();
   const log = options.openLog(true);
   running.log = log;

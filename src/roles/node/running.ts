@@ -45,8 +45,8 @@ export interface Running {
   failure: unknown;
   readonly renewal: Renewal;
   /**
-   * Only set on managers. Replaces the manager's key after the unlock key has changed, because an
-   * old copy of the data directory could still reveal the manager's key.
+   * Only set on managers. Replaces the manager's TLS private key after the unlock key has changed,
+   * because an old copy of the data directory could still reveal that private key.
    */
   retirement: { goOn(): void } | undefined;
   /** The root CA certificates that the managers last told this node to trust. */

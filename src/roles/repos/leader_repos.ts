@@ -157,8 +157,8 @@ class Follower {
         ));
     if (isSame && !wantsMore) {
       if (!round.isOver) {
-        // This commit is still being deployed. Do not interrupt the deployment: it must keep
-        // waiting for its tasks to notice task failures.
+        // This commit is still being deployed. Do not interrupt the deployment: it notices failed
+        // tasks only as long as it keeps waiting for them.
         round.wish = Wish?.ID ?? round.wish;
         return true;
       }

@@ -240,8 +240,9 @@ export class RepoRound {
 
   /**
    * Returns an error message if another repository owns the stack `name`. This keeps two
-   * repositories from overwriting each other's deployment. The owner is the repository that has
-   * deployed the stack. If both or neither have deployed it, the owner is the older repository.
+   * repositories that define the same stack from overwriting each other's deployment. The owner is
+   * the repository that has deployed the stack. If both or neither have deployed it, the owner is
+   * the older repository.
    */
   #takenBy(name: string): string | undefined {
     const isOwn = this.#known(name)?.Own === true;

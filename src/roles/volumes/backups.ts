@@ -391,8 +391,8 @@ export class VolumeBackups {
 
   /**
    * Removes the lock that a killed restic process has left in the repository. The request goes to
-   * the machine that ran the process, because only that machine can tell whether it has exited. If
-   * that machine is gone, another node removes the lock once it is old enough.
+   * the machine that ran the process, because only that machine can tell whether the process has
+   * exited. If that machine is gone, another node removes the lock once the lock is old enough.
    */
   async #unlock(
     nodeId: string,

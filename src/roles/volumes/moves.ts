@@ -9,8 +9,8 @@ import { noteFailure } from "./work.ts";
 import type { Transferred, VolumeWork } from "./work.ts";
 
 /**
- * Maximum number of copy passes while the tasks are still running. The passes end earlier if one
- * takes less than `SHORT_PASS_MS`, because little is then left to copy after the tasks stop.
+ * Maximum number of copy passes while the tasks are still running. No further pass follows one that
+ * took less than `SHORT_PASS_MS`, because little is then left to copy after the tasks stop.
  */
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 3_000;

@@ -117,9 +117,9 @@ export class VolumeWork {
     const copy = volume?.Copies?.find(({ NodeID }) => NodeID === to);
     const continues = copy?.From === from;
     // The target may already hold a copy that came from another node, `copy.From`. `spare` allows
-    // the target to delete that copy. This is safe only if `copy.From` is ready and still has the
-    // data. After a reset of the volume, the copy's origin is unknown (stored as `copy.From ===
-    // to`), so the copy must stay.
+    // the target to delete that copy. Deleting is safe only if that other node is ready and still
+    // has the data. After a reset of the volume, `copy.From` equals `to`, which means that the
+    // copy's origin is unknown. Such a copy must stay.
     const spare = copy !== undefined && !continues && copy.From !== to &&
       this.options.store.get("node", copy.From)?.Status.State === "ready" &&
       volume!.Places.some(({ NodeID }) => NodeID === copy.From);

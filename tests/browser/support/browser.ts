@@ -5,8 +5,9 @@ import type { Browser, BrowserContext, Page } from "playwright-core";
 const CHROMIUM = "/usr/bin/chromium";
 
 /**
- * How long Chromium may run before it is killed. On a busy machine it sometimes hangs, and some
- * browser calls have no timeout. The kill makes these calls fail, so that the test can be repeated.
+ * How long Chromium may run before it is killed. On a busy machine Chromium sometimes hangs, and a
+ * browser call without a timeout would then wait forever. Killing Chromium makes such a call fail,
+ * so that the test can be repeated.
  */
 const LIFETIME_MS = 5 * 60_000;
 
