@@ -1,6 +1,6 @@
 /**
- * Signals a broken invariant. This is always a bug in fleet, never the result of bad input. If it
- * is thrown in one of a manager's loops, the process stops so that wrong state does not spread.
+ * Signals a broken invariant. This is always a bug in fleet, never the result of bad input. If one
+ * of a manager's loops throws this error, the process stops so that wrong state does not spread.
  */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";

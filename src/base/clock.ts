@@ -13,9 +13,9 @@ export interface Clock {
 
 /**
  * Returns the milliseconds until the monotonic clock reaches the next multiple of `periodMs`. If
- * that multiple is less than a tenth of a period away, the one after it is used. This aligns
- * periodic tasks so that they share wake-ups: in an idle process, waking up costs more than the
- * work itself.
+ * that multiple is less than a tenth of a period away, the one after it is used. Periodic jobs that
+ * wait this long wake up together. That saves CPU time, because in an idle process, waking up costs
+ * more than the work itself.
  */
 export function untilBeat(clock: Clock, periodMs: number): number {
   const left = periodMs - clock.monotonic() % periodMs;

@@ -2,8 +2,9 @@
 export type Family = "debian" | "fedora" | "suse" | "arch" | "alpine";
 
 /**
- * The part of fleet that starts a program: the agent, the command line, a lab, or the project's own
- * tests, emulated machines and benchmarks.
+ * The part of fleet that starts a program. Three parts are in fleet itself: the agent, the command
+ * line and labs. The others belong to the project's development: tests, emulated machines and
+ * benchmarks.
  */
 export type ProgramUser = "agent" | "cli" | "lab" | "tests" | "machines" | "benchmarks";
 
@@ -37,8 +38,8 @@ const NETWORKS = "there are no overlay networks or published ports";
 const LABS = "there are no labs";
 
 /**
- * Builds the table entries for programs that only the project's own tests and benchmarks start.
- * These run on Debian, so the entries list only Debian's packages.
+ * Builds the `PROGRAMS` entries for programs that only the project's own tests and benchmarks
+ * start. Tests and benchmarks run on Debian, so the entries list only Debian's packages.
  */
 const checked = (
   user: ProgramUser,

@@ -66,8 +66,8 @@ export async function stackPlan(
 
 /**
  * Compares a compose file with the cluster. The server cannot read files or environment variables
- * on the user's machine. If a secret or config takes its data from such a source, it must already
- * exist in the cluster.
+ * on the user's machine, so a secret or config that takes its data from there must already exist in
+ * the cluster.
  * @throws FleetError invalid, usually with line and column
  */
 export async function prepareStack(

@@ -10,8 +10,8 @@ const KINDS = ["service", "secret", "config", "network"] as const;
  * Removes all services, secrets, configs and networks of a stack, and its stored compose files.
  * Volumes are not removed.
  * @returns how many objects were removed
- * @throws FleetError conflict, listing all reasons, if some objects cannot be removed, for example
- * because other services use them. The remaining objects are still removed.
+ * @throws FleetError conflict if some objects cannot be removed, for example because services
+ * outside the stack use them. The error lists all reasons. All other objects are still removed.
  */
 export async function removeStack(backend: Backend, ask: Ask, stack: string): Promise<number> {
   const { value: found } = await backend.read((view) =>

@@ -163,8 +163,8 @@ export function createUi(options: UiOptions): {
     const { role, user, person, csrf, expiresAtMs: untilMs } = c.get("session");
     const key = await hashOf(csrf);
     const login = person
-      // Send the special role `account`, which older managers do not know and therefore reject. If
-      // we sent an ordinary role, they would accept the request but ignore the account's
+      // Send the special role `account`, which older managers do not know and therefore reject.
+      // With an ordinary role, an older manager would accept the request but ignore the account's
       // restrictions.
       ? { role: "account" as const, account: person.id, session: person.session ?? "" }
       : { role };
@@ -231,8 +231,8 @@ export function createUi(options: UiOptions): {
     return new Response(body, { status: response.status, headers });
   });
 
-  // When a dashboard page needs to fail over from another manager to this one, it first calls this
-  // route to check that this manager is up.
+  // A dashboard page calls this route to check that this manager is up, before the page fails over
+  // to it from another manager.
   app.get("/alive", (c) => c.body(null, 204, { "cross-origin-resource-policy": "cross-origin" }));
   app.get("/*", async (c) => {
     const path = c.req.path === "/" ? "index.html" : c.req.path.slice(1);

@@ -26,9 +26,9 @@ interface Known {
   readonly digest: string;
   readonly atMs: number;
   /**
-   * The digests of this image that services were using when the registry was queried. A service
-   * whose digest is neither in this list nor equal to `digest` may be newer than the cached answer,
-   * so it triggers a new query.
+   * The digests of this image that services were using when the registry was queried. If a
+   * service's digest is neither in this list nor equal to `digest`, the service's image may be
+   * newer than the cached answer. The registry is then queried again.
    */
   readonly seen: readonly string[];
 }

@@ -13,8 +13,8 @@ function cookieName(secure: boolean): string {
 
 /**
  * The cookie for a new session. Browsers do not separate cookies by port, so dashboards on other
- * ports (behind `ssh -L`, for example) share this cookie. `others` are their session ids, which the
- * cookie must preserve.
+ * ports (behind `ssh -L`, for example) share this cookie. The cookie must therefore preserve
+ * `others`, the session ids of those dashboards.
  */
 export function sessionCookie(
   session: UiSession,

@@ -159,8 +159,9 @@ export class UiSessions {
   }
 
   /**
-   * Ends an account's sessions on this manager, but keeps those in `sessions`. That set lists the
-   * sessions that are still valid in the cluster.
+   * Ends an account's dashboard sessions on this manager, except those that belong to a
+   * cluster-wide session that is still valid. `sessions` holds the ids of the valid cluster-wide
+   * sessions.
    */
   keepOnly(account: string, sessions: ReadonlySet<string>): void {
     for (const { id, person } of [...this.#sessions.values()]) {

@@ -7,9 +7,10 @@ import type { IPAMConfig } from "../../model/network.ts";
 export const WARN_AT = 0.8;
 
 /**
- * The addresses of one subnet and their owners. {@link take} reuses a released address only after
- * it has used all other free addresses, because a cache or connection that still uses the old
- * address must not reach an unrelated container.
+ * The addresses of one subnet and their owners. {@link take} cycles through the addresses in order,
+ * so it reuses a released address only when the search comes round to that address again. The delay
+ * matters because a cache or connection may still use the old address, and must not reach an
+ * unrelated container.
  */
 export class AddressPool {
   readonly #subnet: Cidr;
@@ -80,8 +81,8 @@ export class AddressPool {
   }
 
   /**
-   * Records that `owner` holds the address. If the address lies ahead of where {@link take}
-   * searches next, the search skips forward to the following address.
+   * Records that `owner` holds `address`. If the next search of {@link take} would start at or
+   * before `address`, that search starts just after `address` instead.
    */
   claim(address: string, owner: string): void {
     const value = ipv4ToInt(address);

@@ -55,7 +55,7 @@ export class AllocationPass {
         if (kept.some(({ NetworkID }) => NetworkID === networkId)) continue;
         const isRoom = this.#free(networkId) > this.#roomForNodes().kept(networkId);
         const address = isRoom ? this.#take(networkId, vipOwner(service)) : undefined;
-        // A service waits if a network has no virtual address left for it. The exception is the
+        // A service waits if a network has no virtual address left for it. It does not wait for the
         // routing mesh's network, because no packets are ever sent to a virtual address there.
         if (address === undefined) {
           if (networkId !== this.#mesh) this.#waiting.set(service.ID, networkId);

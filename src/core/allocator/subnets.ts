@@ -209,10 +209,10 @@ function resolvers(view: View): Taken[] {
 }
 
 /**
- * Returns the address ranges that nodes reach through a router, except the default route. A subnet
- * that overlaps such a range makes the overlapping addresses unreachable. Automatically chosen
- * subnets avoid these ranges if possible; a subnet that a user chooses only causes a warning. The
- * default route is left out because every subnet overlaps it.
+ * Returns the address ranges that nodes reach through a router. A subnet that overlaps such a range
+ * makes the overlapping addresses unreachable. Automatically chosen subnets avoid these ranges if
+ * possible. A user may choose an overlapping subnet, but gets a warning. The default route is left
+ * out, because every subnet overlaps it.
  */
 function routes(view: View): Taken[] {
   return [...view.all("node")].flatMap((node) =>

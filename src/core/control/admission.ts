@@ -147,8 +147,8 @@ export function retireKey(
   const blocked = Object.entries(cluster.BlockedKeys ?? {})
     .filter(([, until]) => Date.parse(until) > nowMs)
     .sort(([, a], [, b]) => Date.parse(b) - Date.parse(a)).slice(0, MAX_BLOCKED_KEYS - gone.size);
-  // Only the expiry time of `keyId` is known here. If other keys are blocked with it, use the
-  // expiry time of the node's newest certificate, which outlasts all the others.
+  // The certificate's expiry time is known only for `keyId`. If other keys are blocked too, use the
+  // expiry time of the node's newest certificate, which outlasts all its older certificates.
   const lastMs = gone.size === 1 ? 0 : Date.parse(node.CertificateExpiry ?? "") || 0;
   const until = timeText(Math.max(notAfterMs, lastMs) + BLOCK_GRACE_MS);
   tx.update("cluster", {
@@ -157,8 +157,8 @@ export function retireKey(
   });
   tx.update("node", {
     ...node,
-    // Also remove the blocked keys from `CertificateKeys`. The holder of a key in that list can
-    // request a renewal even after the key's certificate has expired.
+    // Also remove the blocked keys from `CertificateKeys`. Otherwise, the holder of such a key
+    // could request a renewal even after the key's certificate has expired.
     CertificateKeys: CertificateKeys.filter((id) => !gone.has(id)),
     ...(node.CertificateBegin ? { CertificatesFrom: node.CertificateBegin } : {}),
   });

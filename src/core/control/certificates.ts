@@ -67,9 +67,9 @@ function withoutFailure(record: Certificate): Certificate {
 }
 
 /**
- * Stores keys that the leader has generated: the key of its account at a public CA (`account`), or
- * the root of the cluster's own CA (`root`). If the argument `lost` is set, it names a CA whose
- * stored account is removed.
+ * Stores keys that the leader has generated: the key for an account at a public CA (`account`), or
+ * the root of the cluster's own CA (`root`). If `lost` names a CA, the stored account at that CA is
+ * removed.
  */
 export function keepWebKeys(
   { tx }: ControlContext,

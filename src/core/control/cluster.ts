@@ -56,8 +56,9 @@ export function updateCluster(context: ControlContext, args: ControlArgs<"cluste
 
 /**
  * Removes the signing CA's certificate and key from a spec, because the key must be stored in only
- * one place. Any change of the root CA has already been applied. `ForceRotate` is preserved even if
- * the client omits it, because clients request the next rotation by incrementing this counter.
+ * one place. If the spec asks for a change of the root CA, the caller has already applied that
+ * change. `ForceRotate` is preserved even if the client omits it, because clients request the next
+ * rotation by incrementing this counter.
  */
 function withoutSigningCa(spec: ClusterSpec, forcedRotations: number | undefined): ClusterSpec {
   const { SigningCACert: _cert, SigningCAKey: _key, ...CAConfig } = spec.CAConfig ?? {};

@@ -64,9 +64,9 @@ function sparing(context: Context, filters: Filters): string {
 
 /**
  * Removes the engine's unused local networks one by one, instead of calling the engine's prune.
- * Normally, a `label!` filter protects fleet's networks from the engine's prune. That fails if the
- * client sends a `label!` filter too, because the engine spares a network only if it has all the
- * listed labels.
+ * Used when the client sends a `label!` filter. Normally, fleet adds its own `label!` filter to
+ * protect its networks from the engine's prune. The two filters cannot be combined, because the
+ * engine spares a network only if the network has all the listed labels.
  */
 async function pruneEngine(
   context: Context,

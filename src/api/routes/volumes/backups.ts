@@ -193,9 +193,9 @@ function repositoryJson(view: View, nowMs: number) {
 
 /**
  * Chooses the snapshot to restore or check: the one whose id begins with `wanted`. If `wanted` is
- * empty, chooses the newest snapshot, preferring those made by this cluster. If several nodes each
- * have their own data for the volume, `from` names the node that runs the job, and snapshots taken
- * on that node are preferred.
+ * empty, chooses the newest snapshot, preferring first those taken on the node `from`, and then
+ * those made by this cluster. `from` is the node that runs the job. It is set only if several nodes
+ * each have their own data for the volume.
  * @throws FleetError invalid if several ids begin with `wanted`
  */
 function chosen(

@@ -9,8 +9,8 @@ import { answerOfNode } from "../../node_answer.ts";
 const LEARN_TIMEOUT_MS = 15_000;
 
 /**
- * If the managers do not know the volume `name` yet, asks all nodes for their volumes and reports
- * these to the managers.
+ * If the managers do not know the volume `name` yet, asks all nodes which volumes they have, and
+ * reports the answers to the managers.
  */
 export async function learnOf(backend: Backend, name: string, caller: AbortSignal): Promise<void> {
   const { value } = await backend.read((view) => ({
