@@ -5,9 +5,9 @@ export interface ObservedState {
   /** Engine networks with fleet's label. */
   readonly engineNetworks: readonly EngineNetwork[];
   /**
-   * True if the engine's firewall uses nftables directly, which is an option from version 29. Such
-   * an engine offers no chain for other programs' rules. Its networks accept packets from outside
-   * only if they were created with {@link EngineNetwork.open} set.
+   * True if the engine's firewall uses nftables directly (an option since engine version 29). Such
+   * an engine offers no chain for other programs' rules. The engine's networks then accept packets
+   * from outside only if they were created with {@link EngineNetwork.open} set.
    */
   readonly engineFilters?: boolean;
   /** Names of the engine networks without fleet's label. */

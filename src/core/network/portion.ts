@@ -1,8 +1,8 @@
 import type { Operation, OperationGroup } from "./operations.ts";
 
 /**
- * Limit on the number of operations on the Docker engine's networks in one pass. Further groups of
- * operations are deferred to a later pass. An unmodified engine takes a third of a second for each
+ * The number of operations on engine networks after which a pass defers further groups of
+ * operations to a later pass. A stock Docker Engine takes a third of a second for each such
  * operation.
  */
 const ENGINE_WORK = 4;

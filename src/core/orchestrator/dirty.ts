@@ -33,9 +33,9 @@ export function isDirty(service: Service, task: Task, node: Node | undefined): b
 
 /**
  * Whether a rollout must create a new task for the slot of `task`. True if the task is dirty (see
- * {@link isDirty}). Also true if the task has the desired spec but keeps failing, as can happen
- * after a resumed update or a rollback to a spec that never worked. By replacing the failing task,
- * the rollout tests the spec before it stops a task that still serves traffic.
+ * {@link isDirty}). Also true if the task has the desired spec but keeps failing. That can happen
+ * after a resumed update, or after a rollback to a spec that never worked. The rollout replaces
+ * such a task to test the spec, before stopping any task that still serves traffic.
  */
 export function isOutdated(service: Service, task: Task, node: Node | undefined): boolean {
   if (isDirty(service, task, node)) return true;

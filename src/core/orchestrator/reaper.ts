@@ -16,10 +16,10 @@ import { countsAsFailure } from "./update.ts";
  * Deletes a service's tasks from the store:
  * - tasks that are marked for removal and have stopped;
  * - each slot's oldest ended tasks, beyond the cluster's history limit;
- * - ended tasks of scheduled runs that are no longer on record.
+ * - a scheduled job's ended tasks, if the job's history no longer lists their run.
  *
- * The history limit includes the live task, and does not depend on the restart policy. A negative
- * limit keeps all history.
+ * The live task counts towards the history limit. The limit does not depend on the restart policy.
+ * A negative limit keeps all history.
  */
 export function reap(situation: Situation, serviceId: string): Outcome {
   const changes: Change[] = [];

@@ -296,9 +296,9 @@ function proceed(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean 
 }
 
 /**
- * Handles a new task that fits on no node while the old task is running. This happens when the
- * update order changes to stop-first during an update. The new task is replaced by a task that
- * waits for the old task to stop, and can therefore reuse the old task's resources.
+ * Handles a new task (`kept`) that fits on no node while the old task is running. This happens when
+ * the update order changes to stop-first during an update. Replaces `kept` with a task that waits
+ * for the old task to stop, and can therefore reuse the old task's resources.
  */
 function waitInstead(draft: Draft, { slot, stale }: Stage, kept: Task, place: Place): void {
   if (!stale.some(({ Status }) => Status.State === "running")) return;

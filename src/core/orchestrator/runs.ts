@@ -4,8 +4,8 @@ import type { Task } from "../../model/task.ts";
 import type { Draft } from "./draft.ts";
 
 /**
- * The number of entries for skipped or missed runs that a job's history may hold for each started
- * run that it keeps.
+ * Limits the entries for skipped or missed runs in a job's history. A history that keeps up to
+ * `keep` started runs may hold `keep` times this many such entries.
  */
 const REMARKS_PER_RUN = 2;
 

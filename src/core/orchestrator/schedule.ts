@@ -13,8 +13,8 @@ import { restartedOnSchedule } from "./scheduled_restart.ts";
 /** Missed runs are counted up to this number. */
 const MAX_MISSED = 1_000;
 /**
- * A run that starts within this time after it is due does not count as late, because the leader
- * needs a moment to decide.
+ * The leader needs a moment to start a run that is due. A delay of up to this long therefore does
+ * not make the run late.
  */
 const PUNCTUAL_MS = 5_000;
 /**

@@ -100,15 +100,15 @@ export function lastBeforeRestart(service: Service, tasks: readonly Task[]): Tas
 }
 
 /**
- * True if the current scheduled run had to stop tasks that were still running. The service is then
- * long-running, so the run is complete as soon as its new tasks are running. Waiting for them to
- * exit would block all later runs.
+ * True if the current scheduled run had to stop tasks that were still running, which shows that the
+ * service is long-running. The run is then complete as soon as its new tasks are running. Waiting
+ * for them to exit would block all later runs.
  *
  * Only true for the overlap policy "skip". That policy never interrupts tasks that will exit on
  * their own, so a stopped task must be long-running.
  *
- * Always false for the restart condition "none", whose tasks are expected to exit: the run must
- * wait for them. With that condition, only the service's first run can stop a running task.
+ * Always false for the restart condition "none". With that condition, tasks are expected to exit,
+ * so the run must wait for them. Only the first run of such a service can stop a running task.
  */
 function hasStopped(service: Service, slots: readonly Slot[]): boolean {
   if (restartPolicyOf(service.Spec).Condition === "none") return false;

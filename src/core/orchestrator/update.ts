@@ -22,8 +22,9 @@ import { isScheduledRestart } from "./scheduled_restart.ts";
 type Config = Required<UpdateConfig>;
 
 /**
- * The monitoring period must be longer than the update delay, or a failure during the pause between
- * two slots would be missed. A shorter period is extended to the delay plus this margin.
+ * The monitoring period must be longer than the update delay, which is the pause between two slots.
+ * Otherwise a failure during that pause would be missed. A monitoring period that is too short is
+ * extended to the delay plus this margin.
  */
 const MONITOR_BEYOND_DELAY_MS = 1_000;
 

@@ -10,8 +10,9 @@ const REFILL_PER_SECOND = 5;
  */
 const COST_ADMITTED = 1;
 /**
- * The credits charged for a refused join attempt. A full bucket pays for 64 wrong join tokens, one
- * for each connection that a source may open. After that, the refill allows one every ten seconds.
+ * The credits charged for a refused join attempt. A full bucket pays for 64 refused attempts, one
+ * for each connection that a source may open. After that, the refill allows one attempt every ten
+ * seconds.
  */
 const COST_REFUSED = 50;
 /**

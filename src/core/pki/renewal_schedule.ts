@@ -14,10 +14,10 @@ const DAY_MS = 24 * 3_600_000;
 const WARNING_DAYS = [30, 7, 1] as const;
 
 /**
- * How long after its certificate has expired a node can still renew it, provided the cluster knows
- * the node's key. This lets a machine that was off for weeks rejoin by itself. The grace period
- * adds no risk if a key is stolen: the thief could have renewed the certificate before expiry
- * anyway.
+ * How long a node can still renew its certificate after the certificate has expired, provided the
+ * cluster knows the node's key. This lets a machine that was off for weeks rejoin by itself. The
+ * grace period adds no risk if a key is stolen: the thief could have renewed the certificate before
+ * expiry anyway.
  */
 export const RENEWAL_GRACE_MS = 90 * DAY_MS;
 

@@ -54,8 +54,8 @@ export function askedRootChange(root: RootCA, config: CAConfig): RootChange {
 }
 
 /**
- * A new root with its cross-signed certificate. When an external CA does the cross-signing, these
- * are prepared in advance, because a transaction cannot wait for a network call.
+ * A new root with its cross-signed certificate. When an external CA does the cross-signing, both
+ * are prepared before the transaction begins, because a transaction cannot wait for a network call.
  */
 export interface PreparedRoot {
   readonly certPem: string;

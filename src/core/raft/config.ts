@@ -38,12 +38,12 @@ export interface RaftConfig {
   /**
    * The index of the entry that added this member; default 0. Required if the node was previously a
    * member under the same id. It has three effects:
-   * - The node does not vote until its log reaches this index, because it may have voted in the
-   *   same term before its removal.
-   * - The node does not lead until it has applied this index, because earlier entries may name it
-   *   as the only voter.
-   * - If other members remember a lower committed index for this node, it dates from the earlier
-   *   membership and is ignored.
+   * - The node does not vote until its log reaches this index, because the node may have voted in
+   *   the same term before it was removed.
+   * - The node does not lead until it has applied this index, because earlier entries may name the
+   *   node as the only voter.
+   * - Other members may remember a committed index for this node that is below `joinedIndex`. The
+   *   node ignores such an index, because it dates from the earlier membership.
    */
   readonly joinedIndex?: number;
   /**

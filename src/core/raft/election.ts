@@ -29,7 +29,8 @@ export function maybeCampaign(s: RaftState, kind: "pre-vote" | "transfer"): void
 /**
  * True if this member may become leader: it must be a voter, and must know the current membership.
  * The second condition matters when, for example, a member rejoins under its old id and replays old
- * entries. Those entries may name it as the only voter, and it would then elect itself.
+ * entries. Those entries may name the member as the only voter. Without the condition, the member
+ * would then elect itself.
  */
 function mayLead(s: RaftState): boolean {
   return s.isVoter(s.id) && s.log.applied >= s.config.joinedIndex &&
@@ -121,8 +122,8 @@ export function tickElection(s: RaftState): void {
 
 /**
  * Returns the number of ticks until this member has something to do, capped at half an election
- * timeout. The caller may deliver that many ticks in one batch. The cap ensures that, after a
- * process pause, the member reads its queued messages before it campaigns.
+ * timeout. The caller may deliver that many ticks in one batch. With the cap, a member whose
+ * process was paused reads its queued messages before it campaigns.
  */
 export function electionIdleTicks(s: RaftState): number {
   const ticks = Math.min(s.electionTimeout - s.electionElapsed, s.config.electionTicks >> 1);

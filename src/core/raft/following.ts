@@ -96,8 +96,8 @@ function acknowledge(s: RaftState, m: Message, index: number): void {
 }
 
 /**
- * Detects whether this member has lost entries that it once acknowledged. Messages from other
- * members carry the index of a committed entry that this member is known to have persisted. If this
+ * Detects whether this member has lost entries that it once acknowledged. Other members remember a
+ * committed index that this member has persisted, and include that index in their messages. If this
  * member's log ends before that index, entries were lost. Returns `true` when `m` must be ignored.
  */
 export function checkRegression(s: RaftState, m: Message): boolean {

@@ -31,8 +31,8 @@ function checkChange(s: RaftState, change: ConfChange): void {
       if (member) throw new FleetError("conflict", `${id} is a member already`);
       return;
     // A learner can only be promoted after it has replicated the entry that added it
-    // (`progress.joined`). A member that rejoined under its old id refuses to vote until it has
-    // this entry (see `joinedIndex`).
+    // (`progress.joined`). Without that entry, a member that rejoined under its old id would refuse
+    // to vote (see `joinedIndex`).
     case "promote": {
       if (!member) throw new FleetError("invalid", `${id} is no member; add it as a learner first`);
       if (s.isVoter(id)) throw new FleetError("conflict", `${id} is a voter already`);

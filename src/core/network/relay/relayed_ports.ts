@@ -36,8 +36,8 @@ export const relayedKey = ({ protocol, published }: RelayedPort): string =>
   `${protocol}/${published}`;
 
 /**
- * Whether the kernel balances the port. The kernel cannot write PROXY headers, so the agent relays
- * ports that need them.
+ * Whether the kernel balances the port. False if the port uses the PROXY protocol: the kernel
+ * cannot write PROXY headers, so the agent relays such a port instead.
  */
 export const isKernels = ({ source }: PublishedServer): boolean => source !== "proxy";
 
