@@ -27,7 +27,7 @@ export function runsArchitecture(machine: string | undefined, image: string | un
 }
 
 /**
- * Part of a task's error when its image does not support the node's platform. The scheduler
- * recognises such errors by this text.
+ * Text that appears in a task's error if the task's image does not support the node's platform. The
+ * scheduler recognises such errors by this text.
  */
 export const NO_VARIANT = "has no variant for";

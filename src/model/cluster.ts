@@ -38,8 +38,8 @@ export const ClusterSpec = obj({
 export type ClusterSpec = Infer<typeof ClusterSpec>;
 
 /**
- * A join token in addition to Docker's two. It can have an expiry time and a limited number of
- * uses. Times are RFC 3339.
+ * An extra join token, besides Docker's worker token and manager token. It can have an expiry time
+ * and a limited number of uses. Times are RFC 3339.
  */
 export const IssuedToken = obj({
   ID: str,
@@ -77,8 +77,8 @@ export const Policy = obj({
 export type Policy = Infer<typeof Policy>;
 
 /**
- * A pending request to spread tasks evenly over the nodes. It comes from a user or from the
- * `on-join` policy.
+ * A pending request to spread tasks evenly over the nodes. The request comes from a user or from
+ * the `on-join` policy.
  */
 export const RebalanceRequest = obj({
   ID: str,

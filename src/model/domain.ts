@@ -8,9 +8,9 @@ const MAX_HOST = 253;
 const HOST = /^(\*\.)?(?!-)[a-z0-9-]{1,63}(\.(?!-)[a-z0-9-]{1,63})*$/;
 const PATH = /^\/[\w.~!$&'()*+;=@%/-]*$/;
 /**
- * Matches a login of the form `name:hash`, with a crypt(3) hash that the proxy can check. The
- * pattern limits the hash's cost (bcrypt cost or rounds), because the proxy computes a hash at
- * startup and for each request.
+ * Matches a login of the form `name:hash`, with a crypt(3) hash that the proxy can check. The proxy
+ * computes a hash at startup and for each request, so the pattern limits how expensive the hash may
+ * be (its bcrypt cost or number of rounds).
  */
 const LOGIN =
   /^[^\s:]{1,100}:\$([156]|2[aby]\$(0[4-9]|1[0-2]))\$(rounds=\d{4,5}\$)?[\w./$]{8,200}$/;

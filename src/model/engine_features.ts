@@ -12,9 +12,9 @@ const ENDPOINT_SYSCTLS = "com.docker.network.endpoint.sysctls";
 const ENDPOINT_IFNAME = "com.docker.network.endpoint.ifname";
 
 /**
- * The features of a task that Docker Engine 20.10, the oldest supported version, would ignore;
- * newest first. `BindOptions.CreateMountpoint` is not listed, because it does not fail silently: an
- * older engine refuses the task if the path is missing.
+ * Lists the task's features that Docker Engine 20.10 (the oldest supported version) would silently
+ * ignore, newest feature first. `BindOptions.CreateMountpoint` is not listed, because the user
+ * notices when an engine lacks it: the engine refuses the task if the path is missing.
  */
 export function engineFeatures({ ContainerSpec: container, Networks }: TaskSpec): EngineFeature[] {
   const mounts = container?.Mounts ?? [];

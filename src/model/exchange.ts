@@ -17,8 +17,8 @@ export interface ExchangeRequest {
 }
 
 /**
- * The first message of an exchange (an HTTP request that is relayed to another node), in the format
- * in which managers and nodes send and forward it.
+ * The first message of an exchange, as managers and nodes send and forward it. An exchange is an
+ * HTTP request that is relayed to another node.
  */
 export interface ExchangeMessage {
   readonly taskId: string;
@@ -66,8 +66,8 @@ const EXEC_REQUESTS: ReadonlyMap<string, RegExp> = new Map([
 ]);
 
 /**
- * Whether fleet can pass a request to a container on another node. `what` is the part of the path
- * after the container, such as `logs`.
+ * Whether fleet can forward a request about a container that is on another node. `what` is the part
+ * of the path after the container's name or id, such as `logs`.
  */
 export function reachesOtherNodes(method: string, what: string): boolean {
   return CONTAINER_REQUESTS.has(`${method} ${what}`);

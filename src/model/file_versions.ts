@@ -24,8 +24,8 @@ export function fileIds(spec: ContainerSpec | undefined, kind: FileKind): string
 }
 
 /**
- * Returns `spec` with its references to the secret or config `oldId` replaced by `newId`. If the
- * spec does not use `oldId`, it is returned unchanged.
+ * Returns `spec` with its references to the secret or config `oldId` replaced by `newId`. A spec
+ * that does not use `oldId` is returned unchanged.
  */
 export function withVersions(
   spec: ServiceSpec,

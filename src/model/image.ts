@@ -88,8 +88,9 @@ const DIGEST = /^sha256:[0-9a-f]{64}$/;
 export const isDigest = (text: string): boolean => DIGEST.test(text);
 
 /**
- * The name for an image in the cluster's own registry. If the image names another registry, that
- * name becomes part of the path: `ghcr.io/acme/web:2` becomes `127.0.0.1:2378/ghcr.io/acme/web:2`.
+ * The name for an image in the cluster's own registry. If `image` begins with another registry's
+ * address, that address becomes part of the path: `ghcr.io/acme/web:2` becomes
+ * `127.0.0.1:2378/ghcr.io/acme/web:2`.
  */
 export function clusterReference(image: string): string {
   if (image.startsWith(`${IMAGE_REGISTRY}/`)) return image;
@@ -117,7 +118,7 @@ export function clusterImage(
 /**
  * The name and reference under which the cluster's registry stores an image, whether it was pushed
  * there or copied from another registry. Undefined for an external image without a digest, because
- * its tag can move.
+ * its tag may later point to a different image.
  */
 export function storedAs(
   image: string,

@@ -43,8 +43,8 @@ export const usesContainerd = (
   (driverStatus ?? []).some(([, value]) => value?.startsWith("io.containerd.snapshotter"));
 
 /**
- * The error for an image whose files fleet cannot read from the engine. It tells the client to fall
- * back to a normal push by the engine.
+ * The error for an image whose files fleet cannot read from the engine. This error tells the client
+ * to let the engine push the image in the normal way instead.
  */
 export const unreadableImage = (reason: string): FleetError =>
   new FleetError("unimplemented", `the engine's files cannot be read: ${reason}`);

@@ -59,8 +59,8 @@ export function isOverlay({ Spec }: Network): boolean {
 export const NETWORK_LABEL = "io.fleet.network";
 
 /**
- * Label prefix for standalone containers that were created on overlay networks. The prefix is
- * followed by the id of the task that represents the container's network attachment.
+ * Label prefix for standalone containers that were created on overlay networks. Each network
+ * attachment of such a container is represented by a task, whose id follows the prefix.
  */
 export const ATTACHMENT_LABEL = "io.fleet.attachment.";
 

@@ -127,7 +127,7 @@ export const Node = obj({
   SessionCount: opt(int),
   /**
    * Internal: set when the node has left, or when a user has recovered the cluster from one
-   * manager's data. Another machine can then join with the node's host name.
+   * manager's data. Another machine can then join under this node's host name.
    */
   HostnameReleased: opt(bool),
   /**

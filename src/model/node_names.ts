@@ -23,7 +23,7 @@ export function holderOf(view: View, nodeId: string, name: string): Node | undef
 
 /**
  * Returns the host name under which the cluster knows the node. `said` is the name that the machine
- * currently reports; if it differs from the host name, it is returned as `reported`.
+ * currently reports. If the two names differ, `said` is returned as `reported`.
  *
  * The host name is fixed when the node joins, because constraints such as `node.hostname==vault`
  * decide which node gets a task and its secrets. A name reported later is recorded, but has no

@@ -2,7 +2,8 @@ import { FleetError } from "../base/errors.ts";
 
 /**
  * Minimum length of a new backup's passphrase, in characters. Backups contain the key of the
- * cluster's root certificate, and an attacker with the file has unlimited time to guess.
+ * cluster's root certificate, and an attacker with the file has unlimited time to guess the
+ * passphrase.
  */
 const MIN_PASSPHRASE = 12;
 /** Minimum length that older versions of fleet required. */

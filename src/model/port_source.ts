@@ -2,8 +2,9 @@ import { FleetError } from "../base/errors.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 
 /**
- * Service label that decides which client address tasks see on published ports. If the label's name
- * ends in a port number (`fleet.source.8080`), it only applies to that published port.
+ * Service label that decides which source address tasks see when clients use a published port. If
+ * the label's name ends in a port number (`fleet.source.8080`), it only applies to that published
+ * port.
  */
 export const SOURCE_LABEL = "fleet.source";
 
@@ -13,9 +14,9 @@ export const SOURCE_LABEL = "fleet.source";
  * - `node-local`: a node only forwards to its own tasks, which see the client's address.
  * - `preserve`: any node forwards to any task, which sees the client's address. Replies go back
  *   through the node that the client connected to.
- * - `proxy`: any node forwards to any task, which gets the client's address in a header of the
- *   PROXY protocol, version 2, before the client's data. Only for TCP, and for tasks that support
- *   the protocol.
+ * - `proxy`: any node forwards to any task. Before the client's data, the task gets a PROXY
+ *   protocol header (version 2) with the client's address. Only for TCP, and only for tasks that
+ *   support the PROXY protocol.
  */
 const PORT_SOURCES = ["masquerade", "node-local", "preserve", "proxy"] as const;
 export type PortSource = typeof PORT_SOURCES[number];

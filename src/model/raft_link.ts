@@ -5,9 +5,9 @@
 import type { FleetError } from "../base/errors.ts";
 
 /**
- * Identifies one start (incarnation) of a member's process. A member's starts are ordered by
- * `joinedIndex`, then by `starts`. If two starts are equal in both but differ in `name`, they come
- * from two copies of the same data directory.
+ * Identifies one start (incarnation) of a member's process. A member's runs are ordered by
+ * `joinedIndex`, then by `starts`. If two runs are equal in both fields but differ in `name`, they
+ * come from two copies of the same data directory.
  */
 export interface Run {
   readonly joinedIndex: number;

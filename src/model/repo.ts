@@ -131,7 +131,7 @@ export interface FoundStacks {
 
 /**
  * Patterns for valid repository URLs. The host must not begin with a dash, because Git would read
- * it as an option.
+ * such a host as an option.
  */
 const URLS = [
   /^https?:\/\/([^\s@/:]+@)?[\w[][^\s/@]*\/[^\s]+$/,

@@ -1,6 +1,6 @@
 /**
- * The interface for calls between nodes on TCP 2377. It is in `src/model` because `src/roles` uses
- * it but must not import the adapters that implement it.
+ * The interface for calls between nodes on TCP 2377. The interface is declared in `src/model`, so
+ * that `src/roles` can use it. `src/roles` must not import the adapters that implement it.
  */
 import type { ErrorKind } from "../base/errors.ts";
 
@@ -46,8 +46,8 @@ export interface RpcContext {
 
 /**
  * Handles a JSON request and returns a JSON response. If the handler throws a FleetError, the
- * caller gets its kind and message. Any other error is logged on the handler's side, and the caller
- * only gets the kind `internal`.
+ * caller gets the error's kind and message. Any other error is logged on the handler's side, and
+ * the caller only gets the kind `internal`.
  */
 export type UnaryHandler = (body: unknown, context: RpcContext) => Promise<unknown>;
 

@@ -84,10 +84,11 @@ export function workingScaling(spec: ServiceSpec): Scaling | undefined {
 }
 
 /**
- * Keeps an update from resetting the replica count of an autoscaled service: the count in a compose
- * file is stale. Returns the new `spec` with the count of `current`, or with its own count if
- * `current` is not autoscaled or has 0 replicas. Either count is clamped to the autoscaling range
- * of `spec`. A `spec` with 0 replicas is meant to stop the service, so it is returned unchanged.
+ * Keeps an update from resetting an autoscaled service to a stale replica count, such as the one in
+ * a compose file. Returns the new `spec` with the count of `current`. If `current` is not
+ * autoscaled or has 0 replicas, the count of `spec` is used instead. Either count is clamped to the
+ * autoscaling range of `spec`. A `spec` with 0 replicas is meant to stop the service, so it is
+ * returned unchanged.
  */
 export function keepScaled(spec: ServiceSpec, current: ServiceSpec): ServiceSpec {
   const scaling = workingScaling(spec);

@@ -9,7 +9,7 @@ import type { View } from "./view.ts";
 
 /**
  * Service label with one or more domains, separated by spaces. In the entry
- * `example.com/photos:8000,strip`, 8000 is the container's port, and `strip` removes `/photos` from
+ * `example.com/photos:8000,strip`, the container's port is 8000, and `strip` removes `/photos` from
  * the path of each request.
  */
 export const DOMAIN_LABEL = "fleet.domain";

@@ -118,8 +118,9 @@ Deno.test("a router with a restriction that fleet does not understand is not ser
   for (const no of ["false", "0", "F"]) {
     assert.deepEqual(of({ "traefik.enable": no }), { domains: [], remarks: [] });
   }
-  // In Traefik, a login on the prefix /wp-login also protects /wp-login.php. Fleet's proxy would
-  // serve that page without a login, so fleet serves neither of the service's two Traefik routers.
+  // In Traefik, requiring a login for the prefix /wp-login also protects /wp-login.php. Fleet's
+  // proxy would serve that page without a login, so fleet serves neither of the service's two
+  // Traefik routers.
   const { domains, remarks } = of({
     "traefik.http.routers.b.rule": "Host(`a.lan`) && PathPrefix(`/wp-login`)",
     "traefik.http.routers.b.middlewares": "who",

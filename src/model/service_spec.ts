@@ -61,8 +61,8 @@ export const TaskSpec = obj({
     /** True if the user chose the container's address. */
     Fixed: opt(bool),
     /**
-     * True if the container is not running. Its names then do not resolve, and it has no address
-     * unless one is reserved for it.
+     * True if the container is not running. An idle container's names do not resolve, and it has no
+     * address unless one is reserved for it.
      */
     Idle: opt(bool),
     /**

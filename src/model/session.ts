@@ -21,8 +21,8 @@ export type FromAgent =
   /** The agent is about to restart with another version; its containers keep running. */
   | { readonly type: "restarting" }
   /**
-   * The node will run no tasks until its next session, either because its engine is gone or because
-   * the node is leaving the cluster.
+   * The node's engine is gone, or the node is leaving the cluster. The node will run no tasks until
+   * its next session.
    */
   | { readonly type: "away" };
 

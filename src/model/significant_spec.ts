@@ -67,7 +67,7 @@ const OWN_KEYS: ReadonlySet<string> = new Set(["Labels", "Sysctls", "Options", "
 
 /**
  * Sorts keys, and removes properties whose value is empty: `""`, `[]`, `{}`, 0 or false.
- * {@link ZERO_MATTERS} and {@link OWN_KEYS} are exceptions.
+ * For the exceptions, see {@link ZERO_MATTERS} and {@link OWN_KEYS}.
  */
 export function trimmed(value: unknown): unknown {
   if (Array.isArray(value)) {

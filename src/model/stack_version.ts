@@ -1,8 +1,8 @@
 import type { Config } from "./config.ts";
 
 /**
- * Labels of the configs that store a stack's deployed compose files. Configs are used for this
- * because every manager, backup and client can already store, copy and remove them.
+ * Labels of the configs that store a stack's deployed compose files. The files are stored as
+ * configs because every manager, backup and client can already store, copy and remove configs.
  */
 export const VERSION_LABEL = "io.fleet.stack-version";
 export const AUTHOR_LABEL = "io.fleet.stack-author";

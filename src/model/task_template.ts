@@ -44,8 +44,8 @@ export interface PayloadFiles {
 
 /**
  * Expands a secret or config that is a template. The template can use the placeholders of
- * {@link expand}, and `secret "target"`, `config "target"` and `env "NAME"` for secrets, configs
- * and variables of the same task.
+ * {@link expand}. It can also read the same task's secrets, configs and variables with
+ * `secret "target"`, `config "target"` and `env "NAME"`.
  * @throws FleetError invalid
  */
 export function expandPayload(

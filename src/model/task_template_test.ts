@@ -73,8 +73,8 @@ Deno.test("an error about a text in place of a list does not repeat the text", (
 Deno.test("a template with an unknown function is refused, whatever the function's name is", () => {
   const names = Object.getOwnPropertyNames(Object.prototype);
   // None of these names is a template function, so both templates must fail. The second template
-  // hides the name in a branch that service validation skips, because validation uses a dummy node
-  // with the id `nodeID`.
+  // hides the name in a branch that runs only if the node's id is not `nodeID`. Service validation
+  // uses a dummy node with that id, so it skips the branch.
   const texts = names.flatMap((
     name,
   ) => [`{{${name}}}`, `{{if ne .Node.ID "nodeID"}}{{${name} 1}}{{end}}`]);

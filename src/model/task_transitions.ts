@@ -18,7 +18,7 @@ import type { Task } from "./task.ts";
  *
  * Only the orchestrator sets desired states: a new task gets `ready`, `running` or `complete`, and
  * from then on the desired state only moves forward. Only the reaper removes tasks. An observed
- * state never goes back. Once a task is in a terminal state (any state after `running`), only the
+ * state never goes back. Once a task is in a final state (any state after `running`), only the
  * agent can still report a later state.
  */
 export type TaskActor =

@@ -81,8 +81,8 @@ export const User = obj({
   ByRule: opt(bool),
   /**
    * The sign-on provider that issued the identity in `Spec.SignOn`. Absent if the account was
-   * created before the cluster had any provider. The identity is then assumed to come from the
-   * first provider that is configured.
+   * created before the cluster had any provider. The identity is then assumed to come from
+   * whichever provider the cluster gets first.
    */
   Issuer: opt(str),
   Tokens: list(UserToken),

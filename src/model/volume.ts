@@ -31,8 +31,8 @@ export const VolumePlace = obj({
   /** The slots that used the data, newest last. */
   Users: opt(list(VolumeUser)),
   /**
-   * Set if a task started on this node although the right data was on another node; holds that
-   * node's id. The right data is either newer data, or the data that the task's slot used before.
+   * The id of another node, set if a task started here although the data it should have used was on
+   * that node. That data is either newer, or is what the task's slot used before.
    */
   NewerOn: opt(str),
   /**
@@ -108,8 +108,8 @@ export const CopyPlan = obj({
 export type CopyPlan = Infer<typeof CopyPlan>;
 
 /**
- * The cluster's record of a volume name. It covers the volumes with that name on all nodes, and the
- * name is the record's id.
+ * The cluster's record of all volumes that have the same name, across all nodes. The name is the
+ * record's id.
  */
 export const Volume = obj({
   ...metaFields,
@@ -152,8 +152,8 @@ const NODE: Parameters<typeof expand>[2] = { id: "", hostname: "", architecture:
 const PASSING = /\.Node\.|\.Task\.(ID|Name)/;
 
 /**
- * Names of the task's volumes that store their data on the node itself. Excludes volumes that store
- * it elsewhere: those with a driver other than `local`, or with driver options (as for NFS).
+ * Names of the task's volumes that store their data on the node itself. Excludes volumes whose data
+ * is elsewhere: those with a driver other than `local`, or with driver options (as for NFS).
  */
 export function localVolumes(task: Task): string[] {
   const names = (task.Spec.ContainerSpec?.Mounts ?? []).flatMap(

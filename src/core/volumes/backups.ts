@@ -36,9 +36,9 @@ export const hasOwnHistories = (view: View, volume: Volume): boolean =>
   nodesInUse(view, volume).length > 1;
 
 /**
- * True if retention rules apply to each node's snapshots separately. They do if several nodes hold
- * data for the volume, or if a task without a slot (as in a global service) uses it. Nodes that are
- * down count too, because their snapshots are the most important to keep.
+ * True if retention rules apply to each node's snapshots separately. This is the case if several
+ * nodes hold data for the volume, or if a task without a slot (as in a global service) uses the
+ * volume. Nodes that are down count too, because their snapshots are the most important to keep.
  */
 export function isCountedApart(view: View, { ID: name, Places }: Volume): boolean {
   const known = Places.filter(({ NodeID }) => view.get("node", NodeID) !== undefined);

@@ -71,8 +71,8 @@ const hasCopy = (copies: readonly VolumeCopy[], id: string) =>
   copies.some(({ NodeID }) => NodeID === id);
 
 /**
- * Returns the surplus copies, which can be deleted. Skips a volume if a node that holds its
- * original data is not ready, because the original may then be lost.
+ * Returns the surplus copies, which can be deleted. Skips a volume whose original data is on a node
+ * that is not ready, because that data may have been lost.
  */
 export function unwantedCopies(view: View): { volume: string; nodeId: string }[] {
   return [...view.all("volume")].flatMap(({ ID: volume, CopyPlan, Copies = [], Places }) => {
@@ -102,7 +102,7 @@ export function dueTakeOvers(view: View, nowMs: number): { volume: string; nodeI
     const main = mainPlace(volume);
     const lost = view.get("node", main?.NodeID ?? "");
     if (Move || !plan || (!main && !isOnlyCopied(volume))) continue;
-    // If the node was removed or the data is gone, fail over at once. Otherwise the node may
+    // If the data is gone or its node was removed, fail over at once. Otherwise the node may
     // return, so wait until it has been down for `TakeOverMs`. If `TakeOverMs` is 0, failover only
     // happens at a user's request.
     if (lost && (plan.TakeOverMs === 0 || lost.Status.State !== "down")) continue;
@@ -115,8 +115,8 @@ export function dueTakeOvers(view: View, nowMs: number): { volume: string; nodeI
 
 /**
  * Chooses the copy to fail over to, among the copies of the volume's most recently used data. The
- * copy's node must be ready, and must also have the other volumes that the same tasks use. Prefers,
- * most important first:
+ * copy's node must be ready. That node must also have every other volume that this volume's tasks
+ * use. Prefers, most important first:
  * 1. the node on which most of these tasks may run
  * 2. the node on which most of the other volumes are already in use
  * 3. the node with the most recent copies
@@ -164,8 +164,8 @@ function usersFor(view: View, name: string, from: string, to: string): number {
 
 /**
  * Returns the other volumes that must be on the same node as `volume`. Two volumes belong together
- * if the same task slot has used both. For `volume`, only the slots that used `main` count; `main`
- * is the volume's most recently used data.
+ * if the same task slot has used both. `main` is the most recently used data of `volume`, and only
+ * the slots that used `main` are considered.
  */
 function boundWith(view: View, volume: Volume, main: VolumePlace): Volume[] {
   const slots = new Set((main.Users ?? []).map(({ Slot }) => Slot));

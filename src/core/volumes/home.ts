@@ -83,8 +83,8 @@ export const hasCopyOf = ({ Copies = [] }: Volume, nodeId: string): boolean =>
 
 /**
  * True if the volume's original data is lost and only copies remain. The volume then fails over to
- * a copy at once. The loss is recorded by clearing `From` (the source node) in the copies. A reset
- * by a user also discards the data, but it leaves `From` set and so causes no failover.
+ * a copy at once. The loss is recorded by clearing `From` (the source node) in the copies. If a
+ * user resets the volume, the data is discarded too, but `From` stays set, so there is no failover.
  */
 export const isOnlyCopied = (volume: Volume | undefined): boolean =>
   volume?.CopyPlan !== undefined && volume.Places.length === 0 && hasCopyOf(volume, "");
@@ -155,8 +155,8 @@ export function usersOn(view: View, name: string, nodeId: string): Task[] {
 /**
  * If a placement constraint keeps the task off the node `to`, returns a message naming the
  * constraint. Uses the service's current constraints, because those in the task's spec may be
- * stale: a constraint change does not always replace the task, and tasks on a lost node keep their
- * old spec.
+ * stale. A task is not always replaced when the constraints change, and tasks on a lost node keep
+ * their old spec.
  */
 export function obstacle(view: View, task: Task, to: Node): string | undefined {
   const service = view.get("service", task.ServiceID ?? "");

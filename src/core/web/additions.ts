@@ -13,9 +13,9 @@ interface Section {
  * - in fleet's other sections before fleet's rules, because HAProxy uses the first matching rule,
  * - in new sections at the end, unchanged.
  *
- * Users may write only comments before their first section. To enforce this, a validation run
- * (`isTrial`) puts those lines at the top of the file, where HAProxy rejects everything except
- * comments.
+ * Before their first section, users may write nothing but comments. To enforce this, a validation
+ * run (`isTrial`) puts any lines before that section at the top of the file, where HAProxy rejects
+ * everything except comments.
  */
 export function withAdditions(config: string, additions: string, isTrial = false): string {
   if (additions.trim() === "") return config;

@@ -48,7 +48,8 @@ export interface BackendServer extends WebServer {
 
 /**
  * Placeholder for the hash of {@link ProxyFiles.structure}. The running proxy reports the hash of
- * the configuration that it has loaded. If that differs from the new hash, the proxy must reload.
+ * the configuration that it has loaded. If the reported hash differs from the new one, the proxy
+ * must reload.
  */
 export const STRUCTURE = "@STRUCTURE@";
 
@@ -165,9 +166,9 @@ function frontends(
 }
 
 /**
- * Builds the HAProxy condition under which the proxy answers an ACME challenge itself. If all
- * domains with a given host name use plain HTTP, challenges for that host are forwarded to the
- * service instead, because the service may be ordering its own certificates.
+ * Builds the HAProxy condition under which the proxy answers an ACME challenge itself. The
+ * condition excludes a host if all domains on that host use plain HTTP. Such a host's challenges
+ * are forwarded to its service, which may be ordering its own certificates.
  */
 function answeredChallenges(
   sites: readonly WebSite[],

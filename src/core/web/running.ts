@@ -68,8 +68,8 @@ export function requestsByService(
 }
 
 /**
- * Finds the servers that fleet manages in the output of `show servers state`. The output has a
- * header line with the field names, then one line for each server.
+ * Parses the output of `show servers state`, and returns the servers that fleet manages. The output
+ * has a header line with the field names, then one line for each server.
  */
 function runningServers(shown: string): Running[] {
   const lines = shown.split("\n").filter((line) => line !== "" && !/^\d+$/.test(line));
