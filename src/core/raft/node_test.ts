@@ -207,9 +207,8 @@ Deno.test("the last member learns from a removed member with a longer log that t
   cluster.pumpAll();
   for (const m of cluster.queue.splice(0)) cluster.deliver(m);
   cluster.pump("2");
-  // Both logs contain the entry that removes member 1, but only member 1 knows that it is
-  // committed. Append another entry that never reaches member 2, so that member 1 has the longer
-  // log.
+  // Both logs contain the entry that removes member 1, but only member 1 knows that the entry is
+  // committed. Give member 1 the longer log: append another entry, which never reaches member 2.
   cluster.node("1").propose(bytes(1));
   cluster.drop = (m) => m.from === "1";
   cluster.settle();

@@ -1,9 +1,10 @@
 import type { RaftState } from "./state.ts";
 
 /**
- * Pauses let an idle group use less processor time. A heartbeat can announce a pause: the leader
- * and its followers then ignore the next ticks, so that the next heartbeat and the followers'
- * election timeouts move by the same amount. Any other message of the leader ends the pause.
+ * Pauses let an idle group use less processor time. A heartbeat can announce a pause. The leader
+ * and its followers then ignore their next ticks, which postpones the next heartbeat and the
+ * followers' election timeouts by the same amount. Any other message from the leader ends the
+ * pause.
  *
  * Pauses cannot affect safety, because no rule of raft relies on clocks.
  */

@@ -45,8 +45,9 @@ export class Progress {
   /** Whether the leader has heard from the member since the last quorum check. */
   recentActive = false;
   /**
-   * Ticks since the member's last message, or since it was added. A member that did not answer
-   * during the last election counts as silent at once: its initial value is the election timeout.
+   * Ticks since the member's last message, or since the member was added. If the member did not
+   * answer during the last election, this counter starts at the election timeout, so the member
+   * counts as silent at once.
    */
   silentTicks = 0;
   /** The last heartbeat round that the member answered. */

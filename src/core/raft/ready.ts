@@ -47,8 +47,8 @@ export interface Ready {
   readonly hardState?: HardState;
   /**
    * Whether the writes in step 2 of {@link Ready} must be synced to disk. A change to the commit
-   * index alone needs a sync only if it commits a membership change. Losing that commit in a crash
-   * could leave this member waiting for the vote of a removed member.
+   * index alone needs a sync only if it commits a membership change. If a crash lost that commit
+   * index, this member could be left waiting for the vote of a removed member.
    */
   readonly mustSync: boolean;
   readonly entries: readonly Entry[];

@@ -298,8 +298,8 @@ export function maybeCommit(s: RaftState): void {
 }
 
 /**
- * During a leadership transfer, tells the intended leader to start an election at once, as soon as
- * that member has the whole log.
+ * During a leadership transfer, checks whether the intended leader has the whole log. If so, tells
+ * that member to start an election at once.
  */
 function maybeHandOver(s: RaftState, progress: Progress): void {
   if (s.transferee !== progress.id || progress.match !== s.log.lastIndex()) return;
@@ -313,8 +313,9 @@ export function sendTimeoutNow(s: RaftState, to: RaftId): void {
 
 /**
  * Makes a removed leader step down once a majority of the remaining voters know that the removal is
- * committed. Until then, the voters still count it as a member, and an election might wait for its
- * vote for ever. The leader asks the informed voter with the longest log to take over at once.
+ * committed. Until then, the voters still count the leader as a member, and an election might wait
+ * for the leader's vote for ever. Among the voters that know, the one with the longest log is asked
+ * to take over at once.
  */
 function maybeResign(s: RaftState): void {
   if (s.resigning === 0) return;

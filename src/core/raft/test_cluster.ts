@@ -88,8 +88,8 @@ class TestMember {
   }
 
   /**
-   * Takes a snapshot of the state machine and removes the entries that it covers, except the last
-   * `keep` entries.
+   * Takes a snapshot of the state machine. Then removes the log entries that the snapshot covers,
+   * except the last `keep` of them.
    */
   compact(keep = 0): void {
     const index = must(this.applied.at(-1), "applied entry").index;

@@ -10,9 +10,11 @@ import type { View } from "../../model/view.ts";
 
 /**
  * Returns a sentence that says why a service's tasks must not start yet; undefined if they may.
- * `service_started` and `service_healthy` are only enforced until the service has run once, so that
- * it can restart without its dependencies. `service_completed_successfully` is enforced again on
- * each update: the new tasks wait for the setup job, unless that job was removed or scaled to 0.
+ *
+ * The conditions `service_started` and `service_healthy` are only enforced until the service has
+ * run once, so that it can restart without its dependencies. `service_completed_successfully` is
+ * enforced again on each update: the new tasks wait for that dependency (a setup job), unless the
+ * job was removed or scaled to 0.
  */
 export function waitsFor(view: View, serviceId: string | undefined): string | undefined {
   const service = serviceId === undefined ? undefined : view.get("service", serviceId);

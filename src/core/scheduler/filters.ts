@@ -300,8 +300,8 @@ function platformName({ Description }: Node): string {
 
 /**
  * Lets two services swap host ports without a deadlock. Returns a function that tells whether the
- * task being scheduled may take the host ports of the task `other`. It may if `other` belongs to a
- * different service and has a pending replacement that fits on no node.
+ * task being scheduled may take the host ports of the task `other`. This is allowed if `other`
+ * belongs to a different service, and the pending replacement of `other` fits on no node.
  */
 function swapsWith(
   view: View,

@@ -69,8 +69,8 @@ export class PlacementGroup {
     const chosen = only === undefined
       ? this.#preferred(task.PreferredNodeID) ?? this.#best(tree, banned)
       : this.#preferred(only);
-    // The task being replaced is still subtracted from its node's load here, so the new task can
-    // claim the old task's named resources.
+    // At this point, the old task has not been added back to its node's load. The new task can
+    // therefore claim the old task's named resources.
     const generic = chosen?.info.claim(task) ?? [];
     if (old && beside) this.#discount(tree, beside, task, old, 1);
     if (!chosen) {

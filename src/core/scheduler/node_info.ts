@@ -49,9 +49,9 @@ export class NodeInfo {
   readonly #failures = new Map<string, number[]>();
 
   /**
-   * The host paths and image variants that this node lacks. Each value is the time, in
-   * milliseconds, at which the entry expires. A key is either a host path or `image NAME`, which
-   * means that the image has no variant for this node's platform.
+   * The host paths and image variants that this node lacks. A key is either a host path or `image
+   * NAME`. The second form means that the image has no variant for this node's platform. Each value
+   * is the time, in milliseconds, at which the entry expires.
    */
   readonly #missing = new Map<string, number>();
 

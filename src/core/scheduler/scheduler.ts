@@ -148,8 +148,9 @@ export class Scheduler {
           changes.push({ op: "update", table: "task", object });
         } else if (isEarly && task.DesiredState === "ready" && task.Status.Err === undefined) {
           // A node that has not reconnected yet may have room, so don't record an error yet. The
-          // orchestrator would take the error to mean that no node has room, and would stop the old
-          // task on a drained node before its replacement is ready.
+          // orchestrator would take the error to mean that no node has room. If this task replaces
+          // one on a drained node, the orchestrator would then stop the old task before this one is
+          // ready.
           continue;
         } else if (task.Status.Err !== result) {
           const due = refreshAtMs(task);

@@ -83,7 +83,7 @@ const UNNAMED = "s";
 
 /**
  * Refuses services that the managers would refuse, before anything is created. The rules come from
- * `src/model`. Only the managers check rules that depend on the state of the cluster.
+ * `src/model`. Rules that depend on the state of the cluster are left to the managers.
  */
 export function checkSpecs(stack: string | undefined, file: StackFile, fail: Fail): void {
   for (const [service, entry] of Object.entries(file.services)) {

@@ -85,8 +85,8 @@ function shortName(stack: string, name = ""): string {
 }
 
 /**
- * An object's key in the file is its name without the stack prefix. If that collides with another
- * object's name, the key is the full name.
+ * An object's key in the file is its name without the stack prefix. If another object already has
+ * that shortened name, the key is the full name.
  */
 function keysOf(stack: string, services: readonly ServiceSpec[]): Keys {
   const keys = (namesIn: (task: TaskSpec) => readonly (string | undefined)[] | undefined) => {

@@ -90,8 +90,8 @@ async function loadWith(
   const file = { ...merged, services: active(merged.services, options.profiles ?? []) };
   checkReferences(file, loader.fail, loader.note);
   noteRestarts(file, loader.note);
-  // List the unset variables for the messages below. The specs are checked only if interpolation is
-  // on, because otherwise they are incomplete.
+  // List the unset variables for the messages below. Check the specs only if interpolation is on:
+  // without interpolation, the specs are incomplete.
   const unset = [...loader.unset].sort().join(", ");
   if (options.interpolate !== false) {
     checkSpecs(options.stack ?? file.name, file, (path, message) =>
@@ -138,15 +138,15 @@ class Loader {
 
   /**
    * Reads the compose files and merges them in order, so that later files override earlier ones.
-   * `cleared` lists the key paths that are reset by files outside `texts`, which the caller merges
-   * over the result.
+   * The caller may merge further files over the result. `cleared` lists the key paths that those
+   * further files reset.
    */
   async readAll(texts: readonly ComposeText[], cleared: readonly Path[] = []): Promise<StackFile> {
     const sources = texts.map(({ name, text }) => this.#source(name, text));
     let merged: StackFile | undefined;
     for (const [i, source] of sources.entries()) {
-      // Before reading a compose file, drop the keys that a later file resets. Otherwise a reset
-      // key such as `env_file` would still cause its file to be opened.
+      // Before reading a compose file, drop the keys that a later file resets. Otherwise a file
+      // named under such a key, for example under `env_file`, would still be opened.
       const later = [...sources.slice(i + 1).flatMap((one) => one.cleared), ...cleared];
       const file = await this.#read({ ...source, root: withoutPaths(source.root, later) }, later);
       merged = merged ? mergeFiles([withoutPaths(merged, source.cleared), file]) : file;
@@ -246,9 +246,9 @@ class Loader {
   }
 
   /**
-   * Saves the value of a variable from which an included project takes the data of a secret or
-   * config. That data is needed later, when the included project's variables are no longer in
-   * scope.
+   * An included project can take the data of a secret or config from a variable. This method saves
+   * the variable's value, because the data is needed later, when the included project's variables
+   * are no longer in scope.
    */
   #keepVariable(at: Cursor, name: string, included: Lookup): void {
     const value = included(name);

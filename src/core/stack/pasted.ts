@@ -16,9 +16,9 @@ const NOWHERE = "/the-folder-of-the-file";
 const MAX_UP = 32;
 /**
  * Name of a placeholder folder. A pasted file is treated as if it were inside `MAX_UP` nested
- * folders with this name. Each `..` in a relative path removes one of them, so the resolved path
- * shows how many `..` segments the user wrote. This name must not be a prefix of a real folder's
- * name.
+ * folders with this name. Each `..` in a relative path removes one of these folders, so the
+ * resolved path shows how many `..` segments the user wrote. The placeholder name must not be a
+ * prefix of a real folder's name.
  */
 const ABOVE = "/the-folder-above";
 const FOLDER = `${NOWHERE}${ABOVE.repeat(MAX_UP)}`;

@@ -139,9 +139,9 @@ function planService(
 
 /**
  * Completes the plan after the image's digest has been looked up in the registry. If the lookup
- * succeeded, `spec` contains the digest. If it failed, the service keeps its running image, so that
- * a registry outage does not replace any tasks. The exception is when the compose file names a
- * different image.
+ * succeeded, `spec` contains the digest. If the lookup failed, the service keeps its running image,
+ * unless the compose file names a different image. A registry outage thus does not cause tasks to
+ * be replaced.
  */
 export function withResolvedImage(
   plan: ServicePlan,
@@ -179,9 +179,9 @@ const betweenRuns = (current: ServiceSpec, next: ServiceSpec): ServiceSpec =>
     : current;
 
 /**
- * Copies values that the compose file does not specify from the running service into the new spec:
- * the counter of forced updates, the autoscaled number of replicas and, if `keepImage` is true, the
- * running image.
+ * Copies values from the running service into the new spec, because the compose file does not
+ * specify them: the counter of forced updates, the autoscaled number of replicas and, if
+ * `keepImage` is true, the running image.
  */
 function continued(file: ServiceSpec, current: ServiceSpec, keepImage: boolean): ServiceSpec {
   const wanted = keepScaled(file, current);

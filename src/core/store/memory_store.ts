@@ -167,7 +167,7 @@ export class MemoryStore implements View {
 
   /**
    * Removes `object` from its table and the indexes. In an update, `successor` is the object's new
-   * version; the entries that it is about to overwrite are left in place.
+   * version. Table and index entries that `successor` is about to overwrite are left in place.
    */
   #unlink(table: TableName, object: Objects[TableName], successor?: Objects[TableName]): void {
     if (!successor) this.#tables[table].delete(object.ID);
