@@ -28,8 +28,8 @@ async function serveOutside(lab: FleetLab, host: string): Promise<string> {
 
 /**
  * Adds the rules that Docker Engine 29 creates for its bridges with `firewall-backend: nftables`.
- * They drop packets from other devices, except replies and packets to networks in the mode
- * `nat-unprotected`.
+ * The rules drop packets that reach a bridge from other devices. They let replies through, and also
+ * any packet to a network in the mode `nat-unprotected`.
  */
 async function filterLikeEngine29(host: LabHost): Promise<void> {
   const { stdout: ids } = await host.docker(["network", "ls", "-q", "--filter", "driver=bridge"]);

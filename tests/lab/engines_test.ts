@@ -1,7 +1,7 @@
 /**
  * Tests fleet's main capabilities on every host of a cluster whose hosts run different Docker
- * Engine versions. By default, these are the newest and the oldest version. `deno task engines`
- * tests every version and writes the results into docs/engines.md.
+ * Engine versions. By default, only the newest and the oldest version are tested.
+ * `deno task engines` tests every version and writes the results into docs/engines.md.
  */
 import assert from "node:assert/strict";
 import { engineFolder, fetchEngine } from "../../scripts/fetch_engine.ts";

@@ -20,8 +20,8 @@ const COMPOSE = `services:
 /** Shell variables that a code block in the guide passes on to later blocks on the same page. */
 const KEPT = ["token", "manager"];
 /**
- * Shell variables that select an agent. Unlike `KEPT`, they are passed on only by code blocks that
- * run on the local machine (`on: here`).
+ * Shell variables that select an agent. They are passed on to later blocks like those in `KEPT`,
+ * but only from code blocks that run on the local machine (`on: here`).
  */
 const KEPT_HERE = ["DOCKER_HOST", "FLEET_HOST"];
 

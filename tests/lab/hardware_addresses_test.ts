@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { inNetworkNamespace } from "./support/in_namespace.ts";
 
 /**
- * Three containers: c10 has the MAC address that other nodes expect, and c11 has a wrong one. c12
- * has changed its MAC address itself, but the engine still lists the expected address. fleet
- * notices c12 only after the node's kernel has seen its packets.
+ * A test program with three containers. c10 has the MAC address that other nodes expect, and c11
+ * has a wrong one. c12 has changed its own MAC address, but the engine still lists the expected
+ * one. fleet notices this change only after the node's kernel has seen packets from c12.
  */
 const PROGRAM = `
 const { HardwareAddressHost } = await import(Deno.args[0]);

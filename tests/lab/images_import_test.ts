@@ -19,8 +19,8 @@ const LISTING =
   "cd /d && find . -type f | sort | xargs md5sum && find . | sort | xargs stat -c '%n %a %u %F'";
 
 Deno.test("images are imported without a push by the engine", async (t) => {
-  // Enable the containerd image store. Only the second host uses it, because the first host runs
-  // Engine 20.10, which ignores the setting.
+  // Enable the containerd image store. The setting takes effect only on the second host: the first
+  // host runs Engine 20.10, which ignores it.
   const mixed = Deno.env.get("FLEET_LAB_ENGINE") ? {} : {
     engines: [engineFolder("bookworm"), engineFolder("sid")],
     engineSettings: { features: { "containerd-snapshotter": true } },

@@ -65,8 +65,8 @@ Deno.test("a service is kept running on three hosts", async (t) => {
             performance.now() - startedAt < 30_000,
             "the agent took longer than 30 s to stop",
           );
-          // Wait until the managers notice that the agent is gone. They must not replace its tasks,
-          // because the machine still responds.
+          // Wait until the managers notice that h2's agent is gone. They must not replace h2's
+          // tasks, because the machine still responds.
           await until(
             "the managers wait for the agent",
             async () => /h2 +Unknown/.test(await lab.fleet("h1", "node", "ls")),
@@ -190,8 +190,8 @@ Deno.test("a service is kept running on three hosts", async (t) => {
       await lab.converged("web", 6);
       lab.host("h3").signal("agent", "SIGKILL");
       await lab.host("h3").killEngine();
-      // Disconnect the host, too. As long as its kernel responds, the managers wait for the agent
-      // to return and do not replace its tasks.
+      // Disconnect the host, too. As long as the host's kernel responds, the managers wait for the
+      // agent to return and do not replace the host's tasks.
       await lab.host("h3").link("down");
       // Only check that the tasks are replaced; the benchmark measures how long it takes.
       await lab.converged("web", 6);

@@ -143,8 +143,8 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
       await third.stop("agent");
       await copy(dataDir, spare);
       await copy(image, dataDir);
-      // The restored image lacks no writes. The managers can tell that it is stale only because h3
-      // was restarted after the image was taken.
+      // The restored disk image contains every write. The only sign that it is stale is that h3 was
+      // restarted after the image was taken, and the managers must notice this.
       for (const host of ["h1", "h2"]) {
         await lab.host(host).stop("agent", "SIGKILL");
         await lab.host(host).startAgent();

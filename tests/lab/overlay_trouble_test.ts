@@ -73,8 +73,8 @@ Deno.test("problems of a node with overlay networks are reported or avoided", as
     await t.step(
       "the kernel computes the checksums while a peer does not answer",
       async () => {
-        // Drop h1's probes to h2's name server. h1 then suspects that its own network card corrupts
-        // packets, and turns off checksum offloading.
+        // Drop the probes that h1 sends to h2's name server. h1 then suspects that its own network
+        // card corrupts packets, so h1 turns off checksum offloading.
         await on("h2", "iptables -I INPUT -i fl-+ -p udp --dport 53 -j DROP");
         const spread = ["--mode", "global", "--network", "wide"];
         const vni = await network("wide");

@@ -16,8 +16,8 @@ const START = "if [ -e /data/db ]; then " +
   "else exec /bin/serve-database; fi";
 /**
  * Counts pgbench's transactions, and checks that each is complete. A transaction adds the same
- * amount to an account and to a branch, and records the amount in the history, so the three sums
- * must be equal.
+ * amount to an account and to a branch, and records the amount in the history. So the accounts, the
+ * branches and the history must all add up to the same sum.
  */
 const BALANCES = "SELECT (SELECT count(*) FROM pgbench_history), " +
   "(SELECT sum(abalance) FROM pgbench_accounts) = (SELECT sum(delta) FROM pgbench_history) AND " +

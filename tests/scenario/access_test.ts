@@ -96,7 +96,8 @@ Deno.test("a maintainer restarts, stops, scales and rolls back, and changes noth
   ) {
     const change = (spec: ServiceSpec) => withContainer(spec, container);
     // A maintainer must not change the container spec, even with `resolveImage`. That flag only
-    // lets the manager look up the image's digest and add it, as it also does for old clients.
+    // lets the manager look up the image's digest and add it to the spec. The manager does the same
+    // for old clients.
     const { status, text } = await update("maintainer", "web", change, "&resolveImage=true");
     assert.equal(status, 403);
     assert.match(text, /may only restart, scale and roll back web/);

@@ -123,8 +123,9 @@ const mutation = fc.oneof(
 type Mutation = typeof mutation extends fc.Arbitrary<infer T> ? T : never;
 
 /**
- * Replaces a nested part of `value` with `other`, or removes that part. To find the part, each
- * number in `picks` except the last selects an array item or object field one level deeper.
+ * Replaces a nested part of `value` with `other`, or removes that part. `picks` is the path to the
+ * part: each number selects an array item or object field one level deeper. The last number is not
+ * used.
  */
 function mutate(value: unknown, picks: readonly number[], other: unknown): unknown {
   const [pick = 0, ...rest] = picks;

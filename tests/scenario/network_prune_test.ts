@@ -67,9 +67,9 @@ Deno.test("networks with an unwanted label, and parts of cluster networks, are n
       : undefined;
   for (const worker of [false, true]) {
     const { app, asked } = api({ worker, networks, answer });
-    // fleet deletes the networks one by one, because the engine's prune cannot both apply the
-    // client's `label!` filter and protect the cluster's networks. Protecting them would take a
-    // second `label!` filter, and the engine would then spare only networks that have both labels.
+    // fleet deletes the networks one by one instead of calling the engine's prune. The client has
+    // sent one `label!` filter, and protecting the cluster's networks would take a second one. With
+    // two such filters, the engine would spare only networks that have both labels.
     const filters = encodeURIComponent('{"label!":["keep"],"until":["2026-02-01T00:00:00Z"]}');
     const response = await app(
       new Request(`http://fleet/v1.41/networks/prune?filters=${filters}`, { method: "POST" }),

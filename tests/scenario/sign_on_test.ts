@@ -66,9 +66,9 @@ Deno.test("an account is found by its subject, or by an address that the provide
 Deno.test("people cannot choose the name of an account that a rule creates", async () => {
   const { logIn } = await world();
   const groups = ["ops"];
-  // Users can choose any name at the provider, so that name must not be used as the account name
-  // unchanged. Otherwise, a user could create the account `deploy-bot`, whose role would then apply
-  // to the client certificate CN=deploy-bot.
+  // Users can choose any name at the provider, so fleet must not copy that name unchanged into the
+  // account name. Otherwise, a user could create the account `deploy-bot`, whose role would then
+  // apply to the client certificate CN=deploy-bot.
   const name = async (claims: Readonly<Record<string, unknown>>) =>
     (await logIn({ groups, ...claims })).Name;
   assert.equal(

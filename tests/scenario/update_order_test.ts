@@ -1,5 +1,5 @@
 /**
- * Tests service updates that override the service's update order, for example with start-first. The
+ * Tests overriding a service's update order for a single update, for example with start-first. The
  * managers keep using the override until the update ends, even if the client disconnects.
  */
 import assert from "node:assert/strict";

@@ -20,10 +20,10 @@ export interface WriteRecord {
 }
 
 /**
- * A disk with a write-ahead log: transactions become durable in order. A power loss preserves all
- * synced transactions, and possibly a prefix of the unsynced ones. The log is truncated at a torn
- * write, as a checksum would ensure on a real disk. A mere process crash loses nothing that was
- * written.
+ * A disk with a write-ahead log: transactions become durable in order. After a power loss, all
+ * synced transactions remain, and possibly a prefix of the unsynced ones. A torn write and all
+ * later writes are dropped, as they would be on a real disk when a checksum fails. A mere process
+ * crash loses nothing that was written.
  */
 export class SimDisk {
   readonly #time: VirtualTime;

@@ -1,6 +1,6 @@
 /**
- * Types for the parts of dockerode that the tests use. Its published types need Node.js types that
- * differ from Deno's.
+ * Types for the parts of dockerode that the tests use. The published types for dockerode do not
+ * fit, because they need Node.js types that differ from Deno's.
  */
 type Json = Record<string, unknown>;
 

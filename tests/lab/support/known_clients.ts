@@ -1,7 +1,7 @@
 /**
- * A request that a third-party Swarm client sends to a manager, and the response fields that it
- * reads. Taken from the clients' public source code, because Debian has no packages of these
- * programs.
+ * A request that a third-party Swarm client sends to a manager, and the response fields that the
+ * client reads. Both are taken from the clients' public source code, because Debian has no packages
+ * of these clients that the tests could run.
  */
 
 export interface Query {

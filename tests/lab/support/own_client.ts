@@ -6,8 +6,8 @@ const CLIENT_TIMEOUT_MS = 120_000;
 
 /**
  * Runs the Docker client that matches the host's engine version, and returns its output. `folder`
- * is the working directory. This function also writes a `config.json` there, which tells newer
- * clients where to find their plugins for `build` and `compose`.
+ * is the working directory. This function also writes a `config.json` into `folder`. The file tells
+ * newer clients where to find their plugins for `build` and `compose`.
  */
 export async function ownClient(host: LabHost, folder: string, ...args: string[]): Promise<string> {
   const plugins = `${host.layout.engine}/cli-plugins`;

@@ -6,9 +6,9 @@ export const POSTGRES_IMAGE = "postgres:debian";
 const CACHE = "dist/cache";
 
 /**
- * Writes an image archive that contains Debian's PostgreSQL, without installing the packages.
- * Downloads and unpacks the packages, plus any dependencies missing on this machine. Then adds the
- * required shared libraries.
+ * A script that writes an image archive with Debian's PostgreSQL. It downloads and unpacks
+ * PostgreSQL's packages, plus any dependencies that this machine lacks, but installs nothing. Then
+ * it adds the required shared libraries to the image.
  */
 const SCRIPT = `set -e
 work=$(mktemp -d)

@@ -21,9 +21,9 @@ export async function getIn(host: LabHost, url: string): Promise<unknown> {
 }
 
 /**
- * Runs Prometheus on the host, at 127.0.0.1:9090, until `body` ends. It uses this repository's
- * alert rules. It scrapes the address `metrics`, plus the nodes and tasks discovered through
- * fleet's API.
+ * Runs Prometheus on the host, at 127.0.0.1:9090, until `body` ends. Prometheus uses this
+ * repository's alert rules. It scrapes the address given in `metrics`, plus the nodes and tasks
+ * that it discovers through fleet's API.
  */
 export async function withPrometheus(
   host: LabHost,

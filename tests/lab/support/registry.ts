@@ -88,8 +88,8 @@ export class LabRegistry {
   }
 
   /**
-   * Adds another tag to an image that was already pushed. The parameter `as` is the new tag. It
-   * points to a manifest list that offers the image only for the given architectures.
+   * Adds the tag `as` to the image `name:tag`, which was already pushed. The new tag points to a
+   * manifest list that offers the image only for the given architectures.
    */
   async list(name: string, tag: string, as: string, architectures: readonly string[]) {
     const [MANIFEST, LIST] = ["manifest", "manifest.list"].map((type) =>

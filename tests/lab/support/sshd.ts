@@ -16,8 +16,8 @@ export function freePort(): number {
 }
 
 /**
- * Runs an SSH server on 127.0.0.1 until `run` ends. The `ssh` command in {@link Sshd.path} can log
- * in as root.
+ * Runs an SSH server on 127.0.0.1 until `run` ends. With {@link Sshd.path} as PATH, the `ssh`
+ * command can log in to this server as root.
  */
 export async function withSshd(run: (sshd: Sshd) => Promise<void>): Promise<void> {
   const folder = await Deno.makeTempDir({ prefix: "fleet-ssh-" });

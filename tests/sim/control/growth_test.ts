@@ -12,9 +12,9 @@ const TASKS_PER_NODE = 5;
 const SMALL = 25;
 const LARGE = 200;
 /**
- * The large cluster may need at most this many times as many store reads per node as the small one.
- * An algorithm that is quadratic in the number of nodes would need 8 times as many. The test counts
- * reads on virtual time, so a busy machine does not affect the result.
+ * Limit for the ratio of store reads per node between the large and the small cluster. An algorithm
+ * that is quadratic in the number of nodes would have a ratio of 8. The test counts reads on
+ * virtual time, so a busy machine does not affect the result.
  */
 const MAX_GROWTH = 2.5;
 const WITHIN_MS = 60_000;

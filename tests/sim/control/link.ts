@@ -76,7 +76,7 @@ class End implements RpcStream {
 
 /**
  * Creates a stream between an agent and a manager. Messages keep their order. While the machines
- * cannot reach each other, messages wait. After {@link SILENCE_MS}, both ends close.
+ * cannot reach each other, messages wait. If that lasts for {@link SILENCE_MS}, both ends close.
  */
 export function link(
   clock: Clock,

@@ -50,8 +50,9 @@ export class Managers {
     count: number,
     /**
      * By default, a follower applies entries only when it becomes the leader. With
-     * `followersApply`, which benchmarks need, followers apply every entry immediately. Applied
-     * entries are then dropped from the log to save memory, so no manager may crash.
+     * `followersApply`, which benchmarks need, followers apply every entry immediately, and applied
+     * entries are dropped from the log to save memory. No manager may crash in that mode, because
+     * it could not replay the log.
      */
     options: { readonly followersApply?: boolean; readonly newStore?: () => MemoryStore } = {},
   ) {

@@ -122,8 +122,8 @@ function forced(spec: ServiceSpec): ServiceSpec {
 }
 
 /**
- * Gives every service a working image, and removes its ports, constraints and reservations, because
- * the cluster may not be able to meet them.
+ * Gives every service a working image. Also removes the service's ports, constraints and
+ * reservations, because the cluster may not be able to satisfy these requirements.
  */
 export async function heal(managers: Managers, view: View): Promise<void> {
   for (const { ID } of [...view.all("service")]) {
