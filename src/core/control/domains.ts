@@ -59,12 +59,12 @@ export function settleDomains(
 }
 
 /**
- * Removes fleet's proxy to free ports 80 and 443 if `spec` publishes either of them. The proxy
- * stays if any service has the label `fleet.domain`.
+ * If `spec` publishes port 80 or 443, removes fleet's proxy to free the port. The proxy stays if
+ * any service has the label `fleet.domain`.
  *
- * Domains from Traefik labels are removed along with the proxy, because `spec` may be Traefik
- * itself. Docker's client creates a stack's services in any order, so the services with Traefik
- * labels may have started fleet's proxy before Traefik is created.
+ * Domains from Traefik labels do not keep the proxy, and are removed along with it. The reason is
+ * that `spec` may be Traefik itself. Docker's client creates a stack's services in any order, so
+ * the services with Traefik labels may have started fleet's proxy before Traefik is created.
  */
 export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, id: string): void {
   const cluster = clusterOf(tx);

@@ -78,9 +78,9 @@ export function rotateFileObject(
 
 /**
  * Prevents one stack from rotating another stack's secret or config. Deployments look up secrets
- * and configs by name. If two stacks used the same name, a rotation by one would replace the data
- * that the other's services receive. The check is skipped in a cluster without user accounts, where
- * everyone has access to all stacks.
+ * and configs by name. If two stacks used the same secret name, a rotation by one stack would
+ * replace the data that the other stack's services receive. The check is skipped in a cluster
+ * without user accounts, where everyone has access to all stacks.
  * @throws FleetError conflict
  */
 function checkStack(view: View, what: string, before: Labels, after: Labels): void {

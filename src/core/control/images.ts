@@ -60,8 +60,8 @@ export function putImage(
       throw new FleetError("conflict", `image ${image.Name} has ${MAX_TAGS} tags already`);
     }
     const Nodes = [...new Set([...current.Nodes, nodeId])].sort();
-    // A worker that pushes an identical image does not become its owner (`PushedOn`). As the owner,
-    // the worker could replace the image.
+    // A worker that pushes an existing image again does not become its owner (`PushedOn`).
+    // Otherwise, the worker could then point the image's tags at a different image.
     const PushedOn = node.Role === "worker" ? current.PushedOn ?? nodeId : nodeId;
     tx.update("image", { ...current, Tags, Nodes, PushedOn });
     return { id: same.ID };

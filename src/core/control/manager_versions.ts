@@ -4,8 +4,9 @@ import type { View } from "../../model/view.ts";
 
 /**
  * Throws if any manager is too old for the feature `what`, because that manager would halt on an
- * unknown log entry. `field` is the part of a node's description that shows support. Domains and
- * accounts have no field of their own: a manager without `Volumes` lacks them too.
+ * unknown log entry. A manager supports the feature if its node's description has `field`. Domains
+ * and accounts have no field of their own. They use `Volumes`, because a manager that does not
+ * support volumes supports neither domains nor accounts.
  * @throws FleetError unavailable
  */
 export function checkManagersKnow(

@@ -11,8 +11,8 @@ import type { ControlArgs } from "./methods.ts";
 import { forgetNode } from "./volumes.ts";
 
 /**
- * Changes a node's name, labels, availability and desired role. The actual role change is made
- * later, by the role manager.
+ * Changes a node's name, labels, availability and desired role. The node's actual role is changed
+ * later, by a loop on the leader (the "role manager").
  */
 export function updateNode(context: ControlContext, args: ControlArgs<"node.update">): null {
   const { tx } = context;

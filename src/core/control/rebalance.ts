@@ -11,8 +11,9 @@ const MAX_REQUESTS = 100;
 
 /**
  * Requests an even spread of the tasks of one service, or of all services. With `nodeId`, tasks
- * only move to this node. The leader moves them start-first, subject to the limit on moves per
- * minute. If an identical user request is still pending, returns its id.
+ * only move to that node. The leader moves a task by starting its replacement first, and obeys the
+ * limit on moves per minute. If an identical user request is still pending, returns that request's
+ * id.
  * @throws FleetError not-found, invalid (a job or global service, a node that takes no tasks),
  * conflict
  */

@@ -76,8 +76,8 @@ function check(spec: RepoSpec, secrets: ControlArgs<"repo.create">["secrets"]): 
     refuse("the time between two checks must be between 10 seconds and 24 hours");
   }
   const isSsh = isOverSsh(URL);
-  // Refuse a URL with a user name, unless a token is given separately. That name is often a token,
-  // and all users of the cluster can read the URL.
+  // Refuse a URL with a user name, unless a token is given separately. People often put a token in
+  // place of the user name, and all users of the cluster can read the URL.
   if (!isSsh && secrets.Token === undefined && /^https?:\/\/[^/]*@/.test(URL)) {
     refuse("the address has a login: leave out what is before the @, or add --token-file");
   }

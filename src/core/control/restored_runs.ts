@@ -3,9 +3,9 @@ import { workingSchedule } from "../../model/schedule.ts";
 import type { Transaction } from "../store/transaction.ts";
 
 /**
- * Called after a restore. Marks a scheduled run as failed if the backup shows it as running and the
- * deadline for starting it has passed. Without this step, the restored cluster would repeat the
- * run.
+ * Called after the cluster is restored from a backup. Marks a scheduled run as failed if the backup
+ * shows the run as in progress and the run's start deadline has passed. Without this step, the
+ * restored cluster would repeat the run.
  */
 export function endOldRuns(tx: Transaction): void {
   const now = timeText(tx.nowMs);

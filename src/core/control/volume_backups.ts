@@ -316,8 +316,8 @@ function withPlaceBackup(view: View, volume: Volume, result: JobResult): Volume 
 
 /**
  * Returns the volume's `Places` (its per-node data records) after a restore to the node `nodeId`.
- * That node's record lists the slots that use the restored data from now on, so that the tasks of
- * those slots start there.
+ * That node's record lists the slots that will use the restored data, so that their tasks start on
+ * that node.
  */
 function restoredPlaces({ Places }: Volume, nodeId: string, nowMs: number): VolumePlace[] {
   const Users = restoredSlots({ Places }, nodeId).map((Slot) => ({ Slot, At: timeText(nowMs) }));

@@ -63,8 +63,8 @@ export function reportVolumes(
 
 /**
  * Returns `place` (the record of the volume's data on one node) with the slots of `tasks` added as
- * users. If one of these slots had been using data on another node, sets `NewerOn` to that node's
- * id.
+ * users. If one of these slots had been using data on another node, sets `NewerOn` to the id of the
+ * other node.
  */
 function seen(
   { tx }: ControlContext,
@@ -110,9 +110,9 @@ function dropPlace({ tx }: ControlContext, volume: Volume, nodeId: string): void
     // Clear `BackupOf`, because the existing backups belong to the data that was removed. A new
     // volume with the same name will hold unrelated data.
     const BackupOf = volume.BackupOf === nodeId ? { BackupOf: "" } : {};
-    // A standby copy's `From` names the node with the original data. Clear `From` if it names the
-    // dropped node. Once no node has the volume, also clear it if it names a node that is no longer
-    // in the cluster.
+    // A standby copy's `From` names the node with the original data. Clear `From` in two cases:
+    // - It names the dropped node.
+    // - It names a node that is no longer in the cluster, and no node has the volume any more.
     const isGone = (id: string) => id === nodeId || (Places.length === 0 && !tx.get("node", id));
     const Copies = (volume.Copies ?? []).map((copy) =>
       isGone(copy.From) ? { ...copy, From: "" } : copy
@@ -151,8 +151,8 @@ export function forgetNode(context: ControlContext, nodeId: string): void {
 }
 
 /**
- * Lets waiting tasks start without their old data. The old data is not deleted from its node, but
- * tasks will prefer the more recently used data.
+ * Lets waiting tasks start without their old data. The old data is not deleted from its node. The
+ * tasks will still prefer their new data, because it was used more recently.
  */
 export function resetVolume(
   { tx }: ControlContext,

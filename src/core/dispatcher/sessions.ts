@@ -20,9 +20,10 @@ const PERIODS_AFTER_LEADER_CHANGE = 6;
  */
 export const CLOSED_GRACE_MS = 2_000;
 /**
- * How long an agent may take to reconnect while its machine still answers probes. Its containers
- * keep running, so there is no hurry. A service manager waits some seconds before it restarts the
- * agent, and the start can take many more on a busy machine.
+ * How long an agent may take to reconnect while its machine still answers probes. The node's
+ * containers keep running, so there is no hurry. The machine's init system waits some seconds
+ * before it restarts the agent. On a busy machine, the agent can take much longer than that to
+ * start.
  */
 export const AGENT_GRACE_MS = 45_000;
 const AGENT_LOST = "the agent does not answer, its machine does: waiting for the agent";
@@ -206,8 +207,8 @@ export class Sessions {
   }
 
   /**
-   * True if `change` affects a node that has reconnected, or one of that node's tasks. If the
-   * change came from {@link expire} or {@link takeOver}, it is then outdated.
+   * True if `change` affects a node that has reconnected, or one of that node's tasks. Such a
+   * change is outdated if it came from {@link expire} or {@link takeOver}.
    */
   isBack(change: Change): boolean {
     if (change.op === "remove") return false;

@@ -47,8 +47,8 @@ function webAssignments(view: View, proxy: string): Assignment[] {
     const { ID: id, Chain, Key } = one;
     if (Chain === undefined || Key === undefined) return [];
     // If a wildcard certificate covers the host, omit the host's cluster-signed certificate.
-    // HAProxy would choose it over the wildcard because it matches the name exactly, but browsers
-    // do not trust the cluster's CA.
+    // Browsers do not trust the cluster's CA, yet HAProxy would prefer the cluster-signed
+    // certificate because it matches the host name exactly.
     if (one.Signer === "cluster" && wildcardFor(view, one.Spec.Name)) return [];
     return [{ kind: "certificate", id, pem: `${Chain.trim()}\n${Key.trim()}\n` }];
   });
@@ -56,8 +56,9 @@ function webAssignments(view: View, proxy: string): Assignment[] {
 }
 
 /**
- * True if the host's certificate has been issued. A new site is not sent to the proxies until then,
- * so that they reload once instead of twice. Issuing usually takes only a moment.
+ * True if the host's certificate has been issued, which usually takes only a moment. A new site is
+ * sent to the proxies only together with its certificate, so that the proxies reload once instead
+ * of twice.
  */
 const hasCertificate = (view: View, host: string): boolean =>
   (view.byName("certificate", host) ?? wildcardFor(view, host))?.Chain !== undefined;

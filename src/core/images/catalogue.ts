@@ -48,7 +48,8 @@ export function isReachable(view: View, { Nodes }: Image, exceptId?: string): bo
 }
 
 /**
- * Maps the id of each image that services use, or can roll back to, to the names of those services.
+ * Finds the images that services use or can roll back to. Maps each image's id to the names of its
+ * services.
  */
 export function usedImages(view: View): Map<string, string[]> {
   const users = new Map<string, string[]>();
@@ -178,8 +179,9 @@ const SMALL_CLUSTER = 3;
 
 /**
  * Returns the nodes that receive an image's layers while the push is still in progress, in order of
- * preference. In a small cluster, these are all nodes that can store images. Otherwise, it is only
- * the node that will keep the image. A node deletes layers that it does not need after a few hours.
+ * preference. In a small cluster, all nodes that can store images receive the layers, except
+ * `pusher`. In a larger cluster, only the node that will keep the image receives them. After a few
+ * hours, a node deletes the layers that it does not need.
  */
 export function earlyPlaces(
   view: View,

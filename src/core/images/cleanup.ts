@@ -31,8 +31,11 @@ function fullName(image: string): string {
 
 /**
  * Finds the images that can be deleted from an engine, least recently pulled first. An image
- * qualifies if the node pulled it for a task, nobody has pulled it for a day, no container or
- * service uses it, and it has no other tags. Any other image may belong to the machine's users.
+ * qualifies if all of these hold:
+ * - The node pulled it for a task, and all its tags come from such pulls. Otherwise, the image may
+ *   belong to the machine's users.
+ * - Nobody has pulled it for a day.
+ * - No container or service uses it.
  */
 export function dispensable(
   images: readonly EngineImage[],

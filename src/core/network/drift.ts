@@ -5,9 +5,9 @@ import { describeOperation, planOperations } from "./operations.ts";
 import type { Operation, Plan } from "./operations.ts";
 
 /**
- * Describes each planned operation that repairs drift, that is, a change made by another program
- * since the last check. `known` is the node's state after that check. Operations that only apply
- * changes from the managers are omitted.
+ * Describes each planned operation that repairs drift. Drift is a change that another program has
+ * made since the last check. `known` is the node's state after that check. Operations that only
+ * apply changes from the managers are omitted.
  */
 export function repairsOf(
   { operations }: Plan,

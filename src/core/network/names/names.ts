@@ -286,7 +286,7 @@ function add(names: Map<string, Found>, name: string, found: Found): void {
 
 /**
  * Looks up the whole name on every network, then tries each way of splitting it into
- * `<name>.<network>`. A match of the whole name with a container's name is used only as a last
+ * `<name>.<network>`. If the whole name belongs to a container, that match is used only as a last
  * resort. For example, a container named `db.back` cannot shadow the service `db` on the network
  * `back`.
  */

@@ -19,9 +19,10 @@ export const MAX_CABLES = 128;
  */
 export const MAX_REMOTES = 1_024;
 /**
- * The shortcut expires if the agent does not renew it for this long. The lease must outlast an
- * agent upgrade. On expiry, connections fall back to the bridge, where conntrack has missed their
- * recent packets. A host that drops invalid packets would then break these connections.
+ * The shortcut's lease: the shortcut expires if the agent does not renew it for this long. The
+ * lease must outlast an agent upgrade, because an expiry can break connections. They fall back to
+ * the bridge, where conntrack has missed their recent packets and may treat the next ones as
+ * invalid. Some hosts drop invalid packets.
  */
 const LEASE = "{ ip timeout 10m }";
 
@@ -40,19 +41,22 @@ export const RENEW_DIRECT_RULES = [
 
 /**
  * A script for `nft -f` that lets traffic within a network bypass the bridge on its way to or from
- * another node. Frames move directly between a container's veth device and the VXLAN device. On the
- * bridge, every packet would traverse all the host's firewall rules (the engine enables this), even
- * though those rules have no effect on traffic within a network. All other frames still use the
- * bridge: those for virtual addresses or the outside, those from clients whose address a published
- * port preserves, and everything that is not IPv4.
+ * another node. Frames move directly between a container's veth device and the VXLAN device. The
+ * bridge is slower, because the engine makes bridged packets traverse all the host's firewall
+ * rules, even though those rules have no effect on traffic within a network.
+ *
+ * All other frames still use the bridge:
+ * - frames for virtual addresses or the outside
+ * - frames from clients of a published port that preserves the client's address
+ * - everything that is not IPv4
  *
  * Both directions of a connection must take the same path, so the rules also check the sender. A
  * host that tracks connections on bridges would treat packets as invalid if it saw only one
  * direction.
  *
- * This shortcut only works while it is renewed ({@link RENEW_DIRECT_RULES}). This keeps stale rules
- * from sending packets to a removed device when the agent is gone, or is too old to support the
- * shortcut.
+ * The shortcut only works while it is renewed ({@link RENEW_DIRECT_RULES}). Without this expiry,
+ * stale rules could send packets to a removed device when the agent is gone, or is too old to
+ * support the shortcut.
  *
  * @param cables the containers' veth pairs, by bridge; include only pairs that rarely change
  */

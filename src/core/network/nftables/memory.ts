@@ -3,8 +3,8 @@ import { TABLE } from "./ruleset.ts";
 
 /**
  * The conntrack timeout, in seconds, for finished connections to tasks (the kernel's default is two
- * minutes). One second is long enough for a retransmission of the last packet, and expires before a
- * client reuses its port.
+ * minutes). One second is long enough for a retransmission of the last packet, and short enough
+ * that the entry expires before the client reuses its source port.
  */
 const REMEMBERED_S = 1;
 

@@ -24,8 +24,8 @@ export const TABLE = "fleet";
  * implement virtual addresses and published ports, and restrict what containers on overlay networks
  * can reach.
  *
- * Existing connections keep their real server, which conntrack or IPVS remembers. A task that is no
- * longer in the rules therefore drains.
+ * A task that is no longer in the rules drains: it gets no new connections, but keeps its existing
+ * ones. This works because conntrack or IPVS remembers each connection's task.
  *
  * @param routed bridges whose packets the engine does not masquerade
  */
