@@ -29,9 +29,9 @@ export class ApiFailure extends Error {
 
 /**
  * Storage key for the session's secret. Every request must include this secret as well as the
- * cookie. The cookie alone is not enough: browsers send it to every port of the agent's host,
- * whereas only same-origin pages can read the secret. The stored secret is shared by all tabs and
- * survives a reload.
+ * cookie. The cookie alone is not enough, because browsers also send it to other servers on the
+ * agent's host, whatever their port. The secret can only be read by same-origin pages. It is shared
+ * by all tabs and survives a reload.
  */
 const SECRET = "session";
 
@@ -167,7 +167,8 @@ export async function closeSession(): Promise<void> {
 
 /**
  * Whether the error means that the agent refused the session or log-in link. Use this only for
- * requests that need no particular role, because a 403 can otherwise mean insufficient permissions.
+ * requests that need no particular role. For other requests, a 403 can also mean insufficient
+ * permissions.
  */
 export function isLoggedOut(error: unknown): boolean {
   return error instanceof ApiFailure && (error.status === 401 || error.status === 403);

@@ -10,8 +10,8 @@ type Storage = Pick<globalThis.Storage, "getItem" | "setItem" | "removeItem">;
 const versionKey = (key: string) => `${key} after`;
 
 /**
- * Returns the stored draft, if there is one. If the draft was stored without a version, its `after`
- * defaults to `newest`, the stack's newest version.
+ * Returns the stored draft, if there is one. `newest` is the stack's newest version. It fills the
+ * draft's `after` field if the draft was stored without a version.
  */
 export function readDraft(storage: Storage, key: string, newest: number): Draft | undefined {
   const text = storage.getItem(key);

@@ -1,7 +1,7 @@
 /**
- * A watchdog that calls `onSilent` when `maxMs` pass without a call to `heard`. `heard` only
- * records the time, because it can be called dozens of times per second, and resetting a timer
- * costs more than parsing a typical message.
+ * A watchdog that calls `onSilent` when `maxMs` pass without a call to `heard`. The `heard` method
+ * only records the time and does not reset the timer. It can be called dozens of times per second,
+ * and resetting a timer costs more than parsing a typical message.
  */
 export class SilenceTimer {
   #heardAt = performance.now();

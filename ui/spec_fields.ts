@@ -130,10 +130,10 @@ function kept<T>(
 
 /**
  * Parses the mounts. An edited line keeps the driver and other options of the mount that it
- * replaces, even if the path has changed.
+ * replaces, even if the path in the container has changed.
  *
- * A new line for a volume that the service already mounts inherits that volume's driver. Otherwise
- * a node would create an empty volume.
+ * A new line for a volume that the service already mounts inherits that volume's driver. Without
+ * the driver, a node would create an empty volume instead.
  */
 function changedMounts(text: string, known: readonly Mount[]): Mount[] {
   const place = (mount: Mount) => mountLine({ ...mount, ReadOnly: false });

@@ -156,7 +156,7 @@ export class Store {
 
   /**
    * Streams the changes since the last known position. If the agent has already discarded some of
-   * them, the page loads a new snapshot.
+   * these changes, the page loads a new snapshot.
    */
   #follow(): void {
     if (this.#stopped) return;

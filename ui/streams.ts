@@ -84,8 +84,8 @@ export type Following =
 
 /**
  * Calls `read`, and retries after a lost connection or a 5xx response. Stops when the stream ends
- * normally, the agent refuses it, or the returned function is called. `read` must call `heard` as
- * soon as the agent has responded.
+ * normally, when the agent refuses the stream, or when the returned function is called. `read` must
+ * call `heard` as soon as the agent has responded.
  */
 export function keepReading(
   read: (signal: AbortSignal, heard: () => void) => Promise<void>,

@@ -14,8 +14,9 @@ import type { Options } from "./options.ts";
 import type { VirtualTime } from "./virtual_time.ts";
 
 /**
- * Delay in ms before the network tells a sender about a delivery. The network reports the outcome
- * of every snapshot, but only some losses of other messages.
+ * Delay in ms before the network tells a sender what happened to a message. For a snapshot, the
+ * sender always learns whether it arrived. For other messages, only some of the losses are
+ * reported.
  */
 const NOTICE_MS = 50;
 

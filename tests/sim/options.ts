@@ -20,8 +20,8 @@ export const FAULTS = [
   "churn",
 ] as const;
 /**
- * `old-image` is never selected at random, because it loses acknowledged data, which Raft assumes
- * cannot happen. It has its own test.
+ * The fault `old-image` has its own test and is never selected at random. It loses acknowledged
+ * data, and Raft assumes that such a loss cannot happen.
  */
 export type Fault = typeof FAULTS[number] | "old-image";
 

@@ -249,9 +249,9 @@ class Simulation {
     if (this.#restored.size > 0 || old.length === 0 || !leader) return;
     const image = pick(this.#random, old);
     const disk = image.disks.get(member.id)!;
-    // Decide whether the restored disk lacks entries that all members know are committed. `known`
-    // is the newest image that is at least `MIN_IMAGE_AGE_MS` old, so every member has had time to
-    // learn its commit index.
+    // Decide whether the restored disk lacks entries that all members know to be committed. `known`
+    // is the newest image that is at least `MIN_IMAGE_AGE_MS` old. Every member has had time to
+    // learn the commit index recorded in that image.
     const known = old.at(-1)!;
     const lost =
       disk.lastIndex() < Math.min(known.committed, known.disks.get(member.id)!.lastIndex());

@@ -142,8 +142,8 @@ export class ApiClients {
   async #get(host: string, key: string): Promise<Config | "none" | undefined> {
     const answer = await this.#request(host, "GET", `/configs/${key}`);
     // Ignore responses from a manager without a quorum, because they may be stale. `answer.stale`
-    // marks such responses. For a 404, check the message instead: it ends with "not found" only if
-    // the manager has a quorum.
+    // marks such responses. For a 404, check the error message instead of that flag: the message
+    // ends with "not found" only if the manager has a quorum.
     if (answer.status === 404 && /not found"/.test(answer.text)) return "none";
     if (answer.status !== 200 || answer.stale) return undefined;
     return JSON.parse(answer.text) as Config;

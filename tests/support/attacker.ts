@@ -62,9 +62,9 @@ export async function tryToJoin(
 const FORGED_TERM = 99;
 
 /**
- * Sends the node `to` two forged Raft messages in which the node `from` poses as the leader: an
- * append with a later term, and a snapshot with `from` as the only member. Returns the error with
- * which `to` refuses them.
+ * Sends two forged Raft messages to the node `to`. In both, the node `from` poses as the leader.
+ * One is an append with a later term; the other is a snapshot with `from` as the only member.
+ * Returns the error with which `to` refuses the messages.
  * @throws when the messages are accepted
  */
 export async function pretendToLead(

@@ -14,8 +14,9 @@ const ENVIRONMENT = {
 };
 
 /**
- * A machine with Debian's minimal system, curl and CA certificates: a chroot whose changes are kept
- * in a separate folder. When a command ends, the processes that it started end, too.
+ * A machine with Debian's minimal system, curl and CA certificates. It is a chroot whose changes
+ * are kept in a separate folder. When a command ends, all processes that the command started end,
+ * too.
  */
 export class DebianMachine {
   private constructor(readonly folder: string) {}

@@ -1,6 +1,6 @@
 /**
- * Serves the Git repositories in FOLDER over HTTP to clients that send TOKEN. Appends the commit
- * statuses that clients report to FOLDER/statuses.
+ * Serves the Git repositories in FOLDER over HTTP. Clients must authenticate with TOKEN. When a
+ * client reports a commit status, the server appends the status to the file FOLDER/statuses.
  *
  *     deno run -A git_http.ts FOLDER ADDRESS PORT TOKEN
  */

@@ -15,8 +15,9 @@ const WRITES_PER_ROUND = 30;
 const ROUND_TIMEOUT_MS = 120_000;
 
 /**
- * The maximum clock jump, in either direction. It is below one hour because certificates are
- * backdated by one hour: a manager whose clock is further behind is rightly disconnected.
+ * The maximum clock jump, in either direction. It must stay below one hour, because certificates
+ * are valid only from one hour before they were issued. A manager whose clock is further behind is
+ * rightly disconnected.
  */
 const MAX_JUMP_SECONDS = 3_000;
 
@@ -130,8 +131,8 @@ export async function managerChaos(
 async function form(lab: FleetLab): Promise<void> {
   for (const host of HOSTS) {
     await lab.host(host).stop("agent");
-    // Give each host its own /dev/shm: libfaketime names its semaphores there by process id, and
-    // process ids collide between hosts.
+    // Give each host its own /dev/shm. libfaketime creates semaphores there and names them after
+    // process ids, and two hosts can use the same process id.
     const script = "mkdir -p /dev/shm && mount -t tmpfs shm /dev/shm";
     assert.equal((await lab.host(host).exec(["sh", "-c", script])).code, 0);
     await Deno.writeTextFile(clockFile(lab, host), "+0s");

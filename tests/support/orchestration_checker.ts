@@ -85,9 +85,9 @@ export class OrchestrationChecker {
     const tasks = [...this.#store.tasksOfService(serviceId)].filter((task) =>
       placeOf(task) === place && !isTerminal(task.Status.State) && !this.#strays.has(task.ID)
     );
-    // A slot counts as moving from when a task has the `Relocate` flag until only one task is left.
-    // The flag alone is not enough: it disappears with the old task, and by then the new task may
-    // itself be moving.
+    // A slot starts to count as moving when one of its tasks has the `Relocate` flag, and stops
+    // when only one task is left. Checking only the flag would not be enough: the flag disappears
+    // with the old task, and by then the new task may itself be moving.
     if (tasks.length < 2) this.#moving.delete(slot);
     else if (tasks.some(({ Relocate }) => Relocate)) this.#moving.add(slot);
     const programs = tasks.filter(hasProgram);

@@ -12,9 +12,10 @@ const MAX_PAUSE_MS = 400;
 
 /**
  * Waits until `ready` returns true. If `ready` throws, for example because a command fails while
- * there is no leader, the check is repeated. A failed assertion ends the wait at once.
+ * there is no leader, the check is repeated. Only a failed assertion ends the wait at once.
  * @throws the error of a failed assertion, or a timeout FleetError that names `what`. If the last
- * check before the timeout threw, a plain Error with both messages is thrown instead.
+ * check before the timeout threw, the error is instead a plain Error that contains both the
+ * timeout's message and the check's message.
  */
 export async function until(
   what: string,

@@ -20,8 +20,8 @@ const CHANGES = 25;
 const MOST_REPLICAS = 4;
 /**
  * Time limit for removing a dead task from IPVS. The agent's network audit runs every 10 s and
- * would also remove the task. The limit is shorter, so that the test does not just wait for the
- * next audit.
+ * would also remove the task. The limit is below 10 s, so that the test cannot pass simply by
+ * waiting for the next audit.
  */
 const AT_ONCE_MS = 9_000;
 const SERVE = "/busybox sh -c '/busybox hostname >/index.html; exec /busybox httpd -f -p 80 -h /'";
@@ -358,8 +358,8 @@ export async function ipvsSteps(step: Step, lab: VmLab): Promise<void> {
   await step("the removal of the service leaves nothing in the kernel", async () => {
     await vm1.must(`${CLIENT} service rm web`, patient);
     for (const machine of lab.machines) await machine.until(reals(0), PATIENCE_MS);
-    // vm1 has switched to nftables, so its IPVS table is empty whether or not it has removed the
-    // service. Poll the port until it stops answering.
+    // An empty IPVS table proves nothing on vm1, which has switched to nftables. To check that vm1
+    // has removed the service, poll the port until it stops answering.
     const deadline = performance.now() + PATIENCE_MS;
     while ((await lab.network.run(`curl -s -m 2 http://${vm1.address}:8080/`)).code === 0) {
       assert.ok(performance.now() < deadline, "port 8080 still answers");

@@ -10,9 +10,9 @@ import type { SystemImage } from "./system_image.ts";
 const CACHE = fromRoot("dist/cache/vm-lean-2");
 
 /**
- * A system image for virtual machines that need Debian's kernel but no service manager. It consists
- * of just a kernel and an initial RAM disk. The machines use the host's root file system, including
- * its engine and other programs, and write only to memory.
+ * A system image for virtual machines that need Debian's kernel but no service manager. The image
+ * consists of just a kernel and an initial RAM disk. The machines use the host's root file system,
+ * which provides the engine and other programs. They write only to memory.
  */
 export async function leanImage(): Promise<SystemImage> {
   const kernelPackage = await newestKernelPackage();

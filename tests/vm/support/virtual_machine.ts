@@ -23,12 +23,12 @@ const DISK_BYTES = 6 * 1024 ** 3;
 const BOOT_TIMEOUT_MS = 180_000;
 const COMMAND_TIMEOUT_MS = 180_000;
 /**
- * A CPU model with AES instructions, but no AVX or fast string instructions. Programs use the
- * latter two whenever they are available, and QEMU emulates them slowly.
+ * A CPU model with AES instructions, but without AVX and fast string instructions. QEMU emulates
+ * these two slowly, and programs would use them if they were available.
  */
 const PROCESSOR = "Westmere";
 /**
- * Turns off the kernel's protections against attacks, which only cost time in a test. For example,
+ * Turns off the kernel's security protections, because in a test they only cost time. For example,
  * ASLR makes QEMU translate a program's code again on every start.
  */
 const FAST_KERNEL = "mitigations=off init_on_alloc=0 norandmaps";

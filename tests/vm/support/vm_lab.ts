@@ -28,7 +28,8 @@ export async function withVms(
   stack.defer(() => network.remove());
   const { share, memoryMb = 1536 } = options;
   // Avoid overcommitting the host's cores: virtual CPUs that share a core stall on each other's
-  // locks. On two cores, two machines took twice as long to boot with two CPUs each.
+  // locks. On a host with two cores, giving each of two machines two virtual CPUs doubled the boot
+  // time.
   const processors = Math.max(1, Math.floor(navigator.hardwareConcurrency / options.count));
   const started = await Promise.allSettled(
     Array.from({ length: options.count }, (_, i) =>

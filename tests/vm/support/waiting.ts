@@ -2,7 +2,8 @@ const STILL_EVERY_MS = 30_000;
 
 /**
  * Runs a step, and prints how long it took. Emulated machines are slow, so a message every 30 s
- * shows that the step is still running. If the step fails, the error message includes its name.
+ * shows that the step is still running. If the step fails, the error message includes the step's
+ * name, `what`.
  */
 export async function waiting<T>(what: string, run: () => Promise<T>): Promise<T> {
   const began = performance.now();
