@@ -5,7 +5,7 @@
 import type { FleetError } from "../base/errors.ts";
 
 /**
- * Identifies one start (incarnation) of a member's process. A member's runs are ordered by
+ * Identifies one run (incarnation) of a member's process. A member's runs are ordered by
  * `joinedIndex`, then by `starts`. If two runs are equal in both fields but differ in `name`, they
  * come from two copies of the same data directory.
  */

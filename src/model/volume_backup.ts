@@ -3,8 +3,8 @@ import { int, labels, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 
 /**
- * The cluster's backup repository. The API returns the names in `Env` but not the values. It
- * returns the password only if fleet generated it, and then only once.
+ * The cluster's backup repository. The API returns the names in `Env` but not the values. The
+ * password is returned only if fleet generated it, and then only once.
  */
 export const BackupRepository = obj({
   /** The repository's address, in restic's syntax: a folder, `sftp:…`, `s3:…`, `rest:…`. */
@@ -67,13 +67,13 @@ export const BackupPlan = obj({
    */
   ExecLabel: opt(str),
   /**
-   * The start of the last backup or the last change of the plan, whichever is later. Backups that
+   * When the last backup started or when the plan last changed, whichever is later. Backups that
    * were due before this time are not run.
    */
   Since: str,
   /**
    * When the last round of scheduled backups began. If the volume is in use on several nodes, a
-   * round backs them up one at a time.
+   * round backs up one node's data at a time.
    */
   RoundAt: opt(str),
 });
@@ -83,7 +83,8 @@ const JOB_KINDS = ["backup", "restore", "check"] as const;
 export type JobKind = typeof JOB_KINDS[number];
 
 /**
- * A backup, a restore, or a check of a backup. If the leader changes, the new leader continues it.
+ * A backup, a restore, or a check of a backup. If the leader changes, the new leader continues the
+ * job.
  */
 export const VolumeJob = obj({
   ID: str,
@@ -209,8 +210,7 @@ export interface ContainerCommand {
 export type CommandMoment = "before" | "after" | "stored";
 
 /**
- * The hook commands that a container's labels define for one stage of a backup, such as before it
- * starts.
+ * The hook commands that a container's labels define for one stage of a backup, such as `before`.
  */
 export function commandsAt(
   moment: CommandMoment,
@@ -238,7 +238,8 @@ const VARIABLE =
 
 /**
  * Accepted formats of a repository address. A host name must not begin with a dash, and an rclone
- * remote must not include options. Either could make restic run arbitrary programs.
+ * remote must not include options. Such a host name or remote could make restic run arbitrary
+ * programs.
  */
 const STORAGES = [
   /^\//,

@@ -26,7 +26,8 @@ export interface OpenSession {
   /** The iteration finishes or throws when the session ends. */
   readonly messages: AsyncIterable<FromDispatcher>;
   /**
-   * Opens a stream for answering the leader's `question` message that has this request id.
+   * Opens a stream for the answer to a `question` message from the leader. `requestId` identifies
+   * the question.
    * @throws FleetError when the leader cannot be reached
    */
   openExchange(requestId: string): Promise<BulkStream>;
@@ -322,8 +323,8 @@ export class Agent {
           this.#draining?.drained(message.taskId);
           break;
         case "question":
-          // `serve` never throws. It is not awaited, because an exchange can last for hours, for
-          // example when it follows a log.
+          // `serve` never throws. Do not await it, because an exchange (such as following a log)
+          // can last for hours.
           void this.#exchanges?.serve(message, () => session.openExchange(message.requestId));
           break;
         case "assignments":

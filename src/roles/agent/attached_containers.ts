@@ -5,8 +5,8 @@ import { withoutLength } from "../../model/network.ts";
 import type { Task } from "../../model/task.ts";
 
 /**
- * A container on this machine. The cluster represents each attachment of the container to a cluster
- * network as a task.
+ * A container on this machine. For each cluster network that the container is attached to, the
+ * cluster has a task that represents the attachment.
  */
 export interface SeenContainer {
   readonly id: string;
@@ -60,8 +60,8 @@ export interface AttachedContainersOptions {
  */
 const LOOK_EVERY_MS = 1_000;
 /**
- * Time between two checks while the node has no attachments. In this state, the start or end of any
- * container also causes a check.
+ * Time between two checks while the node has no attachments. Without attachments, a check also runs
+ * whenever any container starts or ends.
  */
 const IDLE_LOOK_EVERY_MS = 5_000;
 /** Minimum pause between two checks. Events come in bursts, and one check handles a whole burst. */

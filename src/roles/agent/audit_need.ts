@@ -6,20 +6,21 @@ export interface ChangeWatch {
 }
 
 /**
- * After new assignments or a problem, this many audits always run. They finish what takes several audits:
- * probing new peers (`offload_probe.ts`), and forgetting removed tasks (`mesh_rules.ts`).
+ * After new assignments or a problem, this many audits run without skipping. Two jobs need several
+ * audits to finish: probing new peers (`offload_probe.ts`), and deleting the conntrack entries of
+ * removed tasks (`mesh_rules.ts`).
  */
 export const AUDITS_AFTER_WORK = 13;
 /**
- * At most this many audits in a row are skipped, because the kernel does not report everything: a
- * program that starts to listen at a published port, for example.
+ * At most this many audits in a row are skipped, because the kernel does not report every change.
+ * For example, it does not report that a program has started to listen on a published port.
  */
 const MAX_SKIPPED_AUDITS = 5;
 
 /**
- * Decides whether an audit that is due has to run. An audit starts about ten programs, which takes
- * far more processor time than everything else on an idle node. So a node without recent work skips
- * audits while the kernel reports no change.
+ * Decides whether to run or skip an audit (a periodic check of the kernel's state). An audit starts
+ * about ten programs, and that takes far more processor time than everything else on an idle node.
+ * So a node without recent work skips audits while the kernel reports no change.
  */
 export class AuditNeed {
   readonly #startWatch: () => ChangeWatch | undefined;

@@ -34,23 +34,25 @@ export interface DirectPathsOptions {
  */
 const REST_MS = 1_000;
 /**
- * Maximum number of containers that are queued for removal from the shortcut after losing a veth
- * pair. When the queue is full, a full update that checks every container is scheduled instead.
+ * A container that loses a veth pair is queued for removal from the shortcut. This is the maximum
+ * length of that queue. When the queue is full, a full update that checks every container is
+ * scheduled instead.
  */
 const MAX_UNPLUGGED = 1_000;
 
 /**
  * Maintains the shortcut: nftables rules that let packets between containers on different nodes
  * bypass the bridge (`nftables/direct.ts`). Traffic also works without the shortcut, just more
- * slowly, so updates run in the background. Only the removal of a veth pair is urgent. Until the
- * rules are updated, they send packets to the removed pair, even if the container has a new pair.
+ * slowly, so updates run in the background. An update is urgent only when a container loses its
+ * veth pair. Until the rules are updated, they send packets to the removed pair, even if the
+ * container has a new pair.
  */
 export class DirectPaths {
   readonly #options: DirectPathsOptions;
   #wanted: readonly DesiredNetwork[] | undefined;
   #unplugged = new Set<string>();
   /**
-   * The networks of the last update; undefined before the first update. Until then, the rules that
+   * The networks of the last update. Before the first update, this is undefined, and the rules that
    * the previous agent process installed are left in place.
    */
   #last: readonly DesiredNetwork[] | undefined;

@@ -12,8 +12,8 @@ import type { Task, TaskStatus } from "../../model/task.ts";
  */
 export interface ConnectionCounter {
   /**
-   * Number of open connections from clients to the container whose first process is `pid`; 0 when
-   * the process is gone.
+   * Counts the open connections from clients to a container. `pid` is the container's first
+   * process. Returns 0 if that process is gone.
    */
   inbound(pid: number): Promise<number>;
   /** Whether conntrack still has entries of TCP connections to these addresses. */
@@ -49,9 +49,9 @@ const FORGOTTEN_TIMEOUT_MS = 2_000;
 const FORGOTTEN_LOOK_EVERY_MS = 300;
 /**
  * Maximum number of stored drain confirmations; at this limit, all are dropped. A confirmation is
- * the managers' message that no node sends new connections to a task any more. The agent stores it
- * because it may arrive before the order to stop the task, and is needed again if a failed stop is
- * retried.
+ * the managers' message that no node sends new connections to a task any more. Confirmations are
+ * stored because one may arrive before the order to stop the task. It is also needed again if a
+ * failed stop is retried.
  */
 const MAX_KEPT = 1_000;
 

@@ -15,8 +15,8 @@ const GATHER_MS = 250;
 const RETRY_MS = 5_000;
 
 /**
- * Watches for containers of ended tasks that someone has restarted, and stops them again. They must
- * stay stopped, because a replacement task may already be running. Runs until the signal aborts.
+ * If someone restarts the container of an ended task, stops it again. Such a container must stay
+ * stopped, because a replacement task may already be running. Runs until the signal aborts.
  */
 export async function keepEnded(
   { worker, executor, clock, logger }: {

@@ -46,8 +46,8 @@ export interface RulesHost {
 export const NOT_LISTED = "not listed";
 
 /**
- * The number of audits (periodic checks of the kernel's state) that repeat the deletion of a
- * removed task's conntrack entries. By the last of these audits, clients have given up or found
+ * After a task is removed, its conntrack entries are deleted again in this many audits (periodic
+ * checks of the kernel's state). By the last of these audits, clients have given up or found
  * another task.
  */
 const LOOKS_AFTER = 12;
@@ -121,8 +121,8 @@ export class MeshRules {
   async after(desired: DesiredState, audit: boolean, signal: AbortSignal): Promise<void> {
     const script = nftBridgeScript(desired);
     if (script !== undefined) {
-      // Unchanged rules are not written again: the kernel would report that as a change, and the
-      // node could never skip an audit.
+      // Do not rewrite unchanged rules. The kernel would report the write as a change, and the node
+      // only skips an audit if no change was reported.
       if (script === this.#bridgeScript && (!audit || await this.#isBridgeIntact(signal))) return;
       await this.#host.patchRuleset(script, signal);
       this.#bridgeListing = await this.#host.listBridgeRules?.(signal);
@@ -147,9 +147,10 @@ export class MeshRules {
 
   /**
    * Shortens the conntrack timeout for finished connections to tasks, to avoid a race. When the
-   * engine removes a container, it deletes the container's conntrack entries by client address and
-   * port. If a client has just reused its port for a connection to another task, the engine deletes
-   * the new entry and breaks that connection. See `nftables/memory.ts`.
+   * engine removes a container, it deletes the container's conntrack entries, identifying each by
+   * the client's address and port. If a client has just reused that port for a connection to
+   * another task, the engine deletes the new entry and breaks that connection. See
+   * `nftables/memory.ts`.
    */
   async #shortenMemory(script: string, again: boolean, signal: AbortSignal): Promise<void> {
     if (!this.#canShorten || (script === this.#memoryScript && !again)) return;
@@ -193,9 +194,9 @@ export class MeshRules {
 
   /**
    * Deletes the conntrack entries of clients that are waiting for a reply from a removed task. A
-   * client retransmits its packet after a few seconds, and the stale entry would route it to the
-   * removed task again instead of to another task. Entries of draining tasks are kept: without
-   * them, the rest of a response would not reach its client.
+   * client retransmits its packet after a few seconds, and the stale entry would route that packet
+   * to the removed task again instead of to another task. Entries of draining tasks are kept:
+   * without these entries, the rest of a response would not reach its client.
    */
   async letGo(
     { networks, balancers, published }: DesiredState,

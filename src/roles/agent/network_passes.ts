@@ -97,8 +97,8 @@ export class NetworkPasses {
   /** Networks deferred to a later pass, because each pass creates only a few networks. */
   #queued: ReadonlySet<string> = new Set();
   /**
-   * Ids of the networks that could not be set up and of the engine networks that could not be
-   * removed, in the order in which they are retried.
+   * The ids to retry, in order. Each id names either a network that could not be set up, or an
+   * engine network that could not be removed.
    */
   #failed: ReadonlySet<string> = new Set();
   /** When a pass last completed, in monotonic milliseconds. */

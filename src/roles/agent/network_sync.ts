@@ -43,8 +43,8 @@ const AUDIT_EVERY_MS = 10_000;
 /** Pause after a failure. It doubles with each further failure, up to the time between audits. */
 const RETRY_MS = 1_000;
 /**
- * Delay before rechecking a port that a task will soon release. It doubles with each further check,
- * up to the time between audits.
+ * Delay before rechecking a port that a task will soon release. The delay doubles with each further
+ * check, up to the time between audits.
  */
 const PORTS_RETRY_MS = 250;
 
@@ -149,8 +149,8 @@ export class NetworkSync {
   }
 
   /**
-   * Waits until a network is ready on this node. Returns the network's gateway address, on which
-   * the name server listens.
+   * Waits until a network is ready on this node. Returns the network's gateway address, which is
+   * also the address of the name server.
    * @throws Error if the network cannot be used (the message says why) or the wait times out
    */
   ready(networkId: string, name: string, signal: AbortSignal, serviceId = ""): Promise<string> {
@@ -222,8 +222,8 @@ export class NetworkSync {
       failures = retry ? failures + 1 : 0;
       const retryMs = Math.min(RETRY_MS * 2 ** (failures - 1), AUDIT_EVERY_MS);
       const auditMs = Math.max(0, nextAudit - clock.monotonic());
-      // Ports that another task is about to release are checked again soon, so that the mesh takes
-      // them over quickly.
+      // Ports that a task is about to release are checked again soon, so that the mesh takes them
+      // over quickly.
       const isPassing = this.#passes.results().passingPorts.size > 0;
       const portsMs = isPassing ? PORTS_RETRY_MS * 2 ** this.#passingLooks++ : Infinity;
       const restMs = Math.min(retry ? retryMs : auditMs, portsMs);

@@ -36,9 +36,10 @@ const PATIENT_LOOKS = 2;
 /**
  * Detects network cards that damage packets. Some cards, especially virtual ones, claim to compute
  * the checksums of packets inside VXLAN but do not. The packets that this node sends are then
- * dropped at their destination. The kernel's own ICMP still works, so the probe uses UDP: it sends
- * a query over the overlay to each other node's name server. If there is no answer, the probe turns
- * checksum offloading off and asks again. The modes are:
+ * dropped at their destination. The kernel's own ICMP packets still arrive, so a ping would not
+ * reveal the fault. The probe uses UDP instead: it sends a query over the overlay to each other
+ * node's name server. If there is no answer, the probe turns checksum offloading off and asks
+ * again. The modes are:
  *
  * - `hardware`: no problem is known, so checksums are offloaded.
  * - `trial`: offloading is off until a silent peer answers or the probe gives up on all peers.

@@ -16,10 +16,10 @@ export interface TakenLook {
 }
 
 /**
- * Finds published ports that a program on this machine already listens on. The mesh does not take
- * them over: publishing port 22, for example, must not lock out administrators. If a program starts
- * to listen on a port that the mesh already serves, the mesh keeps the port, and a problem is
- * reported.
+ * Finds published ports that a program on this machine already listens on. The routing mesh does
+ * not take over such ports: publishing port 22, for example, must not lock out administrators. If a
+ * program starts to listen on a port that the mesh already serves, the mesh keeps the port, and a
+ * problem is reported.
  */
 export class TakenPorts {
   readonly #users: (ports: readonly Port[]) => Promise<ReadonlyMap<string, string>>;

@@ -36,8 +36,8 @@ const SETTLE_MS = 5_000;
 const APPLY_TIMEOUT_MS = 60_000;
 
 /**
- * Keeps this node's proxy in sync with the desired state from the managers: domains, certificates,
- * and the tasks behind them.
+ * Keeps this node's proxy in sync with the desired state from the managers: the domains, their
+ * certificates, and the tasks that serve the domains.
  */
 export class WebProxy {
   readonly #options: WebProxyOptions;

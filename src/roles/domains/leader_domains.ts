@@ -12,14 +12,14 @@ import type { LeaderDomainsOptions } from "./tools.ts";
 const LOOK_EVERY_MS = 60_000;
 /**
  * Before ordering the certificate for a new host name, the leader waits for the proxies to become
- * reachable at that name, because the proxies of a new cluster need time to start. After this long,
- * it orders the certificate anyway.
+ * reachable at that name, because the proxies of a new cluster need time to start. After waiting
+ * this long, the leader orders the certificate anyway.
  */
 const START_MS = 2 * 60_000;
 const START_LOOK_MS = 3_000;
 /**
- * Minimum time between the last recorded attempt and an early retry. A failed certificate order is
- * retried early when the proxies become reachable at its host name.
+ * A failed certificate order is retried early when the proxies become reachable at its host name.
+ * This is the minimum time between the last recorded attempt and such a retry.
  */
 const EARLY_MS = 12 * 60_000;
 /** How often certificate authorities are asked whether a certificate has to be renewed early. */
@@ -129,7 +129,7 @@ class LeaderDomains {
 
   /**
    * Awaits an order, which can take minutes. Meanwhile, signs certificates for new names with the
-   * cluster's own CA, because the proxies do not serve a name without a certificate.
+   * cluster's own CA, because the proxies only serve names that have a certificate.
    */
   async #signDuring<T>(order: Promise<T>, ordered?: string): Promise<T> {
     const { store, clock, logger } = this.#options;

@@ -60,9 +60,9 @@ function requestHead(
     lines.push(`${name}: ${value}`);
   }
   const upgrade = headers.some(([name]) => name === "upgrade");
-  // Always send "Connection: close", so that the engine closes the connection after its response
-  // unless it switches protocols. Without the header, the engine would read any further bytes as a
-  // second request, which would bypass our checks.
+  // Always send "Connection: close". The engine then closes the connection after responding, unless
+  // the response switches protocols. Without the header, the engine would read any further bytes as
+  // a second request, which would bypass our checks.
   lines.push(`connection: ${upgrade ? "Upgrade, close" : "close"}`);
   return new TextEncoder().encode(`${lines.join("\r\n")}\r\n\r\n`);
 }

@@ -30,9 +30,9 @@ interface Waiting {
  * The leader's side of exchanges. An exchange is a request from a manager to a node: the leader
  * sends the request over the node's session, and the node opens a stream for the exchange.
  *
- * If the node has no session, the leader waits up to {@link OPEN_TIMEOUT_MS} for it to connect,
- * because the node may be reconnecting after a change of leader or a restart of its agent. If the
- * node has no session and is known to be down, the request fails at once.
+ * A node without a session may be reconnecting after a change of leader or a restart of its agent.
+ * So the leader waits up to {@link OPEN_TIMEOUT_MS} for the node to connect. But if such a node is
+ * known to be down, the request fails at once.
  */
 export class LeaderExchanges {
   readonly #waiting = new Map<string, Waiting>();

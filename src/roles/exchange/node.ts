@@ -45,8 +45,8 @@ const MAX_FOLLOWED = 1_024;
 const FOLLOWED_WINDOW_BYTES = 64 * 1024;
 const FOLLOWED_LOG = /^logs\?(.*&)?follow=1/;
 /**
- * How long an exchange waits to be resumed after its stream broke. The other side can take 15 s to
- * notice a lost connection.
+ * How long an exchange waits to be resumed after its stream broke. This must cover the 15 s that
+ * the other side can take to notice a lost connection.
  */
 const HOLD_MS = 30_000;
 const NOTHING = new Uint8Array(0);

@@ -234,8 +234,8 @@ export class ResumableDuplex implements Duplex {
   }
 
   /**
-   * Whether an acknowledgement is due: either enough bytes have been read, or all received bytes
-   * have. Acknowledging lets the other side free its copy of the bytes.
+   * Whether an acknowledgement is due: either enough bytes have been read, or no received bytes are
+   * left unread. Acknowledging lets the other side free its copy of the bytes.
    */
   #owesAcknowledgement(): boolean {
     const owed = this.#read - this.#told;

@@ -19,8 +19,8 @@ const RETRY_MS = 60_000;
 const CHECK_MS = 60_000;
 /**
  * How long a push waits for nodes in the state `unknown` to reconnect, if the image needs another
- * copy and no other node can store it. The wait must cover a leader change, which takes nodes up to
- * 20 seconds when the leader's disk is full.
+ * copy and no other node can store it. The wait must cover a leader change: if the old leader's
+ * disk is full, nodes need up to 20 seconds to reconnect.
  */
 const AWAIT_NODES_MS = 30_000;
 const MAX_FAILURES = 1_000;

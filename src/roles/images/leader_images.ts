@@ -271,8 +271,8 @@ export class LeaderImages {
     const name = helperProgram(login.Helper);
     const found = helpersLogin(await this.#options.credentialsOf(name, loginKey(registry)));
     if (found) return found;
-    // Name this manager in the message. The helper failed here, but users see the error on tasks
-    // that run on other nodes.
+    // Name this manager in the message. The credential helper failed here, but users see the error
+    // on tasks that run on other nodes.
     const own = this.#options.store.get("node", this.#options.nodeId);
     const place = own ? nodeName(own) : "the leader";
     throw new FleetError("unavailable", `${name} on ${place} has no login for ${registry}`);
@@ -292,7 +292,7 @@ export class LeaderImages {
     const { store } = this.#options;
     const known = findImage(store, name, reference);
     // If no running node has the image's files, report the image as unknown, so that the next push
-    // restores it. If the cluster claimed to have the manifest, the engine would skip pushing it.
+    // restores the image. The engine would not push a manifest that the cluster claims to have.
     const image = known && isReachable(store, known) ? known : this.#public.find(name, reference);
     if (!image) return undefined;
     // A node that stores the image needs no permission, because it has the files already.
@@ -302,8 +302,8 @@ export class LeaderImages {
   }
 
   /**
-   * Returns the size of a file, for a node that does not have the file itself. Returns undefined if
-   * the node may not read the file, or if the file is unavailable (no other running node has it and
+   * Returns the size of a file that the requesting node does not have. Returns undefined if the
+   * node may not read the file, or if the file is unavailable (no other running node has it and
    * this leader is not fetching it). When the answer is undefined, an engine that is pushing an
    * image uploads the file again.
    */

@@ -18,7 +18,7 @@ export interface MissingImagesOptions {
 
 /**
  * Fetches external images that services need but that the cluster has not stored. An image is
- * missing if no node has requested it from the leader. That happens when the node's engine already
+ * missing if no node has requested it from the leader. That happens when the nodes' engines already
  * had the image, or when the cluster had only one node.
  */
 export class MissingImages {

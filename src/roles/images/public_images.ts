@@ -147,8 +147,8 @@ export class PublicImages {
   }
 
   /**
-   * Whether the leader should fetch images on behalf of the nodes. In a single-node cluster, that
-   * would save no downloads.
+   * Whether the leader should fetch images on behalf of the nodes. In a single-node cluster,
+   * fetching through the leader would save no downloads.
    */
   #isWorthIt(): boolean {
     let nodes = 0;
