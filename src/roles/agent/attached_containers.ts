@@ -60,7 +60,7 @@ export interface AttachedContainersOptions {
  */
 const LOOK_EVERY_MS = 1_000;
 /**
- * Time between two checks while the node has no attachments. Without attachments, a check also runs
+ * Time between two checks while the node has no attachments. On such a node, a check also runs
  * whenever any container starts or ends.
  */
 const IDLE_LOOK_EVERY_MS = 5_000;

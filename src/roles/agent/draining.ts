@@ -49,9 +49,9 @@ const FORGOTTEN_TIMEOUT_MS = 2_000;
 const FORGOTTEN_LOOK_EVERY_MS = 300;
 /**
  * Maximum number of stored drain confirmations; at this limit, all are dropped. A confirmation is
- * the managers' message that no node sends new connections to a task any more. Confirmations are
- * stored because one may arrive before the order to stop the task. It is also needed again if a
- * failed stop is retried.
+ * the managers' message that no node sends new connections to a task any more. The agent stores
+ * confirmations because they may arrive before the order to stop the task, and are needed again if
+ * a failed stop is retried.
  */
 const MAX_KEPT = 1_000;
 

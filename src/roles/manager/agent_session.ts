@@ -30,7 +30,7 @@ export interface SessionOptions {
 const ASSIGNMENT_DELAY_MS = 5;
 /**
  * A warning is logged when a node reports a container that belongs to another task. This is the
- * limit for one session, so that a dishonest node cannot flood the log.
+ * maximum number of such warnings per session, so that a dishonest node cannot flood the log.
  */
 const MAX_REFUSALS_LOGGED = 10;
 

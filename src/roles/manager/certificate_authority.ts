@@ -83,8 +83,9 @@ interface Signed {
 }
 
 /**
- * Issues a certificate for the key in a request. Without `nodeId`, the request is from a new node
- * and needs a join token. The certificate is returned only after the cluster has recorded it.
+ * Issues a certificate for the key in a request. If `nodeId` is undefined, the request is from a
+ * new node and needs a join token. The certificate is returned only after the cluster has recorded
+ * it.
  * @throws FleetError unauthorized (token), forbidden (not a member), conflict (the key belongs to
  * another node), invalid (request), unavailable
  */

@@ -125,8 +125,8 @@ export class ControlCalls {
 
   /**
    * Asks a majority to confirm that this manager still leads. Call this before refusing a request.
-   * A refusal writes nothing to raft's log, so a deposed leader could otherwise refuse a request
-   * based on stale state without noticing.
+   * A refusal writes nothing to raft's log, so no failed write tells a deposed leader that it no
+   * longer leads. Without this check, it could refuse a request based on stale state.
    * @throws FleetError unavailable
    */
   async #confirmLead(term: number): Promise<void> {

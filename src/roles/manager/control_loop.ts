@@ -73,9 +73,9 @@ export function isLostRace(error: unknown): boolean {
 
 /**
  * Drives one control loop: collects the keys that changed, passes them to the reconciler, and
- * commits the reconciler's changes. A key is reconciled again after a conflict, or when the
- * reconciler's `wakeAtMs` for it arrives. The function never returns: it throws the abort reason,
- * or an error that the loop cannot handle.
+ * commits the reconciler's changes. A key is reconciled again after a conflict, or at the time
+ * (`wakeAtMs`) that the reconciler returned for that key. The function never returns: it throws the
+ * abort reason, or an error that the loop cannot handle.
  */
 export async function runControlLoop(
   options: ControlLoopOptions,

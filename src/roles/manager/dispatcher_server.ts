@@ -37,8 +37,8 @@ import type { Writer } from "./writer.ts";
 const MAX_CHANGES = 200;
 /**
  * After checking all session deadlines, the loop sleeps four times as long as the check took.
- * Without this pause, the checks could keep the leader busy: a check runs whenever a session ends
- * or a machine is probed, and takes milliseconds with 10,000 nodes.
+ * A check runs whenever a session ends or a machine is probed. With 10,000 nodes, each check takes
+ * milliseconds, so without the pause the checks could keep the leader busy.
  */
 const REST_PER_LOOK = 4;
 /**
@@ -53,8 +53,9 @@ export interface DispatcherOptions extends SessionOptions {
   readonly random: Random;
   readonly meter?: Meter | undefined;
   /**
-   * Checks whether the machine at an address responds, which it can do even when its agent is not
-   * running. If this option is omitted, a machine is assumed to be down whenever its agent is lost.
+   * Checks whether the machine at an address responds. A machine can respond even when its agent is
+   * not running. If this option is omitted, a machine is assumed to be down whenever its agent is
+   * lost.
    */
   readonly machineAnswers?: MachineAnswers;
 }
@@ -239,8 +240,8 @@ export class DispatcherServer implements LeaderWork {
 
   /**
    * Commits the changes that `decide` returns. `decide` sees the newest state, including writes
-   * that are not committed yet. Otherwise it could miss a change that one of those writes makes
-   * necessary.
+   * that are not committed yet. If it saw only committed writes, it could miss a change that an
+   * uncommitted write makes necessary.
    */
   async #commit(decide: (view: View) => readonly Change[]): Promise<void> {
     await this.#options.writer.write((tx) => {

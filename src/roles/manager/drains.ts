@@ -1,7 +1,7 @@
 /**
- * Tracks which nodes may still send connections to tasks that are about to stop. A task is drained
- * when every node that knew of it has confirmed that the node's kernel no longer routes to the
- * task.
+ * Tracks which nodes may still send connections to tasks that are about to stop. Each node that
+ * knew of such a task must confirm that its kernel no longer routes to the task. When all have
+ * confirmed, the task is drained.
  *
  * This state exists only in the leader's memory. A new leader restarts the drain of every running
  * task that must stop. If no confirmation arrives, the task's node stops the task after a timeout.
@@ -35,8 +35,8 @@ export class Drains {
   }
 
   /**
-   * Starts to drain a task on node `owner`, to which `nodes` may still send connections. Does
-   * nothing if the task is already being drained.
+   * Starts to drain a task. `owner` is the node that runs the task, and `nodes` are the nodes that
+   * may still send connections to the task. Does nothing if the task is already being drained.
    */
   begin(taskId: string, owner: string, nodes: Iterable<string>): void {
     if (this.#waiting.has(taskId)) return;

@@ -48,7 +48,7 @@ export function decodeExpiredRequest(body: unknown): ExpiredRequest {
 /**
  * Authenticates the request and returns the sender's node id. A removed node is refused. These
  * conditions must hold:
- * - The certificate belongs to this cluster, and its expiry is within the grace period.
+ * - The certificate belongs to this cluster, and the grace period after its expiry has not ended.
  * - Its key is one of the two newest keys that the cluster has recorded for the node.
  * - The request is signed with that key.
  * @throws FleetError unauthorized, forbidden

@@ -52,8 +52,8 @@ export function trustFor({ RootCA }: Cluster, cas: readonly ExternalCaSpec[]): s
 
 /**
  * Performs the steps of a root CA rotation that involve external CAs. Checks that a new external CA
- * answers. If only an external CA has the old root's key, asks this CA to sign the new root, and
- * returns the result.
+ * answers. If only an external CA has the old root's key, asks the CA with that key to sign the new
+ * root, and returns the result.
  * @throws FleetError invalid, out-of-sequence, unavailable
  */
 export async function prepareRootChange(

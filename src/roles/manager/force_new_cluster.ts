@@ -46,8 +46,8 @@ export async function forceNewCluster(
 
 /**
  * Demotes all other managers to workers; those nodes must leave the cluster and rejoin. Existing
- * workers may have to rejoin too, if the manager's address has changed. All host names are
- * released, so that each machine gets its old name back when it rejoins.
+ * workers may have to rejoin too, if the manager's address has changed. The host names of all other
+ * nodes are released, so that each machine can take its old name again when it rejoins.
  */
 export function dropOtherManagers(tx: Transaction, nodeId: string): void {
   for (const node of [...tx.all("node")]) {

@@ -15,9 +15,9 @@ const LEAST_MS = 2;
 const MOST_MS = 20;
 
 /**
- * Holds back empty append messages, which only announce a new commit index. The next append carries
- * that index anyway. Under load, empty appends would be half of all messages, and sending them
- * would delay the response to the client.
+ * Holds back empty append messages, which only announce a new commit index. The next append with
+ * entries carries that index anyway. Under load, empty appends would be half of all messages, and
+ * sending them would delay the response to the client.
  */
 export class HeldCommits {
   readonly #send: (messages: readonly Message[]) => void;

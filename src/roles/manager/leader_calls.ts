@@ -72,9 +72,9 @@ export class LeaderCalls {
 
   /**
    * Called when the leader changes or becomes unknown. Fails the calls that are still waiting for
-   * the old leader. They would not fail by themselves, because a hung leader keeps its connections
-   * open. The calls fail at once if there is a new leader, otherwise after the time that an
-   * election may take.
+   * the old leader. These calls would not fail by themselves, because a hung leader keeps its
+   * connections open. If there is a new leader, they fail at once. Otherwise they fail after the
+   * time that an election may take.
    */
   leaderChanged(): void {
     this.#cancelWait();

@@ -48,8 +48,8 @@ interface Counters {
 }
 
 /**
- * Adjusts the number of replicas to the load, for services with a range of replicas. A new leader
- * needs two measurements before it changes anything.
+ * Adjusts the number of replicas to the load, for services that have an autoscaling range. A new
+ * leader needs two measurements before it changes anything.
  */
 export class LoadScaler {
   readonly #options: LoadScalerOptions;

@@ -9,9 +9,9 @@ const MIN_GATHER_MS = 2;
  */
 const MAX_GATHER_MS = 50;
 /**
- * If one pass of the loop spends more than `SHORT_MS` on deciding what to change, the loop pauses
- * for four times the excess. Small clusters stay below `SHORT_MS`, even before the JIT has warmed
- * up.
+ * If one pass of the loop spends more than `SHORT_MS` on deciding what to change, the loop pauses.
+ * The pause is four times as long as the time spent beyond `SHORT_MS`. Small clusters stay below
+ * `SHORT_MS`, even before the JIT has warmed up.
  */
 const REST_PER_DECISION = 4;
 const SHORT_MS = 20;

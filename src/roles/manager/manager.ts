@@ -277,8 +277,8 @@ export class Manager {
   }
 
   /**
-   * Regularly saves what raft knows of the other members' logs, so that this manager still
-   * recognises members with outdated data after a restart.
+   * Regularly saves what raft knows of the other members' logs. After a restart, this manager can
+   * then still recognise members with outdated data.
    */
   #noteMemory(): void {
     const { clock } = this.#options;
@@ -376,7 +376,7 @@ export class Manager {
 
   /**
    * Reads this node's copy of the store, which may be stale. If `read` throws, the error gets a
-   * note that says so, because an object that is missing here may exist by now.
+   * note that the copy may be stale, because an object that is missing here may exist by now.
    */
   #readStale<T>(read: (view: View) => T): T {
     try {
@@ -442,8 +442,9 @@ export class Manager {
    * Starts the leader's work once the store has applied all entries of earlier terms, so that the
    * work does not act on stale state. A read barrier waits for those entries.
    *
-   * The barrier is retried for as long as this manager leads. It can time out under a valid leader:
-   * followers may answer heartbeats but be slow to store the leader's first entry.
+   * The barrier is retried for as long as this manager leads. It can time out even though this
+   * manager is still the leader: followers may answer heartbeats but be slow to store the leader's
+   * first entry.
    */
   #catchUp(): void {
     if (this.#stopped) return;

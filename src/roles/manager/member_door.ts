@@ -33,8 +33,8 @@ export interface MemberDoorOptions {
  * nothing either.
  *
  * If the local log is behind, an unknown peer may be a new member, or even the leader. A known
- * member with a longer log must then confirm the peer's membership. The confirmation carries the
- * confirming member's log index, and expires when the local log reaches that index.
+ * member with a longer log must then confirm the peer's membership. The confirmation carries that
+ * member's log index, and expires when the local log reaches this index.
  */
 export class MemberDoor {
   readonly #options: MemberDoorOptions;
@@ -113,8 +113,8 @@ export class MemberDoor {
   /**
    * Asks another manager to confirm that the peer `id` is a member. Returns the log index that the
    * answer is based on.
-   * @throws if the answer does not list `id`, or may be stale. An answer may be stale unless its
-   * index is greater than the locally applied index and at least this manager's `joinedIndex`.
+   * @throws if the answer does not list `id`, or may be stale. An answer counts as stale if its
+   * index is below this manager's `joinedIndex`, or is not beyond the locally applied index.
    */
   async #askMember(member: Address, id: RaftId): Promise<number> {
     const { dialer, applied, joinedIndex } = this.#options;

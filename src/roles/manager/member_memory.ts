@@ -23,8 +23,8 @@ export interface MemoryRecord {
 const EMPTY_MEMORY: MemoryRecord = { starts: 0, confirmed: 0, peers: [] };
 
 /**
- * Stores the record in the same file as the log. An outdated copy of the log therefore contains an
- * equally outdated record, which lets other members detect the copy.
+ * Stores the record in the same file as the log. An outdated copy of that file therefore contains
+ * an equally outdated record, by which other members can detect the copy.
  */
 export interface MemoryRecordStorage {
   memory(): MemoryRecord | undefined;
@@ -119,8 +119,9 @@ export class MemberMemory {
 
   /**
    * Records the log index that each other member has confirmed, according to raft. Also forgets the
-   * incarnations of removed members. Saving a change is deferred to the next log write. Because an
-   * idle log may never be written, the next call that finds no change saves the record at once.
+   * incarnations of removed members. A change is normally saved with the next log write. In an idle
+   * cluster, that write may never come. So if a later call finds nothing new, it saves the pending
+   * change at once.
    */
   note(remembered: readonly (readonly [RaftId, number])[], conf: ConfState): void {
     let changed = remembered.length !== this.#confirmed.size;

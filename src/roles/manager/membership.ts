@@ -141,9 +141,9 @@ export class Membership {
   }
 
   /**
-   * True until this member has applied the log entry that added it to the group. While it catches
-   * up, its log may list members that have since been removed. The list of members therefore comes
-   * from `knownManagers` during that time.
+   * True until this member has applied the log entry that added it to the group. Until then, the
+   * local log may list members that have since been removed, so the list of members comes from
+   * `knownManagers` instead.
    */
   get #catchesUp(): boolean {
     return this.conf.voters.length === 0 ||

@@ -35,9 +35,9 @@ export interface RaftLog extends RaftLogStorage {
     readonly mustSync?: boolean;
   }): void;
   /**
-   * Stores a snapshot of the applied state and drops the entries before `keepFrom`, in steps that
-   * let other work run in between. Does nothing if the log already has a newer snapshot. Only one
-   * call may run at a time.
+   * Stores a snapshot of the applied state and drops the entries before `keepFrom`. Works in steps,
+   * so that other work can run in between. Does nothing if the log already has a newer snapshot.
+   * Only one call may run at a time.
    */
   saveSnapshot(snapshot: Snapshot, keepFrom: number): Promise<void>;
 }
@@ -115,8 +115,8 @@ const DISK_RETRY_MS = 1_000;
  * its messages and applies committed entries.
  *
  * Each round keeps the order that raft requires: entries and hard state reach the disk before any
- * message that confirms them is sent. Only a leader's own messages, such as appends, may be sent
- * earlier, because they confirm nothing.
+ * message that confirms them is sent. The only exception is a leader's own messages, such as
+ * appends. They confirm nothing, so they may be sent before the write.
  */
 export class RaftRunner implements Proposer {
   readonly #options: RaftRunnerOptions;
@@ -356,7 +356,7 @@ export class RaftRunner implements Proposer {
   /**
    * Writes a Ready to the disk. A full disk is not fatal: the transaction was rolled back as a
    * whole, so the same Ready is written again once there is room. Until then this member sends
-   * nothing. If it was the leader, the other members elect a new one.
+   * nothing. If this member was the leader, the others elect a new one.
    */
   #persist(ready: Ready): boolean {
     const { entries, hardState, snapshot, mustSync } = ready;

@@ -24,8 +24,8 @@ const REQUEST_LIFE_MS = 60 * 60_000;
  */
 const LOOK_AGAIN_MS = 5_000;
 /**
- * Once this many rebalance requests are open, no new request is created when a node joins. Each
- * node has at most one open request.
+ * Once this many rebalance requests are open, no new request is created when a node joins. A node
+ * that joins repeatedly gets at most one open request.
  */
 const MAX_REQUESTS = 1_000;
 

@@ -85,7 +85,7 @@ export function enforcerReconciler(random: Random): Reconciler {
         for (const { ID } of view.all("node")) yield ID;
       }
       // A task can be assigned just before a move, backup or restore makes its volume unusable.
-      // Check the task's node again, so that the task does not start.
+      // Run the enforcer for the task's node again, so that the task does not start.
       if (change.table === "task" && change.object.Status.State === "assigned") {
         if (switching(view, change.object)) yield change.object.NodeID!;
       }
@@ -168,7 +168,8 @@ export function allocatorReconciler(logger: Logger): Reconciler {
 /**
  * How long an old version of a secret or config is kept after its last use. The delay is for
  * `docker stack rm`, which lists a stack's objects and then removes them one by one, services
- * first. It would report an error if a listed secret or config had disappeared in the meantime.
+ * first. The command would report an error if a listed secret or config had disappeared in the
+ * meantime.
  */
 const KEEP_UNUSED_MS = 20_000;
 

@@ -4,8 +4,8 @@ import type { Task } from "../../model/task.ts";
 import type { Change } from "../../model/view.ts";
 
 /**
- * A single commit or message can concern tasks from many traces. It adds a span to at most this
- * many of those traces.
+ * A single commit or message can concern tasks from many traces. At most this many of those traces
+ * get a span for it.
  */
 const MAX_TRACES = 16;
 

@@ -1,9 +1,9 @@
 import { FleetError } from "../../base/errors.ts";
 
 /**
- * The error for a change whose outcome is unknown; `why` says what interrupted it. The change may
- * have been stored here or by the other managers, or may still be stored later. Users can check the
- * audit log, which lists each stored request.
+ * The error for a change whose outcome is unknown; `why` says what interrupted the change. The
+ * change may have been stored here or by the other managers, or may still be stored later. Users
+ * can check the audit log, which lists each stored request.
  */
 export function unknownOutcome(why: string, cause?: unknown): FleetError {
   return new FleetError(

@@ -28,8 +28,8 @@ const MAX_CHANGES_PER_ENTRY = 400;
 const MAX_WAITING = 10_000;
 
 /**
- * Maximum number of trace spans per log entry. Several writers can share an entry, and proposing it
- * adds a span to each writer's trace.
+ * Maximum number of trace spans per log entry. Several writers can share an entry. When the entry
+ * is proposed, each writer's trace gets a span.
  */
 const MAX_TRACES = 16;
 

@@ -150,7 +150,8 @@ const answerTo = (view: View, proof: Proof, nowMs: number): Answer => ({
 });
 
 /**
- * Registers the route that workers call on the leader to look up the account of a TCP API client.
+ * Registers the leader's route for account lookups. Workers call it to find the account of a client
+ * that uses the API over TCP.
  */
 export function registerAccountRoute(
   table: RouteTable,

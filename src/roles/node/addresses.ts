@@ -26,7 +26,7 @@ export function resolveListenAddress(text: string | undefined, interfaces: Inter
  * The address at which other nodes reach this node. In order of preference: the given address, the
  * listening address (unless it is `0.0.0.0` or `::`), or this machine's only usable IPv4 address.
  * If the machine has no usable address or several, the error uses Docker's wording, because
- * Docker's client recognises it and adds a hint about `--advertise-addr`.
+ * Docker's client recognises that wording and adds a hint about `--advertise-addr`.
  * @throws FleetError invalid
  */
 export function resolveAdvertiseAddress(
@@ -164,8 +164,8 @@ export function foundersAddresses(
 
 /**
  * Returns a manager's addresses after `--force-new-cluster`: its previous addresses, unless the
- * request overrides them. If the data path address was the same as the advertised address, it
- * defaults to the new advertised address.
+ * request overrides them. If the data path address and the advertised address were the same before,
+ * they stay the same by default.
  * @throws FleetError invalid
  */
 export function recoveredAddresses(

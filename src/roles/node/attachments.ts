@@ -13,7 +13,7 @@ import { callLeader } from "./leader_dial.ts";
 import type { Running } from "./running.ts";
 
 /**
- * How long to wait for a new attachment to get an address and for its node to set up the network.
+ * How long to wait until a new attachment has an address and its node has set up the network.
  */
 const READY_TIMEOUT_MS = 30_000;
 /** How long a container that is already attached may wait for an address when it starts. */
@@ -24,8 +24,8 @@ const START_TIMEOUT_MS = 5_000;
  */
 const FULL_TIMEOUT_MS = 2_000;
 /**
- * Extra time that a worker adds to the leader's timeout, so that the worker receives the leader's
- * error instead of timing out first.
+ * A worker waits this much longer than the leader's own timeout, so that the worker receives the
+ * leader's error instead of timing out first.
  */
 const ANSWER_MARGIN_MS = 5_000;
 

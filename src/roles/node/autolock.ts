@@ -14,9 +14,9 @@ const RETRY_MS = 30_000;
  * Keeps this manager's key files encrypted (sealed) with the cluster's unlock key, or unencrypted
  * if the cluster has no unlock key.
  *
- * `onSealed` is called after the files are encrypted with a new unlock key. It must replace the
- * manager's own keys with new keys, because an old copy of the data directory may contain the
- * current keys unencrypted, or encrypted with the old unlock key.
+ * `onSealed` is called after the files are encrypted with a new unlock key. The callback must
+ * replace the manager's own keys, because an old copy of the data directory may contain these keys
+ * unencrypted, or encrypted with the old unlock key.
  */
 export function followUnlockKey(
   manager: Manager,

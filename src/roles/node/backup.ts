@@ -188,8 +188,8 @@ export function beginRestored(
     const isOwn = node.ID === identity.nodeId;
     tx.update("node", {
       ...node,
-      // Make the other nodes renew their certificates: they may be using certificates issued after
-      // the backup, of which the restored cluster has no record.
+      // Make the other nodes renew their certificates. Their current ones may have been issued
+      // after the backup, in which case the restored cluster has no record of them.
       ...(isOwn ? certificateFields(certificate, node) : { RenewCertificate: true }),
     });
   }

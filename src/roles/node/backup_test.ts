@@ -11,8 +11,8 @@ import type { Trust } from "./ports.ts";
 const AGENTS_DEFAULT = "0.0.0.0:2377";
 
 /**
- * Returns the addresses that a manager gets after a restore. In the backup, its address is
- * 10.0.0.1:4567 and its data path address is 10.1.0.1.
+ * Returns the addresses that a manager gets after a restore. In the backup, the manager's address
+ * is 10.0.0.1:4567 and its data path address is 10.1.0.1.
  */
 function restored(
   options: {

@@ -26,7 +26,8 @@ export const IDENTITY = "node.json";
 export const NO_ACCOUNTS = "node.no-accounts";
 /**
  * A temporary copy of the new certificate, kept until both the key file and the certificate file
- * are replaced. It ensures that the stored key has a matching certificate even after a power cut.
+ * are replaced. The copy ensures that the stored key has a matching certificate even after a power
+ * cut.
  */
 const NEXT_CERTIFICATE = "node.crt.next";
 const FILES = { caPem: "ca.crt", certPem: "node.crt", keyPem: "node.key" } as const;

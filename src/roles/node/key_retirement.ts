@@ -120,8 +120,9 @@ export function forgetOpenKeys(files: StateFiles): void {
 }
 
 /**
- * Registers `ca.retire`, which a manager calls to block one of its own earlier keys. `ownCertPem`
- * is the manager's current certificate; older versions do not send it.
+ * Registers `ca.retire`, which a manager calls to block one of its own earlier keys. In the
+ * request, `ownCertPem` is the caller's current certificate; older versions of fleet do not send
+ * it.
  */
 export function registerRetirement(
   table: RouteTable,
@@ -162,8 +163,8 @@ function renewable(trust: Trust, certPem: string, roots: string, nowMs: number) 
 
 /**
  * Returns a reason to refuse an otherwise valid certificate, or undefined to accept it. A
- * certificate is refused if its key was retired. Once a node has retired a key, any of that node's
- * certificates that predate the replacement certificate are refused as well.
+ * certificate is refused if its key was retired. A node that retires a key gets a replacement
+ * certificate. Certificates of that node that predate the replacement are refused as well.
  */
 export function retiredKey(
   view: View | undefined,
