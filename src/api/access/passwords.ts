@@ -68,8 +68,11 @@ export class Passwords {
    * many passwords wait to be hashed
    */
   async hash(password: string): Promise<string> {
-    if (password.length < MIN_LENGTH || password.length > MAX_LENGTH) {
+    if (password.length < MIN_LENGTH) {
       throw new FleetError("invalid", `a password has at least ${MIN_LENGTH} characters`);
+    }
+    if (password.length > MAX_LENGTH) {
+      throw new FleetError("invalid", `a password has at most ${MAX_LENGTH} characters`);
     }
     return await this.#hasher.hash(password);
   }

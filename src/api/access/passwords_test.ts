@@ -84,3 +84,12 @@ Deno.test("a new password has at least 12 characters", async () => {
   await assert.rejects(passwords.hash("too short"), /at least 12 characters/);
   assert.equal(await passwords.hash("long enough!"), "fake:long enough!");
 });
+
+Deno.test("a new password has at most 1,000 characters", async () => {
+  const { passwords } = world();
+  await assert.rejects(passwords.hash("x".repeat(1_001)), {
+    kind: "invalid",
+    message: "a password has at most 1000 characters",
+  });
+  assert.equal(await passwords.hash("x".repeat(1_000)), `fake:${"x".repeat(1_000)}`);
+});
