@@ -1,5 +1,5 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
-import { dataKey, stateFiles } from "../../src/adapters/host/data_directory.ts";
+import { dataKeys, stateFiles } from "../../src/adapters/host/data_directory.ts";
 import { RaftLogStore } from "../../src/adapters/sqlite/raft_log_store.ts";
 import { decodeChanges, decodeSnapshot, encodeSnapshot } from "../../src/core/store/codec.ts";
 import { MemoryStore } from "../../src/core/store/memory_store.ts";
@@ -69,7 +69,7 @@ async function timedStarts(lab: FleetLab): Promise<{ ms: number[]; rssMiB: numbe
  * the store without giving the manager's control loops any work.
  */
 async function fill(dataDir: string): Promise<void> {
-  const key = dataKey(stateFiles(dataDir), { mayCreate: false });
+  const key = dataKeys(stateFiles(dataDir), { mayCreate: false }).current;
   const log = RaftLogStore.open(`${dataDir}/raft.db`, key);
   try {
     const index = log.lastIndex();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { dataKey, stateFiles } from "../../src/adapters/host/data_directory.ts";
+import { dataKeys, stateFiles } from "../../src/adapters/host/data_directory.ts";
 import { capture } from "../../src/adapters/lab_hosts/process.ts";
 import { RaftLogStore } from "../../src/adapters/sqlite/raft_log_store.ts";
 import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
@@ -69,7 +69,7 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
       await allBack(lab);
     };
     const path = `${dataDir}/raft.db`;
-    const key = () => dataKey(stateFiles(dataDir), { mayCreate: false });
+    const key = () => dataKeys(stateFiles(dataDir), { mayCreate: false }).current;
 
     await lab.fleet("h1", "init", "--advertise-addr", lab.host("h1").address);
     const token = (await lab.fleet("h1", "join-token", "-q", "manager")).trim();
@@ -262,14 +262,15 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
       try {
         const log = RaftLogStore.open(
           `${copied}/raft.db`,
-          dataKey(stateFiles(copied), { mayCreate: false }),
+          dataKeys(stateFiles(copied), { mayCreate: false }).current,
         );
         const memory = log.memory<{ peers: { id: string; confirmed: number }[] }>();
         const confirmed = memory?.peers.find((peer) => peer.id === id)?.confirmed ?? 0;
         log.close();
         const image = RaftLogStore.open(
           `${lab.host("h3").layout.dataDir}-image/raft.db`,
-          dataKey(stateFiles(`${lab.host("h3").layout.dataDir}-image`), { mayCreate: false }),
+          dataKeys(stateFiles(`${lab.host("h3").layout.dataDir}-image`), { mayCreate: false })
+            .current,
         );
         const end = image.lastIndex();
         image.close();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { dataKey, stateFiles } from "../../src/adapters/host/data_directory.ts";
+import { dataKeys, stateFiles } from "../../src/adapters/host/data_directory.ts";
 import { RaftLogStore } from "../../src/adapters/sqlite/raft_log_store.ts";
 import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../support/until.ts";
@@ -85,7 +85,7 @@ Deno.test("several managers: no acknowledged change is lost", async (t) => {
         const { dataDir } = lab.host(follower).layout;
         const look = async () => {
           await lab.host(follower).stop("agent");
-          const key = dataKey(stateFiles(dataDir), { mayCreate: false });
+          const key = dataKeys(stateFiles(dataDir), { mayCreate: false }).current;
           const log = RaftLogStore.open(`${dataDir}/raft.db`, key);
           const found = {
             snapshot: log.snapshot()!.meta.index,

@@ -21,11 +21,6 @@ export function formatDataKey(dataKey: Uint8Array, unlockKey?: Uint8Array): stri
   return `${unlockKey ? SEALED : CLEAR} ${Buffer.from(bytes).toString("base64")}\n`;
 }
 
-/** Whether the unlock key is needed to read the data key. */
-export function isSealedDataKey(text: string): boolean {
-  return text.startsWith(SEALED + " ");
-}
-
 /**
  * @throws FleetError unavailable (encrypted, and no unlock key was given), unauthorized (wrong
  * unlock key), corrupt (not a data key)

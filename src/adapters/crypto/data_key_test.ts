@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
-import { formatDataKey, isSealedDataKey, newDataKey, parseDataKey } from "./data_key.ts";
+import { formatDataKey, newDataKey, parseDataKey } from "./data_key.ts";
 
 const UNLOCK = new Uint8Array(32).fill(5);
 
 Deno.test("a data key can be read back, encrypted or not", () => {
   const key = newDataKey();
   assert.deepEqual(parseDataKey(formatDataKey(key)), key);
-  assert.equal(isSealedDataKey(formatDataKey(key)), false);
   const sealed = formatDataKey(key, UNLOCK);
-  assert.equal(isSealedDataKey(sealed), true);
   assert.deepEqual(parseDataKey(sealed, UNLOCK), key);
   assert.ok(!sealed.includes(formatDataKey(key).split(" ")[1]!.slice(0, 20)));
 });

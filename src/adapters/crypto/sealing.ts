@@ -13,9 +13,8 @@ import { FleetError } from "../../base/errors.ts";
 const VERSION = 1;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
-const HEAD_BYTES = 1 + NONCE_BYTES + TAG_BYTES;
+export const HEAD_BYTES = 1 + NONCE_BYTES + TAG_BYTES;
 export const KEY_BYTES = 32;
-export const SEAL_OVERHEAD_BYTES = HEAD_BYTES;
 
 const text = new TextEncoder();
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { open, seal, SEAL_OVERHEAD_BYTES } from "./sealing.ts";
+import { HEAD_BYTES, open, seal } from "./sealing.ts";
 
 const KEY = new Uint8Array(32).fill(3);
 const bytes = (text: string) => new TextEncoder().encode(text);
@@ -8,7 +8,7 @@ const bytes = (text: string) => new TextEncoder().encode(text);
 Deno.test("an encrypted record opens only with its key, and only at the place that it was encrypted for", () => {
   fc.assert(fc.property(fc.uint8Array({ maxLength: 4_000 }), fc.string(), (plain, place) => {
     const record = seal(KEY, plain, place);
-    assert.equal(record.length, plain.length + SEAL_OVERHEAD_BYTES);
+    assert.equal(record.length, plain.length + HEAD_BYTES);
     assert.deepEqual(open(KEY, record, place), plain);
     assert.throws(() => open(KEY, record, place + "x"), { kind: "corrupt" });
     assert.throws(() => open(new Uint8Array(32), record, place), { kind: "corrupt" });
@@ -30,7 +30,7 @@ Deno.test("a changed bit or a truncation is detected, and the error names the re
 Deno.test("two records with the same content have nothing in common", () => {
   const [a, b] = [seal(KEY, bytes("same"), "x"), seal(KEY, bytes("same"), "x")];
   assert.notDeepEqual(a.subarray(1, 13), b.subarray(1, 13));
-  assert.notDeepEqual(a.subarray(SEAL_OVERHEAD_BYTES), b.subarray(SEAL_OVERHEAD_BYTES));
+  assert.notDeepEqual(a.subarray(HEAD_BYTES), b.subarray(HEAD_BYTES));
 });
 
 Deno.test("a large record is restored completely", () => {

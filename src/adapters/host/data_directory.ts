@@ -185,14 +185,6 @@ export function dataKeys(
   return new RecordKeys(key);
 }
 
-/** Like {@link dataKeys}, but returns only the current key. */
-export function dataKey(
-  files: StateFiles,
-  options: { mayCreate: boolean; unlockKey?: Uint8Array },
-): Uint8Array {
-  return dataKeys(files, options).current;
-}
-
 /**
  * Stores the current key, plus the previous key during a key rotation.
  * @throws FleetError unavailable

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { parseUnlockKey } from "../../core/pki/unlock_key.ts";
-import { dataKey, ensurePrivateDirectory, lockDirectory, stateFiles } from "./data_directory.ts";
+import { dataKeys, ensurePrivateDirectory, lockDirectory, stateFiles } from "./data_directory.ts";
 
 async function withFolder(run: (folder: string) => Promise<void> | void): Promise<void> {
   const folder = await Deno.makeTempDir({ prefix: "data_directory_test_" });
@@ -111,25 +111,25 @@ Deno.test("a key that others can read is refused", () =>
 Deno.test("the data key is created once, and never again when it is needed", () =>
   withFolder((folder) => {
     const files = stateFiles(folder);
-    assert.throws(() => dataKey(files, { mayCreate: false }), {
+    assert.throws(() => dataKeys(files, { mayCreate: false }), {
       kind: "corrupt",
       message: /data\.key is missing/,
     });
-    const key = dataKey(files, { mayCreate: true });
+    const key = dataKeys(files, { mayCreate: true }).current;
     assert.equal(key.length, 32);
-    assert.deepEqual(dataKey(files, { mayCreate: false }), key);
+    assert.deepEqual(dataKeys(files, { mayCreate: false }).current, key);
     Deno.writeTextFileSync(`${folder}/data.key`, "x");
-    assert.throws(() => dataKey(files, { mayCreate: true }), { kind: "corrupt" });
+    assert.throws(() => dataKeys(files, { mayCreate: true }), { kind: "corrupt" });
   }));
 
 Deno.test("an encrypted data key needs its unlock key", () =>
   withFolder((folder) => {
     const files = stateFiles(folder);
     const unlockKey = parseUnlockKey(`SWMKEY-1-${"A".repeat(43)}`);
-    const key = dataKey(files, { mayCreate: true, unlockKey });
-    assert.throws(() => dataKey(files, { mayCreate: false }), {
+    const key = dataKeys(files, { mayCreate: true, unlockKey }).current;
+    assert.throws(() => dataKeys(files, { mayCreate: false }), {
       kind: "unavailable",
       message: /locked: run fleet unlock/,
     });
-    assert.deepEqual(dataKey(files, { mayCreate: false, unlockKey }), key);
+    assert.deepEqual(dataKeys(files, { mayCreate: false, unlockKey }).current, key);
   }));

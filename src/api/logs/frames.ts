@@ -12,7 +12,6 @@ const MAX_FRAME_BYTES = 1024 * 1024;
 const MAX_BATCH = 256;
 
 export const STDOUT = 1;
-export const STDERR = 2;
 /** The stream for the server's own messages; clients show them as errors. */
 export const SYSTEM = 3;
 

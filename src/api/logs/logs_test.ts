@@ -3,10 +3,12 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import fc from "fast-check";
 import type { Task } from "../../model/task.ts";
 import { FleetError } from "../../base/errors.ts";
-import { frame, readFrames, STDERR, STDOUT, SYSTEM, withReason } from "./frames.ts";
+import { frame, readFrames, STDOUT, SYSTEM, withReason } from "./frames.ts";
 import { after, inPieces, lineOf, merged } from "./lines.ts";
 import type { LogLine } from "./lines.ts";
 import { readTerminalLines } from "./terminal_lines.ts";
+
+const STDERR = 2;
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const text = (value: Uint8Array) => new TextDecoder().decode(value);

@@ -44,10 +44,6 @@ export interface NodeNames {
   readonly dnsNames: readonly string[];
 }
 
-export function unitOfRole(role: Role): string {
-  return UNITS[role];
-}
-
 export function roleOfUnit(unit: string | undefined): Role | undefined {
   if (unit === UNITS.manager) return "manager";
   return unit === UNITS.worker ? "worker" : undefined;

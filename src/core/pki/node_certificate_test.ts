@@ -5,7 +5,6 @@ import {
   MIN_VALIDITY_MS,
   nodeCertificatePolicy,
   roleOfUnit,
-  unitOfRole,
 } from "./node_certificate.ts";
 
 const NOW = Date.UTC(2026, 5, 1);
@@ -49,9 +48,8 @@ Deno.test("ids with unsafe characters are refused", () => {
 });
 
 Deno.test("each role has its organizational unit", () => {
-  for (const role of ["manager", "worker"] as const) {
-    assert.equal(roleOfUnit(unitOfRole(role)), role);
-  }
+  assert.equal(roleOfUnit("swarm-manager"), "manager");
+  assert.equal(roleOfUnit("swarm-worker"), "worker");
   for (const unit of ["", "manager", "swarm-ca", undefined]) {
     assert.equal(roleOfUnit(unit), undefined);
   }

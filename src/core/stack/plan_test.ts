@@ -4,7 +4,7 @@ import { desiredStack } from "./desired.ts";
 import { loadStack } from "./load.ts";
 import { planStack } from "./plan.ts";
 import type { FileStep, ObservedStack, ResolveImage } from "./plan.ts";
-import { isEmptyPlan, planLines } from "./plan_text.ts";
+import { planLines } from "./plan_text.ts";
 
 async function desired(text: string) {
   const { file } = await loadStack([{ name: "a.yml", text }], {
@@ -109,8 +109,7 @@ Deno.test("an image that was changed by hand is reset, and the plan shows this",
 Deno.test("the same file again changes nothing", async () => {
   const observed = deployed((await desired(BASE)).services);
   const plan = planStack(await desired(BASE), observed, "changed");
-  strictEqual(isEmptyPlan(plan, true), true);
-  deepStrictEqual(planLines(plan, false), [
+  deepStrictEqual(planLines(plan, true), [
     "service shop_db: no change",
     "service shop_web: no change",
   ]);
@@ -265,7 +264,9 @@ Deno.test("the replicas of a run by swarm-cronjob's labels do not count as a cha
   const { services } = await desired(text("x:1"));
   const Mode = { Replicated: { Replicas: 1 } };
   const ran = deployed(services.map((spec) => ({ ...spec, Mode })));
-  strictEqual(isEmptyPlan(planStack(await desired(text("x:1")), ran, "never"), true), true);
+  deepStrictEqual(planLines(planStack(await desired(text("x:1")), ran, "never"), true), [
+    "service shop_web: no change",
+  ]);
   // Deploying a scheduled service does not start a run. An update therefore sets the replicas to 0,
   // as the compose file says.
   const [next] = planStack(await desired(text("x:2")), ran, "never").services;

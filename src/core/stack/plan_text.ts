@@ -39,9 +39,3 @@ function changeLine({ field, before, after }: FieldChange): string {
   if (before === "") return `    ${field}: ${after}`;
   return `    ${field}: ${before} -> ${after === "" ? "(nothing)" : after}`;
 }
-
-/** Whether a deployment would change nothing. */
-export function isEmptyPlan(plan: StackPlan, prune: boolean): boolean {
-  return plan.createNetworks.length === 0 && plan.files.every(({ step }) => step === "none") &&
-    plan.services.every(({ step }) => step === "none") && (!prune || plan.gone.length === 0);
-}
