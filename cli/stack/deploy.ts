@@ -1,8 +1,9 @@
 import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
+import { applyPlan } from "../../src/core/stack/apply_plan.ts";
+import type { Deployment } from "../../src/core/stack/apply_plan.ts";
 import { desiredStack } from "../../src/core/stack/desired.ts";
 import { checkStackName } from "../../src/core/stack/naming.ts";
 import { keptText } from "../../src/core/stack/pasted.ts";
-import { inPortOrder } from "../../src/core/stack/port_order.ts";
 import { planStack, pruneProblem, withResolvedImage } from "../../src/core/stack/plan.ts";
 import type {
   ObservedStack,
@@ -12,6 +13,7 @@ import type {
 } from "../../src/core/stack/plan.ts";
 import { planLines } from "../../src/core/stack/plan_text.ts";
 import type { Policy } from "../../src/model/cluster.ts";
+import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { pinnedSpec } from "../../src/model/pinned_image.ts";
 import type { Distribution } from "../../src/model/pinned_image.ts";
 import { checkHostAccess, devicesOf, isPrivileged } from "../../src/model/host_access.ts";
@@ -23,14 +25,12 @@ import { putService } from "../service/shared.ts";
 import { registryAuth } from "../registry_auth.ts";
 import { pinImage } from "../service/image_digest.ts";
 import { resolveReferences } from "../service/references.ts";
-import type { Ids } from "../../src/core/stack/references.ts";
 import type { ResolvedReferences } from "../../src/core/stack/references.ts";
-import { referencesOf, withIds } from "../../src/core/stack/references.ts";
+import { referencesOf } from "../../src/core/stack/references.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { buildImages, withSources } from "./build.ts";
 import { observeStack, prepareFiles, requireManager } from "./observe.ts";
-import type { PreparedFile } from "./observe.ts";
 import { addComposeFlags, readCompose } from "./read_compose.ts";
 import type { ComposeFlags } from "./read_compose.ts";
 import { waitForStack } from "./wait.ts";
@@ -137,7 +137,7 @@ export async function deployStack(
     for (const line of planLines(plan, flags.prune === true)) context.print(line);
     return;
   }
-  const services = await apply(context, plan, files, flags);
+  const services = await apply(context, { stack, plan, files, prune: flags.prune === true }, flags);
   await keepFile(context, stack, await keptText(stack, read.texts, file));
   changed?.();
   if (flags.detach) return;
@@ -179,48 +179,36 @@ async function checkPolicy(client: ApiClient, plan: StackPlan): Promise<void> {
   }
 }
 
-/**
- * Applies the plan in Docker's order: prune, networks, secrets, configs, services.
- * @returns the services by name
- */
+/** Applies the plan through the agent's API, and returns the services by name. */
 async function apply(
   context: VerbContext,
-  plan: StackPlan,
-  files: readonly PreparedFile[],
+  deployment: Deployment,
   flags: DeployFlags,
 ): Promise<Map<string, AwaitedService>> {
   const { client } = context;
   const say = (line: string) => flags.quiet ? undefined : context.print(line);
-  for (const { ID, Spec } of flags.prune ? plan.gone : []) {
-    say(`Removing service ${Spec.Name}`);
-    await client.remove(`/services/${segment(ID)}`);
-  }
-  for (const network of plan.createNetworks) {
-    say(`Creating network ${network.Name}`);
-    await client.post("/networks/create", { body: network });
-  }
-  const own = plan.services.flatMap(({ current }) => current ? [current.ID] : []);
-  const known = { networks: {}, secrets: {} as Ids, configs: {} as Ids };
-  for (const file of files) {
-    const id = await applyFile(context, file, own, say);
-    const kind = `${file.kind}s` as const;
-    known[kind] = { ...known[kind], [file.name]: id };
-  }
-  const ids = await withExternalIds(client, plan, known);
-  const services = new Map<string, AwaitedService>();
-  for (const service of inPortOrder(plan.services)) {
-    services.set(service.name, await applyService(context, service, { ids, flags, say }));
-  }
-  return services;
+  const services = await applyPlan<[string, AwaitedService]>(deployment, {
+    async send({ method, path, body, progress }) {
+      if (progress !== undefined) say(progress);
+      if (method === "DELETE") return void await client.remove(path);
+      return (await client.post<{ ID?: string } | undefined>(path, { body }))?.ID;
+    },
+    idsOf: (specs, known) => withExternalIds(client, specs, known),
+    putService: async (service, spec) => [
+      service.name,
+      await applyService(context, service, { spec, flags, say }),
+    ],
+  });
+  return new Map(services);
 }
 
 /** Adds the ids of secrets and configs that the stack uses but does not own. */
 async function withExternalIds(
   client: ApiClient,
-  { services }: StackPlan,
+  specs: readonly ServiceSpec[],
   known: ResolvedReferences,
 ): Promise<ResolvedReferences> {
-  const uses = services.map(({ spec }) => referencesOf(spec));
+  const uses = specs.map(referencesOf);
   const missing = (kind: "secrets" | "configs") => [
     ...new Set(uses.flatMap((use) => use[kind]).filter((name) => known[kind][name] === undefined)),
   ];
@@ -236,60 +224,18 @@ async function withExternalIds(
   };
 }
 
-/**
- * Creates a secret or config, or changes its labels or data.
- * @returns its id, which is new if the data changed
- */
-async function applyFile(
-  { client }: VerbContext,
-  { kind, name, step, data, labels, current, entry }: PreparedFile,
-  own: readonly string[],
-  say: (line: string) => void,
-): Promise<string> {
-  const spec = {
-    Name: name,
-    Labels: labels,
-    ...(data === undefined ? {} : { Data: data }),
-    ...(entry.driver === undefined
-      ? {}
-      : { Driver: { Name: entry.driver, Options: entry.driver_opts ?? {} } }),
-    ...(entry.template_driver === undefined ? {} : { Templating: { Name: entry.template_driver } }),
-  };
-  if (step === "create") {
-    say(`Creating ${kind} ${name}`);
-    return (await client.post<{ ID: string }>(`/${kind}s/create`, { body: spec })).ID;
-  }
-  if (step === "labels") {
-    await client.post(`/${kind}s/${segment(current!.ID)}/update`, {
-      query: { version: current!.Version.Index },
-      body: { ...current!.Spec, ...spec },
-    });
-  } else if (step === "rotate") {
-    say(`Updating ${kind} ${name} (new version)`);
-    // The managers switch every service that uses this secret or config to the new version.
-    // `Except` excludes the stack's own services, which `applyService` updates later.
-    const path = `/fleet/${kind}s/${segment(current!.ID)}/rotate`;
-    const created = await client.post<{ ID: string }>(path, {
-      query: { version: current!.Version.Index },
-      body: { Data: data, Labels: labels, Except: own },
-    });
-    return created.ID;
-  }
-  return current!.ID;
-}
-
+/** Sends a service with the user's registry login if asked to. Its image is already resolved. */
 async function applyService(
   context: VerbContext,
   plan: ServicePlan,
-  { ids, flags, say }: {
-    readonly ids: ResolvedReferences;
+  { spec, flags, say }: {
+    readonly spec: ServiceSpec;
     readonly flags: DeployFlags;
     readonly say: (line: string) => void;
   },
 ): Promise<AwaitedService> {
   const { client, env } = context;
   const { current } = plan;
-  const spec = withIds(plan.spec, ids);
   const image = spec.TaskTemplate?.ContainerSpec?.Image ?? "";
   const headers: Record<string, string> = flags.withRegistryAuth
     ? { "X-Registry-Auth": await registryAuth(env, image) }

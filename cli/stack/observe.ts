@@ -1,4 +1,6 @@
 import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { hasFileLabels } from "../../src/core/stack/apply_plan.ts";
+import type { PlannedFile } from "../../src/core/stack/apply_plan.ts";
 import type { FileRequest } from "../../src/core/stack/convert_files.ts";
 import type { DesiredStack } from "../../src/core/stack/desired.ts";
 import type { Lookup } from "../../src/core/stack/interpolate.ts";
@@ -15,15 +17,6 @@ import { changedNetworks } from "./changed_networks.ts";
 
 export function stackFilter(stack: string): Record<string, readonly string[]> {
   return { label: [`${STACK_LABEL}=${stack}`] };
-}
-
-/** A secret or config with its data, and its current state in the cluster. */
-export interface PreparedFile extends FileRequest {
-  /** Base64-encoded. Absent when an external driver stores the data. */
-  readonly data?: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly step: FileStep;
-  readonly current?: ApiSecret | ApiConfig;
 }
 
 /** @throws FleetError unavailable on a node that is not a manager */
@@ -45,7 +38,7 @@ export async function requireManager(client: ApiClient): Promise<void> {
 export async function observeStack(
   { client, warn }: VerbContext,
   desired: DesiredStack,
-  files: readonly PreparedFile[],
+  files: readonly PlannedFile[],
 ): Promise<ObservedStack> {
   const filters = filtersText([], stackFilter(desired.name));
   const [services, tasks, networks] = await Promise.all([
@@ -105,18 +98,16 @@ export async function prepareFiles(
   context: VerbContext,
   desired: DesiredStack,
   lookup: Lookup,
-): Promise<PreparedFile[]> {
-  const out: PreparedFile[] = [];
+): Promise<PlannedFile[]> {
+  const out: PlannedFile[] = [];
   for (const file of desired.files) {
-    const labels = { ...file.entry.labels, [STACK_LABEL]: desired.name };
     const data = await readData(context, file, lookup);
     const current = await existing(context.client, file);
     const step = current
-      ? await compareFile(context.client, file, current, data, labels)
+      ? await compareFile(context.client, file, current, data, desired.name)
       : "create";
     out.push({
       ...file,
-      labels,
       step,
       ...(data === undefined ? {} : { data }),
       ...(current ? { current } : {}),
@@ -165,22 +156,20 @@ async function existing(
 
 async function compareFile(
   client: ApiClient,
-  { kind }: FileRequest,
+  file: FileRequest,
   current: ApiSecret | ApiConfig,
   data: string | undefined,
-  labels: Readonly<Record<string, string>>,
+  stack: string,
 ): Promise<FileStep> {
   if (data !== undefined) {
     // The API never returns a secret's data, so send the new data to the managers and let them
     // compare it with the stored data.
-    const { Same } = kind === "config"
+    const { Same } = file.kind === "config"
       ? { Same: (current as ApiConfig).Spec.Data === data }
       : await client.post<{ Same: boolean }>(`/fleet/secrets/${segment(current.ID)}/compare`, {
         body: { Data: data },
       });
     if (!Same) return "rotate";
   }
-  const now = current.Spec.Labels ?? {};
-  const same = Object.keys({ ...now, ...labels }).every((key) => now[key] === labels[key]);
-  return same ? "none" : "labels";
+  return hasFileLabels(stack, file, current.Spec.Labels ?? {}) ? "none" : "labels";
 }

@@ -1,15 +1,11 @@
 import { FleetError } from "../../base/errors.ts";
-import { STACK_LABEL } from "../../core/stack/naming.ts";
-import { inPortOrder } from "../../core/stack/port_order.ts";
-import { withIds } from "../../core/stack/references.ts";
-import type { ResolvedReferences } from "../../core/stack/references.ts";
+import { applyPlan } from "../../core/stack/apply_plan.ts";
 import { pruneProblem } from "../../core/stack/plan.ts";
 import type { ServicePlan } from "../../core/stack/plan.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { Person } from "../../model/user.ts";
 import type { Backend } from "../backend.ts";
 import { prepareStack } from "./plan.ts";
-import { encoded } from "./planned_file.ts";
-import type { PlannedFile } from "./planned_file.ts";
 import { idsIn } from "./refusals.ts";
 import { keepFile, versionsOf } from "./versions.ts";
 
@@ -65,19 +61,17 @@ export async function deployStack(
   const problem = prune ? pruneProblem(stack, plan) : undefined;
   if (problem !== undefined) throw new FleetError("invalid", problem);
   if (after !== undefined) await checkNewest(backend, stack, after);
-  for (const { ID } of prune ? plan.gone : []) await ask("DELETE", `/services/${ID}`);
-  for (const network of plan.createNetworks) await ask("POST", "/networks/create", network);
-  const own = plan.services.flatMap(({ current }) => current ? [current.ID] : []);
-  for (const file of files) await applyFile(ask, stack, file, own);
-  const specs = plan.services.map(({ spec }) => spec);
-  const { value: ids } = await backend.read((view) => idsIn(view, specs));
-  const Services: DeployedService[] = [];
   const Warnings: string[] = [];
-  for (const service of inPortOrder(plan.services)) {
-    const { id, warnings } = await applyService(ask, service, ids);
-    Services.push({ ID: id, Name: service.name, Changed: service.step !== "none" });
-    Warnings.push(...warnings);
-  }
+  const Services = await applyPlan<DeployedService>({ stack, plan, files, prune }, {
+    send: async ({ method, path, body }) =>
+      (await ask<{ ID?: string } | undefined>(method, path, body))?.ID,
+    idsOf: async (specs) => (await backend.read((view) => idsIn(view, specs))).value,
+    async putService(service, spec) {
+      const { id, warnings } = await applyService(ask, service, spec);
+      Warnings.push(...warnings);
+      return { ID: id, Name: service.name, Changed: service.step !== "none" };
+    },
+  });
   // Store the file last, so that a file that failed to deploy is never offered for a rollback.
   const Version = await keepFile(backend, { stack, text, author }, signal);
   return { Version, Services, Warnings };
@@ -95,45 +89,13 @@ async function checkNewest(backend: Backend, stack: string, after: number): Prom
   );
 }
 
-/** Creates a secret or config, or replaces its labels or data, as `step` says. */
-async function applyFile(
-  ask: Ask,
-  stack: string,
-  { kind, name, entry, step, current }: PlannedFile,
-  own: readonly string[],
-): Promise<void> {
-  const Labels = { ...entry.labels, [STACK_LABEL]: stack };
-  const data = entry.content === undefined ? {} : { Data: encoded(entry.content) };
-  if (step === "create") {
-    await ask("POST", `/${kind}s/create`, {
-      Name: name,
-      Labels,
-      ...data,
-      ...(entry.driver === undefined
-        ? {}
-        : { Driver: { Name: entry.driver, Options: entry.driver_opts ?? {} } }),
-      ...(entry.template_driver === undefined
-        ? {}
-        : { Templating: { Name: entry.template_driver } }),
-    });
-  } else if (step === "labels") {
-    const path = `/${kind}s/${current!.ID}/update?version=${current!.Version.Index}`;
-    await ask("POST", path, { Name: name, Labels });
-  } else if (step === "rotate") {
-    // `own` lists this stack's existing services. Exclude them from the rotation, because the
-    // deployment itself updates them later.
-    const path = `/fleet/${kind}s/${current!.ID}/rotate?version=${current!.Version.Index}`;
-    await ask("POST", path, { ...data, Labels, Except: own });
-  }
-}
-
+/** Sends a service unless it is unchanged. The API resolves the image if the plan asks for it. */
 async function applyService(
   ask: Ask,
-  { current, step, spec: planned, resolveImage }: ServicePlan,
-  ids: ResolvedReferences,
+  { current, step, resolveImage }: ServicePlan,
+  spec: ServiceSpec,
 ): Promise<{ readonly id: string; readonly warnings: readonly string[] }> {
   if (current && step === "none") return { id: current.ID, warnings: [] };
-  const spec = withIds(planned, ids);
   const path = current
     ? `/services/${current.ID}/update?version=${current.Version.Index}&registryAuthFrom=spec&`
     : "/services/create?";

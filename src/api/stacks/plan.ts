@@ -1,5 +1,6 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { findImage } from "../../core/images/catalogue.ts";
+import type { PlannedFile } from "../../core/stack/apply_plan.ts";
 import type { DesiredStack } from "../../core/stack/desired.ts";
 import { checkStackName, STACK_LABEL } from "../../core/stack/naming.ts";
 import { readPasted } from "../../core/stack/pasted.ts";
@@ -17,7 +18,6 @@ import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { serviceSpecJson } from "../projection/service.ts";
 import { plannedFile, withLabelStep } from "./planned_file.ts";
-import type { PlannedFile } from "./planned_file.ts";
 import { refusalsOf } from "./refusals.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */

@@ -1,5 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
+import type { PlannedFile } from "../../core/stack/apply_plan.ts";
 import { STACK_LABEL } from "../../core/stack/naming.ts";
 import type { StackPlan } from "../../core/stack/plan.ts";
 import { referencesOf, withIds } from "../../core/stack/references.ts";
@@ -8,7 +9,6 @@ import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { Person } from "../../model/user.ts";
 import type { View } from "../../model/view.ts";
 import { checkChange } from "../access/changes.ts";
-import type { PlannedFile } from "./planned_file.ts";
 
 /**
  * Returns one message for each change in a deployment that the person may not make. Checking up
