@@ -3,7 +3,8 @@ import { ApiError } from "./client.ts";
 
 /**
  * fleet's own exit codes; `fleet --help` lists them. Verbs that run a command, such as `exec`,
- * return the command's exit code.
+ * return the command's exit code. If a verb does not handle Ctrl-C, the signal ends the process,
+ * and the shell reports 130.
  */
 export const EXIT = {
   ok: 0,
@@ -19,7 +20,8 @@ export const EXIT_CODES_HELP = `Exit codes:
   0  done
   1  the agent refused, could not be reached, or something else failed
   2  wrong usage; nothing was sent
-  3  accepted, but not reached: for example, an update was paused, or a drain took too long`;
+  3  accepted, but not reached: for example, an update was paused, or a drain took too long
+A command that you interrupt (Ctrl-C) can end with 130.`;
 
 /** The cluster accepted a change but did not reach the desired state: exit code 3. */
 export class NotConvergedError extends Error {

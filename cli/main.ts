@@ -1,4 +1,3 @@
-import { kindOf } from "../src/base/errors.ts";
 import type { CliEnvironment } from "./environment.ts";
 import { versionText } from "./version_text.ts";
 
@@ -22,6 +21,6 @@ export async function runCli(argv: readonly string[], env: CliEnvironment): Prom
   try {
     return await runProgram(argv, env);
   } catch (error) {
-    return kindOf(error) === "canceled" ? 130 : reportFailure(error, env);
+    return reportFailure(error, env);
   }
 }
