@@ -80,7 +80,7 @@ export async function applyPlan<Result>(
 }
 
 /** The labels that a deployment of `stack` gives to a secret or config. */
-export function fileLabels(stack: string, { entry }: FileRequest): Record<string, string> {
+function fileLabels(stack: string, { entry }: FileRequest): Record<string, string> {
   return { ...entry.labels, [STACK_LABEL]: stack };
 }
 
