@@ -27,7 +27,7 @@ import type { TaskFiles } from "./task_files.ts";
 
 /**
  * Maximum numbers of parallel create and start calls to the engine. More would only slow each call
- * down (see the measurements in DESIGN.md).
+ * down.
  */
 const MAX_CREATING = 4;
 const MAX_STARTING = 4;
