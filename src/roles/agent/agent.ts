@@ -195,6 +195,7 @@ export class Agent {
   /** Closes the session and stops the background loops; containers keep running. */
   async stop(): Promise<void> {
     await this.#group?.stop();
+    this.#exchanges?.close();
     await this.worker.close();
   }
 

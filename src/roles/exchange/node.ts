@@ -20,7 +20,8 @@ import { StreamDuplex } from "./stream_duplex.ts";
  */
 export interface OwnAnswers {
   /**
-   * Answers a request about this node.
+   * Answers a request about this node. `signal` aborts when the exchange is over for good, but not
+   * while the exchange can still be resumed.
    * @throws FleetError forbidden if `path` is not among the paths that nodes serve
    */
   answer(path: string, signal: AbortSignal): Promise<HttpAnswer>;
@@ -95,13 +96,27 @@ export class NodeExchanges {
     }
   }
 
+  /** Ends the exchanges that could still be resumed, and aborts their work. */
+  close(): void {
+    for (const { link } of this.#open.values()) {
+      link.fail(new FleetError("unavailable", "this node's agent stops"));
+    }
+  }
+
   async #begin(stream: RpcStream, message: ExchangeMessage): Promise<void> {
     const { taskId, path, id, method, headers = [] } = message;
     const uncount = this.#counted(path);
+    // The work depends on this first stream only until the exchange can be resumed on another.
+    const work = new AbortController();
     let resumable = false;
+    const onBreak = (): void => {
+      if (!resumable) work.abort(stream.signal.reason);
+    };
+    if (stream.signal.aborted) onBreak();
+    stream.signal.addEventListener("abort", onBreak, { once: true });
     try {
       const connect = (request: Pick<ExchangeRequest, "method" | "path" | "headers">) =>
-        this.#connect({ taskId, ...request }, stream.signal);
+        this.#connect({ taskId, ...request }, work.signal);
       const head = method === undefined ? message.exchange : { method, headers };
       if (!head) return await answerOldManager(stream, path, connect);
       const answer = await connect({ path, ...head });
@@ -111,7 +126,10 @@ export class NodeExchanges {
       }
       resumable = true;
       const open = this.#keep(id, message, answer);
-      void open.link.over.then(uncount);
+      void open.link.over.then(() => {
+        uncount();
+        work.abort(new FleetError("canceled", "the exchange with the manager is over"));
+      });
       await this.#continue(open, stream, 0);
     } finally {
       if (!resumable) uncount();
