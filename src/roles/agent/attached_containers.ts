@@ -1,6 +1,7 @@
 import { type Clock, untilBeat } from "../../base/clock.ts";
-import { kindOf, messageOf } from "../../base/errors.ts";
+import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { isTemporary } from "../../base/retry.ts";
 import { withoutLength } from "../../model/network.ts";
 import type { Task } from "../../model/task.ts";
 
@@ -188,7 +189,7 @@ export class AttachedContainers {
       } catch (error) {
         troubles.push(error);
         // The managers or the engine cannot be reached, so the other containers would fail too.
-        if (["unavailable", "timeout"].includes(kindOf(error))) break;
+        if (isTemporary(error)) break;
       }
     }
     if (!signal.aborted) this.#tell(troubles.length > 0 ? messageOf(troubles[0]) : "");

@@ -1,8 +1,7 @@
-import { sleep } from "../../base/clock.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Duplex } from "../../base/duplex.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
-import type { ErrorKind } from "../../base/errors.ts";
+import { isTemporaryOrCanceled, retry } from "../../base/retry.ts";
 import type { ExchangeMessage, ExchangeRequest } from "../../model/exchange.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import { forOldNodes, oldAnswer } from "./old_peers.ts";
@@ -12,8 +11,6 @@ import { StreamDuplex } from "./stream_duplex.ts";
 /** How long fleet tries to resume a broken exchange before the exchange fails. */
 const RESUME_MS = 15_000;
 const RETRY_MS = 250;
-/** Transient errors that are worth a retry, such as those caused by a change of leader. */
-const PASSING: readonly ErrorKind[] = ["unavailable", "timeout", "canceled"];
 
 export interface ExchangeOpener {
   /** Opens a stream to the node, through the current leader. */
@@ -101,25 +98,22 @@ function resumable(
   const link = new ResumableDuplex((error) => void resume(error));
   const attach = ({ stream, first, messages, release }: Started) =>
     void link.attach(stream, receivedOf(first) ?? -1, messages).finally(release);
-  const resume = async (broken: FleetError) => {
-    const { clock } = opener;
-    const giveUpMs = clock.monotonic() + RESUME_MS;
-    const never = new AbortController().signal;
-    while (!link.isOver) {
-      try {
-        const node = nodeId === undefined ? {} : { nodeId };
-        const message = { taskId, ...node, path: "resume", id, received: link.received };
-        return attach(await start(opener, message, never));
-      } catch (error) {
-        const passing = error instanceof FleetError && PASSING.includes(error.kind);
-        if (!passing || clock.monotonic() >= giveUpMs) {
-          const reason = `${broken.message}; the transfer cannot continue: ${messageOf(error)}`;
-          return link.fail(new FleetError("unavailable", reason));
-        }
-      }
-      await sleep(clock, RETRY_MS);
-    }
+  const reopen = async (): Promise<void> => {
+    if (link.isOver) return;
+    const node = nodeId === undefined ? {} : { nodeId };
+    const message = { taskId, ...node, path: "resume", id, received: link.received };
+    attach(await start(opener, message, new AbortController().signal));
   };
+  const resume = (broken: FleetError): Promise<void> =>
+    retry(reopen, {
+      clock: opener.clock,
+      isWorthRetry: isTemporaryOrCanceled,
+      limit: { ms: RESUME_MS },
+      pauseMs: RETRY_MS,
+    }).catch((error: unknown) => {
+      const reason = `${broken.message}; the transfer cannot continue: ${messageOf(error)}`;
+      link.fail(new FleetError("unavailable", reason));
+    });
   attach(started);
   return link;
 }

@@ -1,6 +1,7 @@
-import { sleep } from "../../base/clock.ts";
 import type { Clock } from "../../base/clock.ts";
-import { FleetError, kindOf } from "../../base/errors.ts";
+import { FleetError } from "../../base/errors.ts";
+import { isTemporaryOrCanceled, Retries, retry } from "../../base/retry.ts";
+import type { RetryPolicy } from "../../base/retry.ts";
 import type { EarlyUpload, FoundImage, PushedImage } from "../../model/image.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import type { ImageCall, NeededImages } from "./calls.ts";
@@ -9,7 +10,6 @@ import type { LeaderImages } from "./leader_images.ts";
 /** An interrupted transfer is retried until it has made no progress for this long. */
 const RETRY_FOR_MS = 15_000;
 const RETRY_MS = 500;
-const PASSING: ReadonlySet<string> = new Set(["unavailable", "timeout", "canceled"]);
 
 export interface NodeImagesOptions {
   readonly nodeId: () => string;
@@ -98,7 +98,16 @@ export class NodeImages {
    * report is sent again to the new leader.
    */
   async push(image: PushedImage, signal: AbortSignal): Promise<void> {
-    await this.#patiently(signal, () => this.#ask({ ask: "put", image }, signal));
+    const { clock } = this.#options;
+    await retry(async (retries) => {
+      const beganMs = clock.monotonic();
+      try {
+        await this.#ask({ ask: "put", image }, signal);
+      } finally {
+        // If the attempt ran for longer than the retry period, assume that it made progress.
+        if (clock.monotonic() - beganMs > RETRY_FOR_MS) retries.noteProgress();
+      }
+    }, this.#retryPolicy(signal));
   }
 
   /** Makes the leader remove old images, because this node's disk is full. */
@@ -120,42 +129,30 @@ export class NodeImages {
    * stopped.
    */
   async *read(digest: string, offset: number, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    const { clock } = this.#options;
+    const retries = new Retries(this.#retryPolicy(signal));
     let at = offset;
-    let giveUpMs = clock.monotonic() + RETRY_FOR_MS;
     for (;;) {
       try {
         for await (const piece of this.readOnce(digest, at, signal)) {
           at += piece.length;
-          giveUpMs = clock.monotonic() + RETRY_FOR_MS;
+          retries.noteProgress();
           yield piece;
         }
         return;
       } catch (error) {
-        signal.throwIfAborted();
-        if (!PASSING.has(kindOf(error)) || clock.monotonic() >= giveUpMs) throw error;
-        await sleep(clock, RETRY_MS, signal);
+        await retries.pauseOrThrow(error);
       }
     }
   }
 
-  async #patiently<T>(signal: AbortSignal, act: () => Promise<T>): Promise<T> {
-    const { clock } = this.#options;
-    let giveUpMs = clock.monotonic() + RETRY_FOR_MS;
-    for (;;) {
-      const beganMs = clock.monotonic();
-      try {
-        return await act();
-      } catch (error) {
-        signal.throwIfAborted();
-        const nowMs = clock.monotonic();
-        // If the attempt ran for longer than the retry period, assume that it made progress and
-        // restart the period.
-        if (nowMs - beganMs > RETRY_FOR_MS) giveUpMs = nowMs + RETRY_FOR_MS;
-        if (!PASSING.has(kindOf(error)) || nowMs >= giveUpMs) throw error;
-        await sleep(clock, RETRY_MS, signal);
-      }
-    }
+  #retryPolicy(signal: AbortSignal): RetryPolicy {
+    return {
+      clock: this.#options.clock,
+      isWorthRetry: isTemporaryOrCanceled,
+      limit: { ms: RETRY_FOR_MS },
+      pauseMs: RETRY_MS,
+      signal,
+    };
   }
 
   /**

@@ -1,6 +1,6 @@
 import { type Clock, sleep } from "../../base/clock.ts";
-import { FleetError, kindOf } from "../../base/errors.ts";
-import type { ErrorKind } from "../../base/errors.ts";
+import { FleetError } from "../../base/errors.ts";
+import { isTemporaryOrCanceled } from "../../base/retry.ts";
 import type { Member, Membership } from "./membership.ts";
 
 /** A manager's view of the consensus group: the answer of {@link MEMBERS_ROUTE}. */
@@ -23,8 +23,6 @@ export const MEMBERS_ROUTE = "raft.members";
 /** Time limit for getting the leader's view, including the wait for a new leader. */
 const WAIT_MS = 2_000;
 const RETRY_MS = 50;
-/** Errors after which the request is retried, because a new leader may answer it. */
-const PASSING: ReadonlySet<ErrorKind> = new Set<ErrorKind>(["unavailable", "timeout", "canceled"]);
 
 export interface GroupAskerOptions {
   readonly clock: Clock;
@@ -63,7 +61,8 @@ export class GroupAsker {
         const said = await this.#askLeader(leftMs);
         if (said.leading) return said;
       } catch (error) {
-        if (!PASSING.has(kindOf(error))) return own();
+        // After a temporary failure, a new leader may answer the request.
+        if (!isTemporaryOrCanceled(error)) return own();
       }
       await sleep(clock, RETRY_MS);
     }

@@ -1,5 +1,6 @@
 import { formatHostPort, parseHostPort } from "../../base/addresses.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { isTemporary } from "../../base/retry.ts";
 import { parseJoinToken } from "../../core/pki/join_token.ts";
 import type { TlsCredentials } from "../../model/rpc.ts";
 import type { IssueReply } from "../manager/certificate_authority.ts";
@@ -50,7 +51,7 @@ export async function joinCluster(options: {
     try {
       return await joinThrough(address, digest, { ...options, token });
     } catch (error) {
-      if (error instanceof FleetError && !["unavailable", "timeout"].includes(error.kind)) {
+      if (error instanceof FleetError && !isTemporary(error)) {
         throw error;
       }
       failures.push(messageOf(error));

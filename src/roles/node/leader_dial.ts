@@ -1,4 +1,5 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { isTemporary } from "../../base/retry.ts";
 import type { RpcCaller, RpcDialer } from "../../model/rpc.ts";
 
 /**
@@ -57,7 +58,7 @@ export async function callLeader(
       return await leader.call(route, body, limits);
     } catch (error) {
       signal?.throwIfAborted();
-      if (error instanceof FleetError && !["unavailable", "timeout"].includes(error.kind)) {
+      if (error instanceof FleetError && !isTemporary(error)) {
         if (leader) throw error;
         // Save the error and try the other managers. This address may have refused the node only
         // because it now belongs to another cluster.

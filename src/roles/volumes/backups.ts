@@ -1,6 +1,7 @@
 import { sleep, untilBeat } from "../../base/clock.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
+import { isTemporary, retry } from "../../base/retry.ts";
 import {
   dueBackups,
   hasToStop,
@@ -25,7 +26,6 @@ import type {
   RepositoryAccess,
   VolumeJob,
 } from "../../model/volume_backup.ts";
-import { patiently } from "./patiently.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
@@ -377,15 +377,16 @@ export class VolumeBackups {
   #patiently<T>(
     signal: AbortSignal,
     act: () => Promise<T>,
-    onFailure?: (error: unknown) => Promise<void>,
+    beforeRetry?: (error: unknown) => Promise<void>,
   ): Promise<T> {
     const { clock } = this.#work.options;
-    return patiently(act, {
+    return retry(act, {
       clock,
-      maxAttempts: MAX_ATTEMPTS,
-      retryMs: RETRY_MS,
+      isWorthRetry: isTemporary,
+      limit: { attempts: MAX_ATTEMPTS },
+      pauseMs: RETRY_MS,
       signal,
-      onFailure,
+      beforeRetry,
     });
   }
 

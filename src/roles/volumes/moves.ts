@@ -1,10 +1,10 @@
 import { sleep } from "../../base/clock.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
+import { isTemporary, retry } from "../../base/retry.ts";
 import type { Task } from "../../model/task.ts";
 import { localVolumes } from "../../model/volume.ts";
 import type { Volume, VolumeMove } from "../../model/volume.ts";
-import { patiently } from "./patiently.ts";
 import { noteFailure } from "./work.ts";
 import type { Transferred, VolumeWork } from "./work.ts";
 
@@ -279,6 +279,12 @@ export class VolumeMoves {
 
   #patiently<T>(signal: AbortSignal, act: () => Promise<T>): Promise<T> {
     const { clock } = this.#work.options;
-    return patiently(act, { clock, maxAttempts: MAX_ATTEMPTS, retryMs: RETRY_MS, signal });
+    return retry(act, {
+      clock,
+      isWorthRetry: isTemporary,
+      limit: { attempts: MAX_ATTEMPTS },
+      pauseMs: RETRY_MS,
+      signal,
+    });
   }
 }

@@ -1,5 +1,6 @@
 import type { Context, Hono } from "hono";
-import { kindOf, messageOf } from "../../../base/errors.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { isTemporary } from "../../../base/retry.ts";
 import type { AttachedPlace, Backend } from "../../backend.ts";
 import { passOn, versionPrefix } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
@@ -92,7 +93,7 @@ async function prepare(
   try {
     places = await backend.attachments.started(request, context.req.raw.signal);
   } catch (error) {
-    if (!["unavailable", "timeout"].includes(kindOf(error))) throw error;
+    if (!isTemporary(error)) throw error;
     // No manager is reachable, so the container starts with its previous address. If another
     // container has taken that address, the agent later assigns a new address to this container.
     backend.log(
