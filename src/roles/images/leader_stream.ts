@@ -1,6 +1,5 @@
-import { FleetError } from "../../base/errors.ts";
 import type { BulkStream, BulkTarget } from "../bulk_streams.ts";
-import { dialLeader } from "../node/leader_dial.ts";
+import { findLeader } from "../node/leader_dial.ts";
 import { managerAddresses } from "../node/running.ts";
 import type { Running } from "../node/running.ts";
 import type { ImageCall } from "./calls.ts";
@@ -41,18 +40,10 @@ export class LeaderStreams {
   }
 
   async #find(running: Running, signal: AbortSignal): Promise<BulkTarget> {
-    let failure: unknown = new FleetError("unavailable", "no manager is known");
-    for (const address of managerAddresses(running)) {
-      try {
-        const leader = await dialLeader(running.dialer, address, { signal });
-        const { peer, address: addr } = leader;
-        leader.close();
-        return { addr, nodeId: peer.role === "anonymous" ? "" : peer.nodeId };
-      } catch (error) {
-        signal.throwIfAborted();
-        failure = error;
-      }
-    }
-    throw failure;
+    return await findLeader(running.dialer, managerAddresses(running), { signal }, (leader) => {
+      const { peer, address: addr } = leader;
+      leader.close();
+      return { addr, nodeId: peer.role === "anonymous" ? "" : peer.nodeId };
+    });
   }
 }

@@ -2,17 +2,69 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { isTemporary } from "../../base/retry.ts";
 import type { RpcCaller, RpcDialer } from "../../model/rpc.ts";
 
+interface Limits {
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+interface LeaderSearch extends Limits {
+  /**
+   * If the leader is not reached, throw the first error of a manager that refused this node or was
+   * not trusted. Without this option, a refusal counts as a temporary failure.
+   */
+  readonly throwsRefusal?: boolean;
+}
+
+/**
+ * Finds the leader by asking the managers at `addresses` in turn, and returns the result of `use`.
+ * `use` must close the connection, or keep it. If `use` fails temporarily, the search continues
+ * with the next manager. `timeoutMs` limits each step of connecting.
+ * @throws FleetError from `use`, or `unavailable` with the failure of each manager that was tried
+ */
+export async function findLeader<T>(
+  dialer: RpcDialer,
+  addresses: readonly string[],
+  { throwsRefusal = false, ...limits }: LeaderSearch,
+  use: (leader: RpcCaller) => T | Promise<T>,
+): Promise<T> {
+  const failures: string[] = [];
+  /** Managers that are skipped, because an attempt to connect to or through them has failed. */
+  const failed = new Set<string>();
+  let refusal: FleetError | undefined;
+  for (const address of addresses) {
+    if (failed.has(address)) continue;
+    const dialled = [address];
+    let leader: RpcCaller | undefined;
+    try {
+      leader = await dialLeader(dialer, address, limits, (addr) => dialled.push(addr));
+      return await use(leader);
+    } catch (error) {
+      limits.signal?.throwIfAborted();
+      if (!leader) { for (const addr of dialled) failed.add(addr); }
+      if (error instanceof FleetError && !isTemporary(error)) {
+        if (leader) throw error;
+        // Save the error and try the other managers. This address may have refused the node only
+        // because it now belongs to another cluster.
+        refusal ??= error;
+      }
+      failures.push(messageOf(error));
+    }
+  }
+  if (throwsRefusal && refusal) throw refusal;
+  throw new FleetError("unavailable", failures.join("; ") || "no manager is known");
+}
+
 /**
  * Connects to the leader, after asking the manager at `address` for the leader's address.
  * `timeoutMs` limits each step. If the leader is a different manager, `onLeader` is called with the
  * leader's address before the connection is opened.
  * @throws FleetError when the first manager or the leader does not answer or cannot be trusted
  */
-export async function dialLeader(
+async function dialLeader(
   dialer: RpcDialer,
   address: string,
-  limits: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {},
-  onLeader: (address: string) => void = () => {},
+  limits: Limits,
+  onLeader: (address: string) => void,
 ): Promise<RpcCaller> {
   const caller = await dialer.connect(address, limits);
   let isLeader = false;
@@ -46,28 +98,15 @@ export async function callLeader(
   addresses: readonly string[],
   route: string,
   body: unknown,
-  limits: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {},
+  limits: Limits = {},
 ): Promise<unknown> {
-  const failures: string[] = [];
-  let refusal: FleetError | undefined;
-  for (const address of addresses) {
-    const { signal } = limits;
-    let leader: RpcCaller | undefined;
+  const { signal } = limits;
+  const search = { throwsRefusal: true, ...(signal ? { signal } : {}) };
+  return await findLeader(dialer, addresses, search, async (leader) => {
     try {
-      leader = await dialLeader(dialer, address, signal ? { signal } : {});
       return await leader.call(route, body, limits);
-    } catch (error) {
-      signal?.throwIfAborted();
-      if (error instanceof FleetError && !isTemporary(error)) {
-        if (leader) throw error;
-        // Save the error and try the other managers. This address may have refused the node only
-        // because it now belongs to another cluster.
-        refusal ??= error;
-      }
-      failures.push(messageOf(error));
     } finally {
-      leader?.close();
+      leader.close();
     }
-  }
-  throw refusal ?? new FleetError("unavailable", failures.join("; ") || "no manager is known");
+  });
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
 import type { RpcCaller, RpcDialer } from "../../model/rpc.ts";
-import { callLeader } from "./leader_dial.ts";
+import { callLeader, findLeader } from "./leader_dial.ts";
 
 /**
  * A fake dialer. It reaches the leader `m1`; dialling an address in `refusals` fails with the error
@@ -11,6 +11,7 @@ function dialer(refusals: Record<string, FleetError>, answer: () => Promise<unkn
   const caller = {
     call: (route: string) =>
       route === "cluster.leader" ? Promise.resolve({ nodeId: "m1", addr: "m1:2377" }) : answer(),
+    peer: { role: "anonymous" },
     close: () => {},
   } as unknown as RpcCaller;
   return {
@@ -42,4 +43,25 @@ Deno.test("a refusal by the leader is final", async () => {
     kind: "conflict",
   });
   assert.equal(asked, 1);
+});
+
+Deno.test("a call that fails temporarily is sent again through the next manager", async () => {
+  let asked = 0;
+  const managers = dialer(
+    {},
+    () =>
+      ++asked === 1
+        ? Promise.reject(new FleetError("unavailable", "this manager does not lead"))
+        : Promise.resolve("done"),
+  );
+  assert.equal(await callLeader(managers, ["m3:2377", "m1:2377"], "node.leave", {}), "done");
+});
+
+Deno.test("a failed search names each failure, and skips a leader that was not reached", async () => {
+  const gone = new FleetError("unavailable", "cannot reach manager m1:2377");
+  const managers = dialer({ "m2:2377": FOREIGN, "m1:2377": gone }, () => Promise.resolve());
+  await assert.rejects(findLeader(managers, ["m3:2377", "m1:2377", "m2:2377"], {}, () => {}), {
+    kind: "unavailable",
+    message: `${gone.message}; ${FOREIGN.message}`,
+  });
 });

@@ -1,8 +1,7 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
 import type { RpcCaller, RpcDialer, RpcStream } from "../../model/rpc.ts";
 import type { FromAgent, FromDispatcher } from "../../model/session.ts";
 import type { BulkStream, BulkStreams } from "../bulk_streams.ts";
-import { dialLeader } from "./leader_dial.ts";
+import { findLeader } from "./leader_dial.ts";
 
 /** The agent's side of an open session. */
 export interface OpenSession {
@@ -39,21 +38,12 @@ export class SessionTransport {
 
   /** @throws FleetError unavailable, naming each manager that was tried and why it failed */
   async open(signal: AbortSignal): Promise<OpenSession> {
-    const failures: string[] = [];
-    const tried = new Set<string>();
-    for (const address of this.#managers()) {
-      if (tried.has(address)) continue;
-      tried.add(address);
-      try {
-        const limits = { signal, timeoutMs: DIAL_TIMEOUT_MS };
-        const leader = await dialLeader(this.#dialer, address, limits, (addr) => tried.add(addr));
-        return this.#session(leader, signal);
-      } catch (error) {
-        signal.throwIfAborted();
-        failures.push(messageOf(error));
-      }
-    }
-    throw new FleetError("unavailable", failures.join("; ") || "no manager is known");
+    return await findLeader(
+      this.#dialer,
+      this.#managers(),
+      { signal, timeoutMs: DIAL_TIMEOUT_MS },
+      (leader) => this.#session(leader, signal),
+    );
   }
 
   #session(caller: RpcCaller, signal: AbortSignal): OpenSession {
