@@ -4,7 +4,7 @@ import { close } from "../src/base/duplex.ts";
 import type { Duplex } from "../src/base/duplex.ts";
 import { tlsOptions } from "./client_tls.ts";
 import type { ClientTls } from "./client_tls.ts";
-import type { Exchange } from "./exchange.ts";
+import type { UpgradedConnection } from "./http_upgrade.ts";
 import { sendShort } from "./short_request.ts";
 
 export const DEFAULT_SOCKET = "/run/fleet/fleet.sock";
@@ -65,7 +65,7 @@ export interface ApiClient {
    * Upgrades a request to a two-way connection, like attach and exec in Docker's API. The caller
    * closes the connection.
    */
-  exchange(path: string, body: unknown): Promise<Exchange>;
+  upgradeConnection(path: string, body: unknown): Promise<UpgradedConnection>;
   /** Opens a connection without sending anything; the caller closes it. */
   dial(): Promise<Duplex>;
   /**
@@ -162,7 +162,7 @@ export function connect(
   }
 
   async function dial(): Promise<Duplex> {
-    const { dial } = await import("./exchange.ts");
+    const { dial } = await import("./http_upgrade.ts");
     return await dial({ ...target, ...(credentials ? { tls: credentials() } : {}) }).catch(
       (error) => {
         throw connectError(shown, error);
@@ -177,12 +177,12 @@ export function connect(
     get: (path, options) => json("GET", path, options),
     post: (path, options) => json("POST", path, options),
     remove: async (path, options) => void await answerText("DELETE", path, options),
-    async exchange(path, body) {
-      const { exchange } = await import("./exchange.ts");
+    async upgradeConnection(path, body) {
+      const { requestUpgrade } = await import("./http_upgrade.ts");
       const connection = await dial();
       let kept = false;
       try {
-        const answer = await exchange(connection, path, body, token);
+        const answer = await requestUpgrade(connection, path, body, token);
         if (answer.kind === "refused") {
           throw new ApiError(answer.status, refusalText(answer.status, answer.text));
         }

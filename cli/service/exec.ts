@@ -2,7 +2,7 @@ import { close, writeAll } from "../../src/base/duplex.ts";
 import type { Duplex } from "../../src/base/duplex.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiClient } from "../client.ts";
-import type { Exchange } from "../exchange.ts";
+import type { UpgradedConnection } from "../http_upgrade.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { segment } from "../query.ts";
 import { readLogFrames } from "../render/log_frames.ts";
@@ -66,18 +66,18 @@ export const verb: Verb<Flags> = {
       },
     });
     const path = `/exec/${segment(Id)}`;
-    const exchange = await client.exchange(`${path}/start`, {
+    const upgraded = await client.upgradeConnection(`${path}/start`, {
       Detach: false,
       Tty: tty,
       ...consoleSize,
     });
     const restore = tty ? terminal(client, env, path, input) : undefined;
     try {
-      if (input) void passInput(env, exchange.connection);
-      await passOutput(env, exchange, tty);
+      if (input) void passInput(env, upgraded.connection);
+      await passOutput(env, upgraded, tty);
     } finally {
       await restore?.();
-      close(exchange.connection);
+      close(upgraded.connection);
     }
     return await exitCode(client, env, path, reference);
   },
@@ -148,17 +148,17 @@ async function passInput(env: CliEnvironment, connection: Duplex): Promise<void>
   }
 }
 
-async function passOutput(env: CliEnvironment, exchange: Exchange, tty: boolean) {
+async function passOutput(env: CliEnvironment, upgraded: UpgradedConnection, tty: boolean) {
   if (tty) {
-    for await (const chunk of received(exchange)) env.stdout.writeBytes(chunk);
+    for await (const chunk of received(upgraded)) env.stdout.writeBytes(chunk);
     return;
   }
-  for await (const { stream, payload } of readLogFrames(received(exchange))) {
+  for await (const { stream, payload } of readLogFrames(received(upgraded))) {
     (stream === "stdout" ? env.stdout : env.stderr).writeBytes(payload);
   }
 }
 
-async function* received({ connection, first }: Exchange): AsyncGenerator<Uint8Array> {
+async function* received({ connection, first }: UpgradedConnection): AsyncGenerator<Uint8Array> {
   if (first.length > 0) yield first;
   const buffer = new Uint8Array(READ_BYTES);
   for (let n = await connection.read(buffer); n !== null; n = await connection.read(buffer)) {

@@ -22,11 +22,11 @@ export interface ClusterWorkOptions extends ControlLoopsOptions, DispatcherOptio
   readonly clock: Clock;
   /** Performs control methods for volumes. If absent, the leader does not manage volumes. */
   readonly performVolume?: LeaderVolumesOptions["perform"];
-  /** Dependencies for deployments from Git. If omitted, nothing is deployed from Git. */
+  /** The parts that deploy from Git. If omitted, nothing is deployed from Git. */
   readonly repos?: Pick<LeaderReposOptions, "tools" | "perform">;
-  /** Dependencies for issuing certificates. If omitted, domains get no certificates. */
+  /** The parts that issue certificates. If omitted, domains get no certificates. */
   readonly domains?: Pick<LeaderDomainsOptions, "tools" | "perform">;
-  /** Dependencies for the cluster's image store. If omitted, the cluster stores no images. */
+  /** The parts of the cluster's image store. If omitted, the cluster stores no images. */
   readonly images?: Pick<
     LeaderImagesOptions,
     "files" | "nodeId" | "openPublic" | "perform" | "credentialsOf"

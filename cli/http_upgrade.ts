@@ -12,7 +12,7 @@ const encoder = new TextEncoder();
 const latin1 = new TextDecoder("latin1");
 
 /** The agent's address: a unix socket, or TLS on TCP. */
-export interface ExchangeHost {
+export interface AgentHost {
   readonly socket?: string;
   /** `https://name:port`; used when there is no socket. */
   readonly base: string;
@@ -20,7 +20,7 @@ export interface ExchangeHost {
 }
 
 /** The agent accepted the upgrade; both directions are open. */
-export interface Exchange {
+export interface UpgradedConnection {
   readonly kind: "open";
   readonly connection: Duplex;
   /** The first bytes of the stream, which were read together with the response headers. */
@@ -34,7 +34,7 @@ export interface Refusal {
 }
 
 /** Opens a connection without sending anything. @throws the connection's error */
-export async function dial({ socket, base, tls }: ExchangeHost): Promise<Duplex> {
+export async function dial({ socket, base, tls }: AgentHost): Promise<Duplex> {
   if (socket !== undefined) return await Deno.connect({ transport: "unix", path: socket });
   const { hostname, port } = new URL(base);
   if (!tls) throw new FleetError("invalid", "TCP hosts need FLEET_CERT_PATH");
@@ -51,12 +51,12 @@ export async function dial({ socket, base, tls }: ExchangeHost): Promise<Duplex>
  * in Docker's API.
  * @throws FleetError unavailable
  */
-export async function exchange(
+export async function requestUpgrade(
   connection: Duplex,
   path: string,
   body: unknown,
   token?: string,
-): Promise<Exchange | Refusal> {
+): Promise<UpgradedConnection | Refusal> {
   const content = encoder.encode(JSON.stringify(body));
   const head = [
     `POST ${path} HTTP/1.1`,
