@@ -49,8 +49,8 @@ export async function sendShort(socket: string, request: ShortRequest): Promise<
     return { status: answer.status, header: answer.header, text };
   } catch (error) {
     if (!(error instanceof FleetError)) throw error;
-    // Replace the error: its message blames the Docker Engine, but here it was the agent that
-    // closed the connection.
+    // Replace the error: its message blames a node or its Docker Engine, but here the agent closed
+    // the connection.
     throw new Error("the connection ended before the answer did");
   } finally {
     close(connection);

@@ -107,7 +107,10 @@ async function* bodyOf(
 }
 
 function cut(): FleetError {
-  return new FleetError("unavailable", "the Docker Engine went away before its answer ended");
+  return new FleetError(
+    "unavailable",
+    "the node or its Docker Engine went away before its answer ended",
+  );
 }
 
 /** The whole body as text. @throws FleetError invalid when the body exceeds `maxBytes` */
