@@ -1,13 +1,19 @@
 import { sleep } from "../../base/clock.ts";
+import { compareText } from "../../base/compare_text.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import { isTemporary, retry } from "../../base/retry.ts";
 import type { Task } from "../../model/task.ts";
 import { localVolumes } from "../../model/volume.ts";
-import type { Volume, VolumeMove } from "../../model/volume.ts";
+import type { VolumeMove } from "../../model/volume.ts";
 import { noteFailure } from "./work.ts";
 import type { Transferred, VolumeWork } from "./work.ts";
 
+/**
+ * Maximum number of concurrent moves in the cluster. Further moves wait in the store, without a
+ * time limit, while their tasks keep running.
+ */
+const MAX_MOVING = 8;
 /**
  * Maximum number of copy passes while the tasks are still running. The passes end earlier if one
  * takes less than `SHORT_PASS_MS`, because little is then left to copy after the tasks stop.
@@ -43,6 +49,12 @@ interface Running {
   readonly over: () => void;
 }
 
+/** Sorts moves whose tasks are stopped first, and then the oldest first. */
+function compareTurns(a: VolumeMove, b: VolumeMove): number {
+  return Number(b.Phase === "switch") - Number(a.Phase === "switch") ||
+    compareText(a.StartedAt, b.StartedAt) || compareText(a.ID, b.ID);
+}
+
 /** Carries out the volume moves that the store lists. A new leader resumes unfinished moves. */
 export class VolumeMoves {
   readonly #work: VolumeWork;
@@ -65,29 +77,39 @@ export class VolumeMoves {
     this.#look(signal);
   }
 
+  /** Aborts cancelled moves, and starts waiting moves while there is room. */
   #look(group: AbortSignal): void {
-    const moves = new Map<string, Volume[]>();
-    for (const volume of this.#work.options.store.all("volume")) {
-      const { Move } = volume;
-      if (Move) moves.set(Move.ID, [...moves.get(Move.ID) ?? [], volume]);
+    if (group.aborted) return;
+    const moves = new Map<string, { move: VolumeMove; names: string[] }>();
+    for (const { ID: name, Move: move } of this.#work.options.store.all("volume")) {
+      if (move) moves.set(move.ID, { move, names: [...moves.get(move.ID)?.names ?? [], name] });
     }
     for (const [id, running] of this.#running) if (!moves.has(id)) running.abort();
-    for (const [id, volumes] of moves) {
-      if (this.#running.has(id) || group.aborted) continue;
-      const running = new AbortController();
-      const over = () => void this.#running.set(id, new AbortController());
-      this.#running.set(id, running);
-      const move = volumes[0]!.Move!;
-      const names = volumes.map(({ ID }) => ID).sort();
-      this.#move({ move, names, signal: running.signal, group, over })
-        .catch((error: unknown) => this.#giveUp(id, error, running.signal))
-        .catch((error: unknown) => {
-          noteFailure(this.#work.options, "the end of a move was not stored", error);
-          // Retry soon: the move is still in the store, and may be keeping its tasks stopped.
-          this.#work.options.clock.after(RETRY_MS, () => this.#look(group));
-        })
-        .finally(() => this.#running.delete(id));
+    const waiting = [...moves.values()].filter(({ move }) => !this.#running.has(move.ID));
+    for (const { move, names } of waiting.sort((a, b) => compareTurns(a.move, b.move))) {
+      // A move whose tasks an earlier leader has stopped must not wait: its service is down.
+      if (this.#running.size >= MAX_MOVING && move.Phase !== "switch") return;
+      this.#begin(move, names.sort(), group);
     }
+  }
+
+  #begin(move: VolumeMove, names: readonly string[], group: AbortSignal): void {
+    const { ID: id } = move;
+    const running = new AbortController();
+    const over = () => void this.#running.set(id, new AbortController());
+    this.#running.set(id, running);
+    this.#move({ move, names, signal: running.signal, group, over })
+      .catch((error: unknown) => this.#giveUp(id, error, running.signal))
+      .catch(async (error: unknown) => {
+        noteFailure(this.#work.options, "the end of a move was not stored", error);
+        // The move is still in the store, so it runs again. The pause prevents a tight loop while
+        // the managers refuse writes. It is short, because the move's tasks may be stopped.
+        await sleep(this.#work.options.clock, RETRY_MS, group).catch(() => {});
+      })
+      .finally(() => {
+        this.#running.delete(id);
+        this.#look(group);
+      });
   }
 
   async #giveUp(id: string, error: unknown, signal: AbortSignal): Promise<void> {

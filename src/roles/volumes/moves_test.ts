@@ -22,8 +22,11 @@ const OFFER = {
   strangers: [],
 };
 
-/** Sets up a leader, its store and two nodes. `node1` holds the volume named "data". */
-function world(answer: (nodeId: string, what: string) => Promise<unknown>) {
+/** Sets up a leader, its store and two nodes. `node1` holds the volumes with these `names`. */
+function world(
+  answer: (nodeId: string, what: string, name: string) => Promise<unknown>,
+  names: readonly string[] = ["data"],
+) {
   const clock = new ManualClock();
   const store = new MemoryStore();
   /** Set `refusal.isOn` to make the managers reject all writes. */
@@ -43,13 +46,13 @@ function world(answer: (nodeId: string, what: string) => Promise<unknown>) {
     const Description = { Hostname: ID, Volumes: {} };
     tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
   }
-  tx.create("volume", { ID: "data", Places: [{ NodeID: "node1" }] });
+  for (const ID of names) tx.create("volume", { ID, Places: [{ NodeID: "node1" }] });
   store.apply(store.index + 1, tx.changes());
 
   const ask = (nodeId: string, path: string) =>
     Promise.resolve(resultLines(async () => {
-      const [what = ""] = path.split("?");
-      const result = await answer(nodeId, what);
+      const [what = "", query] = path.split("?");
+      const result = await answer(nodeId, what, new URLSearchParams(query).get("name") ?? "");
       if (what === "volume-offer") return OFFER;
       return what === "volume-fetch" ? { Bytes: 1 } : result ?? null;
     }));
@@ -59,15 +62,15 @@ function world(answer: (nodeId: string, what: string) => Promise<unknown>) {
     new VolumeMoves(work).start(leading.signal);
     return () => leading.abort();
   };
-  const volume = () => store.get("volume", "data");
-  const beginMove = (to: string) =>
-    call("volume.move" as "volume.moved", { name: "data", to } as never);
+  const volume = (name = "data") => store.get("volume", name);
+  const beginMove = (to: string, name = "data") =>
+    call("volume.move" as "volume.moved", { name, to } as never);
   const moveTo = async (to: string) => {
     await beginMove(to);
     for (let turn = 0; turn < 50 && volume()?.Move; turn++) await clock.advance(1_000);
     assert.deepEqual(volume()?.Places.map(({ NodeID }) => NodeID), [to]);
   };
-  return { clock, lead, volume, beginMove, moveTo, refusal };
+  return { clock, lead, volume, beginMove, moveTo, refusal, call };
 }
 
 Deno.test("a volume that was moved back keeps its data, even if the first move still cleans up", async () => {
@@ -120,5 +123,59 @@ Deno.test("a move goes on after its end could not be stored", async () => {
   refusal.isOn = false;
   await clock.advance(20_000);
   assert.deepEqual(volume()?.Places.map(({ NodeID }) => NodeID), ["node2"]);
+  stop();
+});
+
+/** Sets up 20 moves, requested in the order of `names`. No transfer ends before `finish`. */
+async function manyMoves() {
+  const names = Array.from({ length: 20 }, (_, at) => `data${99 - at}`);
+  const slow = Promise.withResolvers<void>();
+  const begun = new Set<string>();
+  const cluster = world(async (_, what, name) => {
+    if (what !== "volume-fetch") return;
+    begun.add(name);
+    await slow.promise;
+  }, names);
+  for (const name of names) {
+    await cluster.beginMove("node2", name);
+    await cluster.clock.advance(1_000);
+  }
+  return { ...cluster, names, begun, finish: () => slow.resolve() };
+}
+
+Deno.test("eight moves run at once, and the others wait their turn without a time limit", async () => {
+  const { clock, lead, volume, names, begun, finish } = await manyMoves();
+  const stop = lead();
+  await clock.advance(24 * 3_600_000);
+  assert.deepEqual([...begun], names.slice(0, 8));
+  finish();
+  for (let turn = 0; turn < 100; turn++) await clock.advance(1_000);
+  for (const name of names) {
+    assert.deepEqual(volume(name)?.Places.map(({ NodeID }) => NodeID), ["node2"], name);
+  }
+  stop();
+});
+
+Deno.test("a waiting move can be cancelled, and never starts", async () => {
+  const { clock, lead, volume, call, names, begun, finish } = await manyMoves();
+  const stop = lead();
+  const name = names[8]!;
+  await call("volume.cancel" as "volume.moved", { name } as never);
+  finish();
+  for (let turn = 0; turn < 100; turn++) await clock.advance(1_000);
+  assert.deepEqual(volume(name)?.Places.map(({ NodeID }) => NodeID), ["node1"]);
+  assert.deepEqual([...begun].sort(), names.filter((other) => other !== name).sort());
+  stop();
+});
+
+Deno.test("a new leader does not make a move wait whose tasks are stopped", async () => {
+  const { clock, lead, volume, call, names, begun } = await manyMoves();
+  const stopped = names.slice(10);
+  for (const name of stopped) {
+    await call("volume.progress", { id: volume(name)!.Move!.ID, move: { Phase: "switch" } });
+  }
+  const stop = lead();
+  await clock.advance(1_000);
+  assert.deepEqual([...begun], stopped);
   stop();
 });
