@@ -35,6 +35,7 @@ const LIMITS: readonly (readonly [code: string, words: string])[] = [
   ["MAX_DOMAINS = 100;", "domains of a service | 100 |"],
   ["MAX_REPOS = 100;", "| 100; 150 |"],
   ["MAX_STACKS = 150;", "| 100; 150 |"],
+  ["MAX_EXCHANGES = 256;", "apart from followed logs | 256 |"],
   ["MAX_MOVING = 8;", "further moves wait their turn | 8 |"],
   ["MAX_VOLUMES = 10_000;", "| 10,000; 1,000 |"],
   ["MAX_PER_NODE = 1_000;", "| 10,000; 1,000 |"],
