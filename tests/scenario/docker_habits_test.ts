@@ -26,13 +26,13 @@ Deno.test("docker ps --filter is-task asks the engine for the label that tasks h
   });
 });
 
-Deno.test("an update of a node must name the role and the availability", async () => {
+Deno.test("an update of a manager must name a valid role and availability", async () => {
   const { app, store } = api();
   const before = store.index;
   for (
     const [body, field] of [
       [{ Labels: { a: "b" } }, "Role"],
-      [{ Role: "manager" }, "Availability"],
+      [{ Role: "manager", Availability: "asleep" }, "Availability"],
       [{ Role: "emperor", Availability: "active" }, "Role"],
     ] as const
   ) {

@@ -47,10 +47,15 @@ function unheard(node: Node, { managers }: ManagerState): Node {
 const NodeBody = obj({ ...annotationFields, Role: opt(str), Availability: opt(str) });
 
 /**
- * Converts a request body to a node spec. `Role` and `Availability` are required, because filling
- * in defaults for them could demote a manager or undo a drain.
+ * Converts a request body to a node spec. The body may omit `Role` or `Availability` only if the
+ * `current` spec has the default value, because a default must not demote a manager or undo a drain.
  */
-function wholeSpec({ Role = "", Availability = "", ...rest }: Infer<typeof NodeBody>): NodeSpec {
+function wholeSpec(body: Infer<typeof NodeBody>, current: NodeSpec | undefined): NodeSpec {
+  const {
+    Role = current?.Role === "worker" ? "worker" : "",
+    Availability = current?.Availability === "active" ? "active" : "",
+    ...rest
+  } = body;
   return {
     ...rest,
     Role: word("Role", Role, ROLES),
@@ -109,8 +114,10 @@ export function nodeRoutes(app: Hono, backend: Backend): void {
 
   app.post("/nodes/:id/update", async (c) => {
     const version = versionOf(c, "node");
-    const spec = wholeSpec(await bodyOf(c, NodeBody, "node spec"));
+    const body = await bodyOf(c, NodeBody, "node spec");
     const { value: node } = await backend.read((view) => lookUp(view, "node", c.req.param("id")));
+    // A newer version can have another role or availability. The leader refuses an older version.
+    const spec = wholeSpec(body, version <= node.Version.Index ? node.Spec : undefined);
     await backend.call("node.update", { id: node.ID, version, spec }, c.req.raw.signal);
     return c.body(null, 200);
   });
