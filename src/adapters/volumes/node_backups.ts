@@ -1,5 +1,6 @@
 import { basename, dirname } from "node:path";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
+import { NewestWins } from "../../base/newest_wins.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { KeepRules, RepositoryAccess, Snapshot } from "../../model/volume_backup.ts";
 import type { EngineApi } from "../docker/engine.ts";
@@ -98,6 +99,12 @@ export class NodeBackups {
   readonly #volumes: NodeVolumes;
   readonly #folder: string;
   readonly #cache: string;
+  /**
+   * The running step of each volume's backup. A new leader's step cancels the old leader's step.
+   * Otherwise the old step could start a `before` command that rewrites a dump while the new step
+   * saves it.
+   */
+  readonly #steps = new NewestWins();
 
   constructor(engine: EngineApi, volumes: NodeVolumes, dataDir: string) {
     this.#folder = `${dataDir}/backups`;
@@ -140,12 +147,12 @@ export class NodeBackups {
    * command ran, takes preliminary snapshots again. Returns the id of the last snapshot, which the
    * caller passes to {@link save} as `parent`.
    */
-  async readAhead({ access, name, labels }: Backup, signal: AbortSignal): Promise<string> {
-    let parent = await this.#pass(access, name, signal);
-    if (await runCommands(this.#engine, name, "before", labels, signal) > 0) {
-      parent = await this.#pass(access, name, signal);
-    }
-    return parent;
+  readAhead({ access, name, labels }: Backup, caller: AbortSignal): Promise<string> {
+    return this.#steps.run(name, caller, async (signal) => {
+      const parent = await this.#pass(access, name, signal);
+      const commands = await runCommands(this.#engine, name, "before", labels, signal);
+      return commands > 0 ? await this.#pass(access, name, signal) : parent;
+    });
   }
 
   async #pass(access: RepositoryAccess, name: string, signal: AbortSignal): Promise<string> {
@@ -173,7 +180,17 @@ export class NodeBackups {
    * @throws FleetError conflict if containers would be frozen for too long, or if `quiet` is
    * `unused` but a container uses the volume; invalid if files cannot be read
    */
-  async save(
+  save(
+    backup: Backup,
+    quiet: "freeze" | "unused",
+    parent: string,
+    caller: AbortSignal,
+  ): Promise<Saved> {
+    const step = (signal: AbortSignal) => this.#saveWhole(backup, quiet, parent, signal);
+    return this.#steps.run(backup.name, caller, step);
+  }
+
+  async #saveWhole(
     { access, name }: Backup,
     quiet: "freeze" | "unused",
     parent: string,
@@ -276,9 +293,11 @@ export class NodeBackups {
   }
 
   /** Runs the `after` commands. If the backup was saved, also runs the `stored` commands. */
-  async commandsAfter({ name, labels }: Backup, isSaved: boolean, signal: AbortSignal) {
-    await runCommands(this.#engine, name, "after", labels, signal);
-    if (isSaved) await runCommands(this.#engine, name, "stored", labels, signal);
+  commandsAfter({ name, labels }: Backup, isSaved: boolean, caller: AbortSignal): Promise<void> {
+    return this.#steps.run(name, caller, async (signal) => {
+      await runCommands(this.#engine, name, "after", labels, signal);
+      if (isSaved) await runCommands(this.#engine, name, "stored", labels, signal);
+    });
   }
 
   /** Removes old snapshots, and with `prune` also the data that no snapshot needs. */

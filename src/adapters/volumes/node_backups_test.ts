@@ -358,3 +358,15 @@ Deno.test("a repository that cannot be opened is named, without its password", (
       return /restic: .*refused/.test(error.message);
     });
   }));
+
+Deno.test("a new leader's step of a backup cancels the step that the old leader began", () =>
+  withBackups(async ({ engine, backups, backup, data }) => {
+    await Deno.writeTextFile(`${data}/rows`, "1");
+    engine.labels = { "io.fleet.backup.before": "dump" };
+    let dumps = 0;
+    engine.onExec = () => (dumps++, 0);
+    const old = assert.rejects(backups.readAhead(backup, signal), { kind: "canceled" });
+    await backups.save(backup, "freeze", "", signal);
+    await old;
+    assert.equal(dumps, 0);
+  }));

@@ -1,6 +1,7 @@
 import { dirname } from "node:path";
 import { close } from "../../base/duplex.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { NewestWins } from "../../base/newest_wins.ts";
 import { gigabytes } from "../../base/quantities.ts";
 import { disk } from "../health/machine.ts";
 import { connectWithTicket } from "./door.ts";
@@ -74,11 +75,7 @@ export interface Fetch {
  */
 export class ReceivedData {
   readonly #engine: EngineVolumes;
-  /** The operations in progress on received data, keyed by store and volume name. */
-  readonly #receiving = new Map<
-    string,
-    { readonly stop: AbortController; readonly over: Promise<void> }
-  >();
+  readonly #receiving = new NewestWins();
 
   constructor(engine: EngineVolumes) {
     this.#engine = engine;
@@ -276,21 +273,7 @@ export class ReceivedData {
     signal: AbortSignal,
     act: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const key = `${store} ${name}`;
-    for (let before; (before = this.#receiving.get(key)) !== undefined;) {
-      before.stop.abort(new FleetError("canceled", "another request continues this work"));
-      await before.over;
-      signal.throwIfAborted();
-    }
-    const stop = new AbortController();
-    const { promise: over, resolve } = Promise.withResolvers<void>();
-    this.#receiving.set(key, { stop, over });
-    try {
-      return await act(AbortSignal.any([signal, stop.signal]));
-    } finally {
-      this.#receiving.delete(key);
-      resolve();
-    }
+    return await this.#receiving.run(`${store} ${name}`, signal, act);
   }
 
   /** Removes the volume's data from `store`: either a copy, or an unfinished transfer. */
@@ -325,7 +308,7 @@ export class ReceivedData {
   /** Lists the data left on this node by an interrupted move, restore or initial copy. */
   #unfinished(own: string): { readonly name: string; readonly folder: string }[] {
     const foldersOf = (store: Store) =>
-      namesIn(`${own}/${store}`).filter((name) => !this.#receiving.has(`${store} ${name}`))
+      namesIn(`${own}/${store}`).filter((name) => !this.#receiving.isRunning(`${store} ${name}`))
         .map((name) => ({ name, folder: `${own}/${store}/${name}` }));
     return [
       ...foldersOf("incoming").filter(({ folder }) => !isEmpty(folder)),
