@@ -37,11 +37,11 @@ const MAX_PAUSE_MS = 250;
 export interface ProcessMemory {
   /**
    * Returns the memory usage in bytes. `heapUsed` is the size of all objects, including garbage.
-   * `heapTotal` is the process's resident memory without mapped files. It includes the runtime's
-   * buffers, such as those with the output of child processes. V8 does not know their size, so it
-   * lets them pile up.
+   * `anonymousRss` is the process's resident memory without mapped files. It includes the
+   * runtime's buffers, such as those with the output of child processes. V8 does not know their
+   * size, so it lets them pile up.
    */
-  usage(): { readonly heapUsed: number; readonly heapTotal: number };
+  usage(): { readonly heapUsed: number; readonly anonymousRss: number };
   /** The processor time that the process has used so far. */
   cpuMs?(): number;
   release(): void;
@@ -60,7 +60,7 @@ export class SpareMemory {
   #usedBytes = 0;
   #cpuMs = 0;
   #isSlow = false;
-  /** `heapTotal` after the last release. */
+  /** `anonymousRss` after the last release. */
   #keptBytes = Infinity;
   #releasedAt = -Infinity;
 
@@ -83,14 +83,14 @@ export class SpareMemory {
 
   #planLook(): void {
     this.#cancelLook = this.#clock.after(untilBeat(this.#clock, LOOK_EVERY_MS), () => {
-      const { heapUsed, heapTotal } = this.#memory.usage();
+      const { heapUsed, anonymousRss } = this.#memory.usage();
       const cpuMs = this.#memory.cpuMs?.() ?? NaN;
       const isIdle = Math.abs(heapUsed - this.#usedBytes) < IDLE_BYTES ||
         cpuMs - this.#cpuMs < IDLE_CPU_MS;
       this.#cpuMs = cpuMs;
       this.#usedBytes = heapUsed;
       const isRecent = this.#clock.monotonic() - this.#releasedAt < RECENT_MS;
-      const isWorth = heapTotal - this.#keptBytes >= (isRecent ? MUCH_BYTES : WORTH_BYTES);
+      const isWorth = anonymousRss - this.#keptBytes >= (isRecent ? MUCH_BYTES : WORTH_BYTES);
       if (isIdle && isWorth && !this.#isSlow) this.#release();
       this.#planLook();
     });
@@ -103,9 +103,9 @@ export class SpareMemory {
     // Time in which other programs had the processor does not show that this machine is slow.
     const cpuMs = (this.#memory.cpuMs?.() ?? Infinity) - cpuBefore;
     this.#isSlow = Math.min(this.#releasedAt - began, cpuMs) > MAX_PAUSE_MS;
-    const { heapUsed, heapTotal } = this.#memory.usage();
+    const { heapUsed, anonymousRss } = this.#memory.usage();
     this.#usedBytes = heapUsed;
-    this.#keptBytes = heapTotal;
+    this.#keptBytes = anonymousRss;
   }
 }
 
@@ -115,7 +115,7 @@ declare const gc: ((options: { type: "major"; flavor: "last-resort" }) => void) 
 const ownMemory: ProcessMemory = {
   usage: () => {
     const { heapUsed, heapTotal, external } = Deno.memoryUsage();
-    return { heapUsed, heapTotal: anonymousBytes() ?? heapTotal + external };
+    return { heapUsed, anonymousRss: anonymousBytes() ?? heapTotal + external };
   },
   cpuMs() {
     const { user, system } = process.cpuUsage();

@@ -5,13 +5,13 @@ import { SpareMemory, untouchedFiles } from "./spare_memory.ts";
 const MIB = 1024 * 1024;
 
 function fakeMemory() {
-  const state = { heapUsed: 20 * MIB, heapTotal: 25 * MIB, released: 0 };
+  const state = { heapUsed: 20 * MIB, anonymousRss: 25 * MIB, released: 0 };
   return {
     state,
     usage: () => state,
     release: () => {
       state.released++;
-      state.heapTotal = state.heapUsed + 5 * MIB;
+      state.anonymousRss = state.heapUsed + 5 * MIB;
     },
   };
 }
@@ -41,7 +41,7 @@ Deno.test("after a burst of work, memory is released once the agent is idle", as
   spare.releaseSoon();
   await clock.advance(20_000);
   for (const used of [30, 50, 30, 50]) {
-    Object.assign(state, { heapUsed: used * MIB, heapTotal: 60 * MIB });
+    Object.assign(state, { heapUsed: used * MIB, anonymousRss: 60 * MIB });
     await clock.advance(60_000);
     assert.equal(state.released, 1, "still busy");
   }
@@ -61,7 +61,7 @@ Deno.test("an agent whose few periodic jobs make much garbage counts as idle", a
   await clock.advance(20_000);
   for (const [usedMs, released] of [[5_000, 1], [5_000, 1], [200, 2]] as const) {
     cpuMs += usedMs;
-    Object.assign(state, { heapUsed: state.heapUsed + 6 * MIB, heapTotal: 60 * MIB });
+    Object.assign(state, { heapUsed: state.heapUsed + 6 * MIB, anonymousRss: 60 * MIB });
     await clock.advance(60_000);
     assert.equal(state.released, released);
   }
@@ -74,7 +74,7 @@ Deno.test("a little garbage is released only every five minutes", async () => {
   const spare = new SpareMemory(clock, memory);
   spare.releaseSoon();
   await clock.advance(20_000);
-  state.heapTotal += 10 * MIB;
+  state.anonymousRss += 10 * MIB;
   await clock.advance(240_000);
   assert.equal(state.released, 1);
   await clock.advance(120_000);
@@ -95,7 +95,7 @@ Deno.test("a release that only waited for a busy machine is repeated later", asy
   });
   spare.releaseSoon();
   await clock.advance(20_000);
-  state.heapTotal = 60 * MIB;
+  state.anonymousRss = 60 * MIB;
   await clock.advance(120_000);
   assert.equal(state.released, 2);
   spare.close();
@@ -121,7 +121,7 @@ Deno.test("a machine that releases memory too slowly does not repeat this while 
   await clock.advance(20_000);
   assert.equal(state.released, 1);
   time = 0;
-  Object.assign(state, { heapUsed: 20 * MIB, heapTotal: 60 * MIB });
+  Object.assign(state, { heapUsed: 20 * MIB, anonymousRss: 60 * MIB });
   await clock.advance(600_000);
   assert.equal(state.released, 1);
   spare.close();
