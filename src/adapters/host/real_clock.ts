@@ -6,16 +6,22 @@ import { SharedTimers } from "./shared_timers.ts";
 
 /** Timers of at least this length may fire a few milliseconds late, to share a wake-up. */
 const LEAST_SHARED_MS = 2_000;
-const sharedTimers = new SharedTimers();
 
-export const realClock: Clock = {
+/** Gives each timer its own timer of the runtime. */
+const runtimeClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
   after(ms, fn) {
-    if (ms >= LEAST_SHARED_MS) return sharedTimers.after(ms, fn);
     const timer = setTimeout(fn, ms);
     return () => clearTimeout(timer);
   },
+};
+
+const sharedTimers = new SharedTimers(runtimeClock);
+
+export const realClock: Clock = {
+  ...runtimeClock,
+  after: (ms, fn) => (ms >= LEAST_SHARED_MS ? sharedTimers : runtimeClock).after(ms, fn),
 };
 
 /** Use only `bytes`, not `float`, to generate keys. `bytes` returns at most 64 KiB per call. */

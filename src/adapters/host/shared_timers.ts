@@ -1,8 +1,10 @@
+import type { Clock } from "../../base/clock.ts";
+
 /** Timers that are due within the same slot of this length fire together, at the slot's end. */
 const SLOT_MS = 10;
 
 interface Slot {
-  readonly timer: ReturnType<typeof setTimeout>;
+  readonly cancel: () => void;
   readonly due: Set<() => void>;
 }
 
@@ -13,10 +15,16 @@ interface Slot {
 export class SharedTimers {
   /** Has at most one slot for each waiting timer. */
   readonly #slots = new Map<number, Slot>();
+  readonly #clock: Clock;
+
+  /** `clock` provides the one timer of each slot. */
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** Calls `fn` once after `ms`, up to a slot late. Returns a function that cancels it. */
   after(ms: number, fn: () => void): () => void {
-    const now = performance.now();
+    const now = this.#clock.monotonic();
     // Beats fall on the border of two slots. The extra millisecond puts them all in the same one.
     const at = (Math.floor((now + ms + 1) / SLOT_MS) + 1) * SLOT_MS;
     const slot = this.#slots.get(at) ?? this.#open(at, now);
@@ -25,14 +33,14 @@ export class SharedTimers {
     slot.due.add(call);
     return () => {
       if (!slot.due.delete(call) || slot.due.size > 0) return;
-      clearTimeout(slot.timer);
+      slot.cancel();
       if (this.#slots.get(at) === slot) this.#slots.delete(at);
     };
   }
 
   #open(at: number, now: number): Slot {
     const due = new Set<() => void>();
-    const timer = setTimeout(() => {
+    const cancel = this.#clock.after(Math.ceil(at - now), () => {
       this.#slots.delete(at);
       for (const call of due) {
         try {
@@ -42,8 +50,8 @@ export class SharedTimers {
           reportError(error);
         }
       }
-    }, Math.ceil(at - now));
-    const slot = { timer, due };
+    });
+    const slot = { cancel, due };
     this.#slots.set(at, slot);
     return slot;
   }
