@@ -1,5 +1,5 @@
 import type { Random } from "../../src/base/random.ts";
-import { between, chance, pick } from "./draw.ts";
+import { between, chance, logBetween, pick } from "./draw.ts";
 import type { HistoryEvent } from "./linearizability.ts";
 import type { Operation } from "./machine.ts";
 import type { Outcome, SimMember } from "./member.ts";
@@ -16,6 +16,8 @@ const OPERATIONS_PER_KEY = 24;
 const OPEN_KEYS = 2;
 /** Virtual milliseconds after which a client stops waiting for the result of an operation. */
 const TIMEOUT_MS = 2_000;
+/** The longest burst of work between two rests, in virtual milliseconds. */
+const MAX_BURST_MS = 5_000;
 
 interface Key {
   readonly name: string;
@@ -42,6 +44,8 @@ export class Workload {
   /** The next sequence number in the global order of all calls and returns. */
   #sequence = 0;
   #stopped = false;
+  /** The virtual time at which the clients' latest rest ends. */
+  #restUntil = 0;
   /** The member that clients prefer, because it carried out their last operation. */
   #favourite: SimMember | undefined;
 
@@ -59,6 +63,16 @@ export class Workload {
 
   start(): void {
     for (let client = 0; client < this.#options.clients; client++) this.#think(client);
+    if (this.#options.idleMs > 0) this.#planRest(0);
+  }
+
+  /** Plans a rest of all clients. It follows a burst of work that begins in `burstInMs`. */
+  #planRest(burstInMs: number): void {
+    this.#time.after(burstInMs + logBetween(this.#random, 100, MAX_BURST_MS), () => {
+      const restMs = between(this.#random, 1, 2 * this.#options.idleMs);
+      this.#restUntil = this.#time.now() + restMs;
+      this.#planRest(restMs);
+    });
   }
 
   /** Stops starting new operations. Operations in progress still complete or time out. */
@@ -67,7 +81,8 @@ export class Workload {
   }
 
   #think(client: number): void {
-    this.#time.after(between(this.#random, 1, 2 * this.#options.thinkMs), () => {
+    const restMs = Math.max(0, this.#restUntil - this.#time.now());
+    this.#time.after(restMs + between(this.#random, 1, 2 * this.#options.thinkMs), () => {
       if (!this.#stopped) this.#operate(client);
     });
   }

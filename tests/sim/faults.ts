@@ -27,6 +27,8 @@ export interface Targets {
   churn(): void;
   /** Restarts a follower from an outdated image of its disk. */
   restoreOldImage(): void;
+  /** Called just before each fault. */
+  onFault(): void;
 }
 
 /** Injects random faults until it is stopped. Faults that persist are undone after a while. */
@@ -54,6 +56,7 @@ export class Nemesis {
       if (this.#stopped) return;
       const fault = pick(random, options.faults);
       this.counts.set(fault, (this.counts.get(fault) ?? 0) + 1);
+      this.#world.onFault();
       this.#actions[fault]();
       this.#next();
     });

@@ -61,6 +61,7 @@ function playOne(seed: number): void {
       (performance.now() - started).toFixed(0)
     } ms: ${result.operations} operations, ${result.committed} entries, ` +
       `${result.leaderChanges} leaders, ${result.messages} messages (${result.lost} lost), ` +
+      `${result.pauses} heartbeat pauses (${result.faultsInPauses} faults in them), ` +
       `healed in ${result.healMs} ms, faults: ${faults || "none"}, digest ${result.digest >>> 0}`,
   );
   console.log(result.failure === undefined ? "passed" : `FAILED: ${result.failure}`);
@@ -92,6 +93,7 @@ async function playMany(
       `${summary.messages} messages, ${summary.lost} lost, slowest healing ${summary.slowestHealMs} ms, ` +
       `${summary.undecided} keys undecided`,
   );
+  console.log(`${summary.pauses} heartbeat pauses, ${summary.faultsInPauses} faults in them`);
   console.log(FAULTS.map((fault) => `${fault} ${faults.get(fault) ?? 0}`).join(", "));
 }
 

@@ -7,7 +7,9 @@ import type { Message } from "../../src/core/raft/message.ts";
 import { RaftNode } from "../../src/core/raft/node.ts";
 import type { Ready } from "../../src/core/raft/ready.ts";
 import type { ConfChange, ConfState, Entry, RaftId } from "../../src/core/raft/types.ts";
+import type { Abilities } from "../../src/model/raft_link.ts";
 import { apply, SimDisk } from "./disk.ts";
+import { chance } from "./draw.ts";
 import { encodeCommand, Machine } from "./machine.ts";
 import type { Operation, Output } from "./machine.ts";
 import type { Mutation } from "./mutations.ts";
@@ -15,6 +17,7 @@ import type { Endpoint, SimNetwork } from "./network.ts";
 import type { Observer } from "./observer.ts";
 import { TICK_MS } from "./options.ts";
 import type { Options } from "./options.ts";
+import { SimTicker } from "./ticker.ts";
 import type { VirtualTime } from "./virtual_time.ts";
 
 /**
@@ -33,6 +36,10 @@ interface Waiter {
 
 /** Maximum number of messages queued while the process is paused. Further messages are dropped. */
 const MAX_INBOX = 1_000;
+/** In a group with mixed versions, the share of processes that do not understand pauses. */
+const OLD_SHARE = 0.25;
+/** Virtual milliseconds from a start or a closed connection to the exchange of hellos. */
+const CONNECT_MS = 50;
 
 export interface Surroundings {
   readonly time: VirtualTime;
@@ -41,6 +48,7 @@ export interface Surroundings {
   readonly network: SimNetwork;
   readonly observer: Observer;
   readonly mutation: Mutation;
+  readonly members: ReadonlyMap<RaftId, SimMember>;
   /** Called when the disk has failed. The process must then exit. */
   onDiskFailure(id: RaftId): void;
 }
@@ -52,8 +60,18 @@ export interface Surroundings {
 export class SimMember implements Endpoint {
   readonly id: RaftId;
   readonly disk: SimDisk;
+  /** The length of a tick on this machine's clock, in virtual milliseconds. */
+  readonly tickMs: number;
+  /** For each peer, the latest hello that this process has got. */
+  readonly hellos = new Map<RaftId, Abilities>();
+  /** For each peer, the virtual time at which this process last read a message from it. */
+  readonly heardAt = new Map<RaftId, number>();
+  /** The virtual time at which the process last started or continued after a hang. */
+  awakeSince = 0;
   readonly #world: Surroundings;
-  readonly #tickMs: number;
+  /** A new object for each process. Both fields are only set in runs with heartbeat pauses. */
+  #hello: Abilities | undefined;
+  #ticker: SimTicker | undefined;
   #node: RaftNode | undefined;
   #storage: MemoryStorage | undefined;
   #machine = new Machine();
@@ -86,7 +104,7 @@ export class SimMember implements Endpoint {
     this.#world = world;
     const { time, random, options } = world;
     this.disk = new SimDisk(time, random, options.syncMs);
-    this.#tickMs = TICK_MS * (1 + (random.float() * 2 - 1) * options.tickSkew);
+    this.tickMs = TICK_MS * (1 + (random.float() * 2 - 1) * options.tickSkew);
     if (founders.length > 0) {
       const { entries, hardState } = bootstrap(founders);
       this.disk.write({ entries, hardState }, false, () => {});
@@ -109,11 +127,15 @@ export class SimMember implements Endpoint {
   get conf(): ConfState {
     return this.#conf;
   }
+  get understandsPauses(): boolean {
+    return this.#hello?.understandsPauses ?? false;
+  }
 
   /** Starts the process from the data on its disk. */
   start(): void {
-    if (this.#node) return;
-    const { random, options, mutation } = this.#world;
+    // A fault may have planned this start before the member was retired.
+    if (this.#node || this.#world.members.get(this.id) !== this) return;
+    const { time, random, options, mutation, members } = this.#world;
     this.#epoch++;
     const storage = this.disk.load();
     const snapshot = storage.snapshot();
@@ -137,9 +159,56 @@ export class SimMember implements Endpoint {
       ...(mutation.rules ? { rules: mutation.rules } : {}),
     };
     this.#storage = storage;
-    this.#node = new RaftNode(config, storage);
-    this.#scheduleTick(this.#epoch, random.float() * this.#tickMs);
+    this.#node = new (mutation.core ?? RaftNode)(config, storage);
+    this.awakeSince = time.now();
+    if (options.heartbeatPauses === "off") {
+      this.#scheduleTick(this.#epoch, random.float() * this.tickMs);
+    } else {
+      const isOld = options.heartbeatPauses === "some" && chance(random, OLD_SHARE);
+      this.#hello = { understandsPauses: !isOld };
+      this.#ticker = new SimTicker(time, this.#node, this, () => this.#pump());
+      for (const id of members.keys()) if (id !== this.id) this.#connectSoon(id);
+    }
     this.#pump();
+  }
+
+  /** Exchanges hellos with `id`. If that fails, the hello comes with the next message. */
+  #connectSoon(id: RaftId): void {
+    const { time, network, members } = this.#world;
+    time.after(CONNECT_MS, () => {
+      const peer = members.get(id);
+      if (!this.responsive || !peer?.responsive) return;
+      if (network.isCut(this.id, id) || network.isCut(id, this.id)) return;
+      for (const [a, b] of [[this, peer], [peer, this]] as const) {
+        a.hellos.delete(b.id);
+        a.#maybeAdmit(b.id);
+        a.#pump();
+      }
+    });
+  }
+
+  /** Passes the hello of the process of `id` to the core, unless the core already has it. */
+  #maybeAdmit(id: RaftId): void {
+    const peer = this.#world.members.get(id);
+    const hello = peer && peer.#hello;
+    if (!hello || this.hellos.get(id) === hello) return;
+    this.hellos.set(id, hello);
+    // An old version ignores the abilities in a hello, and so never announces a pause.
+    if (this.understandsPauses) this.#input()?.reportConnected(id, hello);
+  }
+
+  /** Returns the core, ready for an input: it has got the ticks that are due. */
+  #input(): RaftNode | undefined {
+    this.#ticker?.catchUp();
+    return this.#node;
+  }
+
+  #step(m: Message): void {
+    if (this.#hello) {
+      this.#maybeAdmit(m.from);
+      this.heardAt.set(m.from, this.#world.time.now());
+    }
+    this.#input()?.step(m);
   }
 
   /** Simulates a crash of the process or, with `powerLoss`, of the whole machine. */
@@ -148,6 +217,11 @@ export class SimMember implements Endpoint {
     if (!this.#node) return;
     this.#node = undefined;
     this.#storage = undefined;
+    this.#ticker?.stop();
+    this.#ticker = undefined;
+    this.#hello = undefined;
+    this.hellos.clear();
+    this.heardAt.clear();
     this.#epoch++;
     this.#writing = false;
     this.#pausedUntil = 0;
@@ -171,9 +245,11 @@ export class SimMember implements Endpoint {
 
   resume(): void {
     this.#pausedUntil = 0;
+    this.awakeSince = this.#world.time.now();
+    this.#ticker?.resume();
     const inbox = this.#inbox;
     this.#inbox = [];
-    for (const m of inbox) this.#node?.step(m);
+    for (const m of inbox) this.#step(m);
     this.#pump();
   }
 
@@ -188,7 +264,7 @@ export class SimMember implements Endpoint {
         this.#node?.tick();
         this.#pump();
       }
-      this.#scheduleTick(epoch, this.#tickMs);
+      this.#scheduleTick(epoch, this.tickMs);
     });
   }
 
@@ -198,12 +274,13 @@ export class SimMember implements Endpoint {
       if (this.#inbox.length < MAX_INBOX) this.#inbox.push(m);
       return;
     }
-    this.#node.step(m);
+    this.#step(m);
     this.#pump();
   }
 
   unreachable(id: RaftId): void {
-    this.#node?.reportUnreachable(id);
+    this.#input()?.reportUnreachable(id);
+    this.#ticker?.plan();
   }
 
   snapshotSent(id: RaftId, ok: boolean): void {
@@ -212,7 +289,8 @@ export class SimMember implements Endpoint {
 
   connectionClosed(id: RaftId): void {
     if (this.#paused()) return;
-    this.#node?.leaderLost(id);
+    this.#input()?.leaderLost(id);
+    if (this.#hello) this.#connectSoon(id);
     this.#pump();
   }
 
@@ -235,6 +313,7 @@ export class SimMember implements Endpoint {
    */
   #try(action: () => void): boolean {
     if (!this.#node || this.#paused()) return false;
+    this.#ticker?.catchUp();
     try {
       action();
     } catch (error) {
@@ -283,6 +362,7 @@ export class SimMember implements Endpoint {
     } finally {
       this.#pumping = false;
     }
+    this.#ticker?.plan();
   }
 
   #work(ready: Ready): void {

@@ -1,11 +1,15 @@
 import type { MemoryStorage } from "../../src/core/raft/memory_storage.ts";
+import type { Message } from "../../src/core/raft/message.ts";
+import { RaftNode } from "../../src/core/raft/node.ts";
 import { PAPER_RULES } from "../../src/core/raft/rules.ts";
 import type { Rules } from "../../src/core/raft/rules.ts";
-import type { HardState } from "../../src/core/raft/types.ts";
+import type { HardState, RaftId } from "../../src/core/raft/types.ts";
 
 /** A deliberate bug, in the core's rules or in the code around the core. */
 export interface Mutation {
   readonly rules?: Rules;
+  /** A subclass that replaces the core. */
+  readonly core?: typeof RaftNode;
   /** Sends messages without waiting for the disk sync. */
   readonly sendBeforeSync?: boolean;
   /** Treats data as durable when it is only in the page cache. */
@@ -21,6 +25,33 @@ export interface Mutation {
 export const CORRECT: Mutation = {};
 
 const rules = (change: Partial<Rules>): Mutation => ({ rules: { ...PAPER_RULES, ...change } });
+
+class IgnoresPauses extends RaftNode {
+  override step(m: Message): void {
+    if (m.type !== "heartbeat") return super.step(m);
+    const { pause: _, ...plain } = m;
+    super.step(plain);
+  }
+}
+
+class PausesForEver extends RaftNode {
+  #isPaused = false;
+
+  override step(m: Message): void {
+    this.#isPaused = m.type === "heartbeat" && m.pause === true;
+    super.step(m);
+  }
+
+  override tick(): void {
+    if (!this.#isPaused) super.tick();
+  }
+}
+
+class IgnoresVersions extends RaftNode {
+  override reportConnected(id: RaftId): void {
+    super.reportConnected(id, { understandsPauses: true });
+  }
+}
 
 /** Deliberate bugs. The simulation must detect each of them. */
 export const MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -39,4 +70,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     onLoad: (storage) => storage.setHardState({ ...storage.initialState().hardState, vote: "" }),
   },
   "acknowledges to the client before the commit": { acknowledgeEarly: true },
+  "counts its ticks during its leader's pause": { core: IgnoresPauses },
+  "stays in a pause until the next message": { core: PausesForEver },
+  "announces pauses to members that do not understand them": { core: IgnoresVersions },
 };

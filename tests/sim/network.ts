@@ -49,6 +49,8 @@ export class SimNetwork {
   lost = 0;
   /** Called with every message on arrival. */
   onDelivery: (m: Message) => void = () => {};
+  /** Called with every message when it is sent. */
+  onSend: (m: Message) => void = () => {};
 
   constructor(
     time: VirtualTime,
@@ -63,6 +65,7 @@ export class SimNetwork {
   }
 
   send(m: Message): void {
+    this.onSend(m);
     const { loss, duplication } = this.#options;
     if (this.#faulty && chance(this.#random, loss)) return this.#lose(m);
     const copies = this.#faulty && chance(this.#random, duplication) ? 2 : 1;
@@ -101,11 +104,15 @@ export class SimNetwork {
 
   #arrive(m: Message): void {
     const target = this.#endpoint(m.to);
-    if (target === undefined || (this.#cut.get(`${m.from}>${m.to}`) ?? 0) > 0) return this.#lose(m);
+    if (target === undefined || this.isCut(m.from, m.to)) return this.#lose(m);
     this.delivered++;
     this.onDelivery(m);
     target.receive(this.#options.wire ? throughCodec(m) : m);
     if (m.type === "snapshot") this.#report(m, true);
+  }
+
+  isCut(from: RaftId, to: RaftId): boolean {
+    return (this.#cut.get(`${from}>${to}`) ?? 0) > 0;
   }
 
   #lose(m: Message): void {

@@ -57,6 +57,13 @@ export interface Options {
   readonly keepEntries: number;
   /** Mean milliseconds between two operations of one client. */
   readonly thinkMs: number;
+  /** Mean milliseconds for which all clients rest between two bursts of work; 0 for no rests. */
+  readonly idleMs: number;
+  /**
+   * The members that understand pauses between heartbeats. With `some`, each start of a process
+   * draws its version anew. With `off`, members exchange no hellos and get their ticks one by one.
+   */
+  readonly heartbeatPauses: "off" | "some" | "all";
 }
 
 /** The length of a Raft tick, in virtual milliseconds. */
@@ -94,12 +101,32 @@ export function drawOptions(seed: number): Options {
     snapshotEvery: logBetween(random, 5, 500),
     keepEntries: logBetween(random, 1, 50) - 1,
     thinkMs: logBetween(random, 20, 400),
+    idleMs: 0,
+    heartbeatPauses: "off",
   };
   const roll = random.float();
   if (roll < 0.15) return { ...mixed, ...drawCoup(random) };
   if (roll < 0.3) return { ...mixed, ...drawChurn(random) };
   if (roll < 0.4) return { ...mixed, ...drawDivided(random) };
+  if (roll < 0.75) return { ...mixed, ...drawIdle(random) };
   return mixed;
+}
+
+/**
+ * Options for a run in which the group is often idle for long enough to pause its heartbeats.
+ * Faults are rare, so that many of them strike during a pause.
+ */
+function drawIdle(random: Random): Partial<Options> {
+  return {
+    members: pick(random, [2, 3, 3, 3, 4, 5, 5, 7]),
+    durationMs: logBetween(random, 30_000, 150_000),
+    faultEveryMs: logBetween(random, 3_000, 15_000),
+    loss: chance(random, 0.7) ? 0 : random.float() * 0.03,
+    // A pause has less room for skew: a follower's timeout is only 1.5 heartbeat intervals.
+    tickSkew: chance(random, 0.5) ? 0 : random.float() * 0.1,
+    idleMs: logBetween(random, 5_000, 30_000),
+    heartbeatPauses: chance(random, 0.3) ? "some" : "all",
+  };
 }
 
 /**

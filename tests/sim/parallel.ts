@@ -33,6 +33,8 @@ export function sum(tallies: readonly Tally[]): Tally {
     leaderChanges: total((t) => t.leaderChanges),
     messages: total((t) => t.messages),
     lost: total((t) => t.lost),
+    pauses: total((t) => t.pauses),
+    faultsInPauses: total((t) => t.faultsInPauses),
     undecided: total((t) => t.undecided),
     slowestHealMs: Math.max(0, ...tallies.map((t) => t.slowestHealMs)),
     faults: [...faults],

@@ -17,6 +17,8 @@ export interface Summary {
   readonly leaderChanges: number;
   readonly messages: number;
   readonly lost: number;
+  readonly pauses: number;
+  readonly faultsInPauses: number;
   readonly undecided: number;
   readonly slowestHealMs: number;
   readonly faults: ReadonlyMap<Fault, number>;
@@ -51,6 +53,8 @@ export async function runSeeds(
     leaderChanges: 0,
     messages: 0,
     lost: 0,
+    pauses: 0,
+    faultsInPauses: 0,
     undecided: 0,
     slowestHealMs: 0,
     faults,
@@ -78,6 +82,8 @@ export async function runSeeds(
       leaderChanges: summary.leaderChanges + result.leaderChanges,
       messages: summary.messages + result.messages,
       lost: summary.lost + result.lost,
+      pauses: summary.pauses + result.pauses,
+      faultsInPauses: summary.faultsInPauses + result.faultsInPauses,
       undecided: summary.undecided + result.undecided,
       slowestHealMs: Math.max(summary.slowestHealMs, result.healMs),
       faults,

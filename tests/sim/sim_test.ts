@@ -16,16 +16,27 @@ const MUTATION_SEEDS = 600;
  */
 const QUICK_SEEDS = 40;
 
+/**
+ * The first seed that catches each bug that is slow to find. The search begins there to save time.
+ * If a change of the core or the options spoils a seed, the search just takes longer.
+ */
+const FIRST_SEEDS: Readonly<Record<string, number>> = {
+  "commits entries of earlier terms by counting": 112,
+  "changes the membership before the last change is committed": 148,
+  "forgets its vote in a restart": 91,
+};
+
 const silent = () => {};
 
 for (const [name, mutation] of Object.entries(MUTATIONS)) {
   Deno.test(`the simulator catches a core that ${name}`, async () => {
-    const summary = await runSeeds(1, MUTATION_SEEDS, silent, {
+    const from = FIRST_SEEDS[name] ?? 1;
+    const summary = await runSeeds(from, MUTATION_SEEDS, silent, {
       mutation,
       until: (so) => so.failed.length > 0,
     });
     const caught = summary.failed[0];
-    assert.ok(caught, `not caught by seeds 1 to ${MUTATION_SEEDS}`);
+    assert.ok(caught, `not caught by ${MUTATION_SEEDS} seeds from ${from}`);
     assert.equal(simulate(caught.options).failure, undefined, "the right core fails, too");
   });
 }
@@ -39,11 +50,13 @@ Deno.test("the same seed gives the same run", () => {
   }
 });
 
-Deno.test("a few seeds pass, and every kind of fault occurs in them", async () => {
+Deno.test("a few seeds pass, and heartbeat pauses and every kind of fault occur in them", async () => {
   const lines: string[] = [];
   const summary = await runSeeds(1, QUICK_SEEDS, (line) => lines.push(line));
   assert.deepEqual(summary.failed.map((f) => f.options.seed), [], lines.join("\n"));
   for (const fault of FAULTS) assert.ok(summary.faults.get(fault), `${fault} never happened`);
+  assert.ok(summary.pauses > 0, "no leader announced a pause");
+  assert.ok(summary.faultsInPauses > 0, "no fault struck during a pause");
   assert.equal(summary.undecided, 0);
 });
 

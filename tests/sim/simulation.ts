@@ -13,6 +13,7 @@ import { SimNetwork } from "./network.ts";
 import { formatHistory, Observer, Violation } from "./observer.ts";
 import type { Fault, Options } from "./options.ts";
 import { TICK_MS } from "./options.ts";
+import { PauseObserver } from "./pause_observer.ts";
 import { VirtualTime } from "./virtual_time.ts";
 
 /** Time limit for all members to catch up after the faults end, in virtual milliseconds. */
@@ -43,6 +44,10 @@ export interface Result {
   readonly messages: number;
   readonly lost: number;
   readonly faults: ReadonlyMap<Fault, number>;
+  /** Number of heartbeat rounds that announced a pause. */
+  readonly pauses: number;
+  /** Number of faults that struck during such a pause. */
+  readonly faultsInPauses: number;
   /**
    * Number of keys whose history was not checked for linearizability, because their operations have
    * too many possible orders.
@@ -68,6 +73,7 @@ class Simulation {
   readonly #random: SeededRandom;
   readonly #network: SimNetwork;
   readonly #observer = new Observer();
+  readonly #pauses: PauseObserver;
   readonly #workload: Workload;
   readonly #nemesis: Nemesis;
   readonly #members = new Map<RaftId, SimMember>();
@@ -89,6 +95,8 @@ class Simulation {
       return member?.node ? member : undefined;
     });
     this.#network.onDelivery = (m) => this.#observer.message(m);
+    this.#pauses = new PauseObserver(time, options, this.#members);
+    this.#network.onSend = (m) => this.#pauses.sent(m);
     this.#surroundings = {
       time,
       random,
@@ -96,6 +104,7 @@ class Simulation {
       network: this.#network,
       observer: this.#observer,
       mutation,
+      members: this.#members,
       onDiskFailure: (id) => this.#diskFailed(id),
     };
     const members = () => [...this.#members.values()];
@@ -112,6 +121,7 @@ class Simulation {
         for (let i = between(this.#random, 1, CHURN_BURST); i > 0; i--) this.#churn();
       },
       restoreOldImage: () => this.#restoreOldImage(),
+      onFault: () => this.#pauses.noteFault(),
     });
   }
 
@@ -137,6 +147,8 @@ class Simulation {
       messages: this.#network.delivered,
       lost: this.#network.lost,
       faults: this.#nemesis.counts,
+      pauses: this.#pauses.pauses,
+      faultsInPauses: this.#pauses.faultsInPauses,
       undecided: this.#undecided,
       healMs: this.#healMs,
       regressed: [...this.#members.values()].filter((m) => m.node?.status().regressed).length,
@@ -154,9 +166,12 @@ class Simulation {
     this.#workload.start();
     this.#nemesis.start();
     if (this.#options.faults.includes("old-image")) this.#takeImages();
+    const mayPause = this.#options.heartbeatPauses !== "off";
+    if (mayPause) this.#pauses.watch();
     this.#time.runUntil(this.#options.durationMs);
     this.#heal();
     this.#time.runUntil(this.#time.now() + DRAIN_MS);
+    if (mayPause) this.#pauses.checkCalm(this.#current());
     this.#check();
   }
 
