@@ -13,6 +13,11 @@ export function acceptLeader(s: RaftState, m: Append | Heartbeat | InstallSnapsh
     s.leader === "" || s.leader === m.from,
     `${s.leader} and ${m.from} both lead term ${s.term}`,
   );
+  // A closed connection shortens the timeout (`leaderLost`). Two messages with a tick between them
+  // show that the leader is alive. One message does not: it may be the last of a dead leader.
+  const isAlive = s.leader === m.from && s.electionElapsed > 0;
+  const { electionTicks } = s.config;
+  if (isAlive && s.electionTimeout < electionTicks) s.electionTimeout += electionTicks;
   s.electionElapsed = 0;
   s.leader = m.from;
   if (m.type === "heartbeat" && m.pause) beginPause(s);

@@ -181,6 +181,29 @@ Deno.test("a closed connection to a living leader changes nothing", () => {
   assert.equal(cluster.node("2").status().term, term);
 });
 
+Deno.test("a leader that outlives a closed connection gets a whole election timeout again", () => {
+  const cluster = three();
+  cluster.elect("1");
+  cluster.node("3").leaderLost();
+  for (const text of ["a", "b", "c"]) {
+    cluster.propose("1", text);
+    cluster.tick();
+  }
+  cluster.isolate("1");
+  cluster.tick(8);
+  assert.equal(cluster.node("3").leader, "1");
+});
+
+Deno.test("after a closed connection, a dead leader's last messages do not delay the campaign", () => {
+  const cluster = three();
+  cluster.elect("1");
+  cluster.node("3").leaderLost();
+  for (const text of ["a", "b"]) cluster.propose("1", text);
+  cluster.member("1").down = true;
+  cluster.tick(3);
+  assert.equal(cluster.node("3").role, "pre-candidate");
+});
+
 Deno.test("a learner is added, catches up and is promoted, then the leader is removed", () => {
   const cluster = new TestCluster(["1"]);
   cluster.elect("1");
