@@ -102,10 +102,6 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
     return this.#closed.signal;
   }
 
-  get streamCount(): number {
-    return this.#streams.size;
-  }
-
   /**
    * The number of handlers still running for streams that the peer opened. A handler counts until
    * it returns, even if its stream has already ended.
