@@ -12,8 +12,8 @@ export interface Tracer {
 }
 
 /**
- * Attributes of a span. Never put secrets here. From an object's spec, record only names and no
- * other values.
+ * Attributes of a span. Never put secrets here. Do not record any value from an object's spec,
+ * except names such as a service's name.
  */
 export type SpanAttributes = Readonly<Record<string, string | number | boolean>>;
 

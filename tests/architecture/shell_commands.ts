@@ -113,7 +113,7 @@ class Reader {
     }
   }
 
-  /** Reads what follows a dollar sign; `$(…)` contains commands as well. */
+  /** Skips the expression after a dollar sign. For `$(…)`, reports the commands inside it. */
   #variable(): void {
     const next = this.text[this.#at];
     if (next === "{") this.#at = this.#after("}");

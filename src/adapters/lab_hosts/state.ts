@@ -68,7 +68,10 @@ export async function claim(
   });
 }
 
-/** @throws FleetError not-found; or corrupt, with a message that gives the command to fix it */
+/**
+ * @throws FleetError not-found if the lab does not exist
+ * @throws FleetError corrupt if the lab's `lab.json` is missing or invalid
+ */
 export function readState(name: string): LabState {
   const path = `${labFolder(name)}/lab.json`;
   const remove = `fleet lab down${nameFlag(name)} removes it`;

@@ -117,8 +117,8 @@ export class ReceivedData {
 
   /**
    * Gets a volume's data from another node. Resumes an interrupted transfer, if there is one.
-   * @throws FleetError unavailable without enough space, or when the transfer fails; invalid if the
-   * data fills the disk
+   * @throws FleetError unavailable if there is too little space to start, or if the transfer fails;
+   * invalid if the disk fills up during the transfer
    */
   async fetch(
     request: Fetch,

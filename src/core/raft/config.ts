@@ -42,8 +42,8 @@ export interface RaftConfig {
    *   the same term before it was removed.
    * - The node does not lead until it has applied this index, because earlier entries may name the
    *   node as the only voter.
-   * - Other members may remember a committed index for this node that is below `joinedIndex`. The
-   *   node ignores such an index, because it dates from the earlier membership.
+   * - When the node checks whether it has lost entries, it ignores indexes below `joinedIndex`.
+   *   Other members may still remember such an index from the node's earlier membership.
    */
   readonly joinedIndex?: number;
   /**

@@ -134,7 +134,8 @@ function deployDocument(deploy: Deploy): unknown {
   const limits = resources?.limits;
   const reservations = resources?.reservations;
   return {
-    // Drop `replicas` from global services: it is invalid there, but an earlier file may set it.
+    // Drop `replicas` from global services, where it is invalid. It can be left over from merging
+    // compose files: one file sets `replicas`, and a later one makes the service global.
     ...(mode === "global" || mode === "global-job" ? rest : deploy),
     ...(deploy.update_config ? { update_config: withDurations(deploy.update_config) } : {}),
     ...(deploy.rollback_config ? { rollback_config: withDurations(deploy.rollback_config) } : {}),

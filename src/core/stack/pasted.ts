@@ -96,9 +96,9 @@ async function load(
  * @throws FleetError invalid
  */
 export async function withoutSecretValues(stack: string, text: string): Promise<string> {
-  // Enable all profiles, so that the returned text keeps every service. If loading then fails, load
-  // again without profiles. Services that have a profile are not deployed, so errors in those
-  // services don't matter.
+  // Load with all profiles enabled, so that the returned text keeps every service. If that fails,
+  // load with none enabled, as the deployment does. An error in a service that will not be deployed
+  // must not reject the file.
   const { file } = await load(stack, text, ["*"]).catch(() => load(stack, text));
   const entries = Object.entries(file.secrets);
   if (!entries.some(([, { content }]) => content !== undefined)) return text;

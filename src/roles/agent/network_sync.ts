@@ -31,7 +31,10 @@ export interface NetworkState {
   readonly subnets: Readonly<Record<string, string>>;
   /** The number of repairs since the agent started. A repair undoes another program's change. */
   readonly drift: number;
-  /** The checks for such changes, including those that only asked the kernel for its reports. */
+  /**
+   * The number of audits, which look for changes made by other programs. Includes audits that were
+   * skipped because the kernel reported no change.
+   */
   readonly audits: number;
   /** Problems on this node, keyed by what they concern, such as a network name or a port. */
   readonly problems: Readonly<Record<string, string>>;

@@ -312,7 +312,8 @@ Deno.test("network sync: while containers of many removed networks still stop, t
   const made = new Set<string>();
   let calls = 0;
   host.execute = async (operations) => {
-    // Pause after too many calls; otherwise a failing test would never end.
+    // If a bug made the sync retry without a delay, `clock.advance` would never return. Block after
+    // too many calls, so that the test fails instead of hanging.
     if (++calls > MANY_CALLS) await sleep(clock, 3_600_000);
     for (const operation of operations) {
       if (operation.op === "create-engine-network") made.add(operation.network);
@@ -340,7 +341,8 @@ Deno.test("network sync: of many networks that the engine refuses, each is tried
   const tries = new Map<string, number>();
   let calls = 0;
   host.execute = async (operations) => {
-    // Pause after too many calls; otherwise a failing test would never end.
+    // If a bug made the sync retry without a delay, `clock.advance` would never return. Block after
+    // too many calls, so that the test fails instead of hanging.
     if (++calls > MANY_CALLS) await sleep(clock, 3_600_000);
     const refused = operations.filter((operation) => operation.op === "create-engine-network");
     for (const { network } of refused) tries.set(network, (tries.get(network) ?? 0) + 1);

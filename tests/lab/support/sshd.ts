@@ -4,7 +4,10 @@ import { until } from "../../support/until.ts";
 export interface Sshd {
   readonly folder: string;
   readonly port: number;
-  /** A value for PATH. Its `ssh` command logs in to this server with a key and never prompts. */
+  /**
+   * A value for PATH that makes `ssh` run a wrapper script. The wrapper logs in to this server with
+   * a key and never prompts.
+   */
   readonly path: string;
 }
 

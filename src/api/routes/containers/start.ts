@@ -39,7 +39,7 @@ export function containerStartRoute(app: Hono, backend: Backend, engine: EngineF
   app.post("/containers/:id/start", async (c) => {
     if (backend.localState().state === "active") {
       const container = await find(c, engine, c.req.param("id"));
-      if (container && await hasPlaces(c, engine, container)) {
+      if (container && await needsAddresses(c, engine, container)) {
         await prepare(c, backend, engine, container);
       }
     }
@@ -60,8 +60,8 @@ async function find(
   return JSON.parse(text) as Container;
 }
 
-/** Whether the container may have released its addresses on cluster networks. */
-async function hasPlaces(
+/** Whether the container needs its addresses on cluster networks reserved again. */
+async function needsAddresses(
   context: Context,
   engine: EngineFetch,
   container: Container,
