@@ -7,7 +7,7 @@ import type { AgentHost, FleetNodeOptions } from "./node_options.ts";
 import { followToldRoot } from "./prepare_running.ts";
 import { managerAddresses } from "./running.ts";
 import type { Running } from "./running.ts";
-import { tlsInfo } from "./trust_root.ts";
+import { cachedTlsInfo } from "./trust_root.ts";
 
 /**
  * Creates the agent's interface to the node that it runs on. Through this interface, the agent
@@ -16,6 +16,7 @@ import { tlsInfo } from "./trust_root.ts";
  */
 export function agentHost(options: FleetNodeOptions, running: Running): AgentHost {
   const { trust, clock, files, logger } = options;
+  const tlsInfo = cachedTlsInfo(trust);
   let isSaved = true;
   /**
    * Saves information received from the managers. A failure is only logged, because throwing would
@@ -37,7 +38,7 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
     bulk: running.bulk,
     managers: () => managerAddresses(running),
     attachments: new Attachments(() => running),
-    tlsInfo: () => tlsInfo(running.credentials.current(), trust, clock.now()),
+    tlsInfo: () => tlsInfo(running.credentials.current(), clock.now()),
     onTlsChange: (listener) => running.credentials.onChange(listener),
     onSession: ({ managers, role, renewCertificate, trustRoot }) => {
       if (rememberManagers(running, managers)) isSaved = false;

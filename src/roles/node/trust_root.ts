@@ -40,7 +40,7 @@ export function followTrustRoot(
  * The node's `TLSInfo` for Docker's API. During a root rotation a node trusts two roots. Only the
  * first, which is the current root, is reported, as in the cluster's own `TLSInfo`.
  */
-export function tlsInfo({ certPem, caPem }: TlsCredentials, trust: Trust, nowMs: number): TLSInfo {
+function tlsInfo({ certPem, caPem }: TlsCredentials, trust: Trust, nowMs: number): TLSInfo {
   const inForce = /-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----\n?/.exec(caPem);
   const TrustRoot = inForce?.[0] ?? normalizePem(caPem);
   try {
@@ -53,4 +53,20 @@ export function tlsInfo({ certPem, caPem }: TlsCredentials, trust: Trust, nowMs:
   } catch {
     return { TrustRoot };
   }
+}
+
+/**
+ * Returns a {@link tlsInfo} that remembers its last complete result. The agent asks with each
+ * description of the node, and verifying a certificate takes several milliseconds.
+ */
+export function cachedTlsInfo(
+  trust: Trust,
+): (credentials: TlsCredentials, nowMs: number) => TLSInfo {
+  let last: { readonly credentials: TlsCredentials; readonly info: TLSInfo } | undefined;
+  return (credentials, nowMs) => {
+    if (last?.credentials === credentials) return last.info;
+    const info = tlsInfo(credentials, trust, nowMs);
+    if (info.CertIssuerSubject !== undefined) last = { credentials, info };
+    return info;
+  };
 }
