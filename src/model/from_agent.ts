@@ -59,7 +59,10 @@ export function decodeFromNode<S extends GenericSchema>(
 export function decodeFromAgent(raw: unknown): FromAgent {
   const { type } = (typeof raw === "object" && raw !== null ? raw : {}) as { type?: unknown };
   switch (type) {
-    case "heartbeat":
+    case "heartbeat": {
+      const { volumes } = raw as { volumes?: unknown };
+      return typeof volumes === "number" ? { type, volumes } : { type };
+    }
     case "restarting":
     case "away":
       return { type };

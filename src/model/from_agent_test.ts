@@ -25,6 +25,9 @@ Deno.test("valid messages of a node pass unchanged", () => {
   };
   assert.deepEqual(decodeFromAgent({ type: "hello", description }), { type: "hello", description });
   assert.deepEqual(decodeFromAgent({ type: "heartbeat" }), { type: "heartbeat" });
+  const news = { type: "heartbeat", volumes: 7 };
+  assert.deepEqual(decodeFromAgent(news), news);
+  assert.deepEqual(decodeFromAgent({ ...news, volumes: "7" }), { type: "heartbeat" });
   assert.deepEqual(decodeFromAgent({ type: "applied", sequence: 7 }), {
     type: "applied",
     sequence: 7,

@@ -10,7 +10,8 @@ import type { Task, TaskStatus } from "./task.ts";
 export type FromAgent =
   /** First message of the session; repeated when the description changes. */
   | { readonly type: "hello"; readonly description: NodeDescription }
-  | { readonly type: "heartbeat" }
+  /** Once a minute, `volumes` has the fingerprint of the node's volumes (see `volume.ts`). */
+  | { readonly type: "heartbeat"; readonly volumes?: number }
   /** At most {@link MAX_STATUS_BATCH} updates in one message. */
   | { readonly type: "status"; readonly updates: readonly TaskStatusUpdate[] }
   /**

@@ -1,3 +1,4 @@
+import { fnv32 } from "../base/fnv.ts";
 import { int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { metaFields } from "./meta.ts";
@@ -173,4 +174,12 @@ function nameOf(source: string, task: Task): string {
     // The template is invalid: the node refuses the task and gives the reason.
     return "";
   }
+}
+
+/** How often a node tells the leader the fingerprint of its volumes. */
+export const VOLUME_NEWS_MS = 60_000;
+
+/** A hash of the names of a node's volumes. The order of the names does not matter. */
+export function fingerprintOf(names: readonly string[]): number {
+  return fnv32(names.toSorted().join(" "));
 }

@@ -87,6 +87,7 @@ export async function startAgent(
     dialEngine: () => engine.dial(),
     connections: { inbound: inboundConnections, remembered: networks.remembered },
     answers,
+    listVolumes: (signal) => volumes.names(signal),
     onSession: (session) => {
       upgrader.confirm();
       toldHostname = session.hostname;

@@ -13,6 +13,7 @@ import { isVolumeName } from "../model/volume.ts";
 import { backupSupport, OwnBackups } from "./volume_backups.ts";
 
 const PROGRESS_MS = 1_000;
+const LIST_TIMEOUT_MS = 15_000;
 const STORES: readonly Store[] = ["incoming", "copies"];
 const QUIETS: readonly Quiet[] = ["use", "freeze", "unused"];
 
@@ -39,6 +40,11 @@ export class OwnVolumes {
 
   async close(): Promise<void> {
     await this.#volumes.close();
+  }
+
+  /** The names of the volumes that have data on this node. */
+  names(signal: AbortSignal): Promise<string[]> {
+    return this.#volumes.withData(AbortSignal.any([signal, AbortSignal.timeout(LIST_TIMEOUT_MS)]));
   }
 
   /**

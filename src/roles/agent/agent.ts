@@ -17,6 +17,8 @@ import { keepEnded } from "./ended_tasks.ts";
 import { EngineWatch } from "./engine_watch.ts";
 import { StatusReporter } from "./status_reporter.ts";
 import type { TaskStore } from "./task_store.ts";
+import { tellVolumes } from "./volume_news.ts";
+import type { ListVolumes } from "./volume_news.ts";
 import { Worker } from "./worker.ts";
 import type { LocalTask } from "./worker.ts";
 
@@ -98,6 +100,8 @@ export interface AgentOptions {
   readonly connections?: ConnectionCounter;
   /** Answers managers' requests about this node itself. */
   readonly answers?: OwnAnswers;
+  /** If absent, the leader asks this node for its volumes every minute. */
+  readonly listVolumes?: ListVolumes;
   readonly onSession: (session: Extract<FromDispatcher, { type: "session" }>) => void;
   /** This node's certificate; its details are included in the node's description. */
   readonly tls?: {
@@ -312,6 +316,7 @@ export class Agent {
           if (isFirst) {
             logger.log("info", "session with the managers", { session: message.sessionId });
             group.go("heartbeat", (inner) => this.#beat(session, () => heartbeatPeriodMs, inner));
+            this.#tellVolumes(session, group);
           }
           onSession(heartbeatPeriodMs);
           this.#options.onSession(message);
@@ -357,6 +362,13 @@ export class Agent {
       await sleep(clock, untilBeat(clock, periodMs()), signal);
       await session.send({ type: "heartbeat" });
     }
+  }
+
+  #tellVolumes(session: OpenSession, group: Group): void {
+    const { listVolumes, clock } = this.#options;
+    if (!listVolumes) return;
+    const send = (message: FromAgent) => session.send(message);
+    group.go("volumes", (signal) => tellVolumes(listVolumes, send, clock, signal));
   }
 
   /**

@@ -7,6 +7,7 @@ import { silentLogger } from "../../base/log.ts";
 import type { LogLevel } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
 import { MAX_STATUS_BATCH } from "../../model/session.ts";
+import { fingerprintOf } from "../../model/volume.ts";
 import { Agent } from "./agent.ts";
 import { MemoryTaskStore } from "./task_store.ts";
 
@@ -17,9 +18,12 @@ class Bench {
   readonly roles: string[] = [];
   /** Levels of the log lines. */
   readonly levels: LogLevel[] = [];
+  /** The node's volumes; undefined makes listing them fail. */
+  volumes: string[] | undefined;
   readonly agent = new Agent({
     transport: this.dispatcher,
     executor: this.executor,
+    listVolumes: async () => this.volumes ?? assert.fail("the engine does not answer"),
     store: new MemoryTaskStore(),
     clock: this.clock,
     random: new SeededRandom(1),
@@ -276,4 +280,16 @@ Deno.test("run ends when its signal is aborted, and leaves no timer", async () =
   abort.abort();
   await running;
   assert.equal(bench.clock.timers, 0);
+});
+
+Deno.test("an agent sends the fingerprint of its volumes every minute that it can list them", async () => {
+  const bench = await new Bench().start();
+  for (const volumes of [["a"], undefined, ["a", "b"]]) {
+    bench.volumes = volumes;
+    await bench.clock.advance(60_000);
+  }
+  const told = bench.session.received.flatMap((sent) => "volumes" in sent ? [sent.volumes] : []);
+  assert.deepEqual(told, [fingerprintOf(["a"]), fingerprintOf(["b", "a"])]);
+  assert.equal(bench.dispatcher.sessions.length, 1);
+  await bench.agent.stop();
 });

@@ -68,7 +68,8 @@ export function startClusterWork(
     dispatcher.images.start(group);
   }
   if (options.performVolume) {
-    startVolumes(group, { ...options, ask, perform: options.performVolume });
+    const reports = startVolumes(group, { ...options, ask, perform: options.performVolume });
+    dispatcher.onVolumes = (nodeId, fingerprint) => reports.told(nodeId, fingerprint, group.signal);
   }
   if (options.domains) startDomains(group, { ...options, ...options.domains });
   if (options.repos) startRepos(group, { ...options, ...options.repos });

@@ -65,6 +65,8 @@ export interface DispatcherOptions extends SessionOptions {
  */
 export class DispatcherServer implements LeaderWork {
   images: LeaderImages | undefined;
+  /** Receives the fingerprint of a node's volumes whenever the node sends one. */
+  onVolumes: (nodeId: string, fingerprint: number) => void = () => {};
   readonly #exchanges: LeaderExchanges;
   readonly #options: DispatcherOptions;
   readonly #sessions = new Sessions();
@@ -193,6 +195,7 @@ export class DispatcherServer implements LeaderWork {
         if (!this.#sessions.heartbeat(store, session.nodeId, session.id, this.#now())) {
           throw new FleetError("invalid", "session invalid");
         }
+        if (message.volumes !== undefined) this.onVolumes(session.nodeId, message.volumes);
         return;
       case "restarting":
         this.#sessions.restarting(session.nodeId, session.id);

@@ -6,8 +6,10 @@ import { VolumeReports } from "./reports.ts";
 import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
 
-export function startVolumes(group: Group, options: LeaderVolumesOptions): void {
+export function startVolumes(group: Group, options: LeaderVolumesOptions): VolumeReports {
   const work = new VolumeWork(options);
-  const parts = [VolumeReports, VolumeMoves, VolumeCopies, VolumeBackups];
-  for (const Part of parts) new Part(work).start(group.signal);
+  const reports = new VolumeReports(work);
+  reports.start(group.signal);
+  for (const Part of [VolumeMoves, VolumeCopies, VolumeBackups]) new Part(work).start(group.signal);
+  return reports;
 }

@@ -3,16 +3,21 @@ import type { ControlContext } from "../../core/control/context.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import { decodeFromNode } from "../../model/from_agent.ts";
 import { list, str } from "../../model/json.ts";
-import { localVolumes } from "../../model/volume.ts";
+import { fingerprintOf, localVolumes, VOLUME_NEWS_MS } from "../../model/volume.ts";
+import type { Volume } from "../../model/volume.ts";
 import type { Applied } from "../../model/view.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
 /**
- * How often the leader polls every node for its volumes. Polling is needed because volumes can be
- * created and removed outside fleet.
+ * How often the leader polls the nodes that send no fingerprint of their volumes, such as nodes of
+ * an older version. Volumes can be created and removed outside fleet.
  */
 const ASK_EVERY_MS = 60_000;
+/** A node's fingerprint spares the node from being polled for this long. */
+const FRESH_MS = 1.5 * VOLUME_NEWS_MS;
+/** The leader ignores a fingerprint that follows the node's last one sooner than this. */
+const LEAST_GAP_MS = 5_000;
 const ASK_TIMEOUT_MS = 15_000;
 /** Maximum number of nodes that are polled concurrently. */
 const MAX_ASKED = 16;
@@ -21,6 +26,8 @@ const MAX_ASKED = 16;
 export class VolumeReports {
   readonly #work: VolumeWork;
   readonly #waiting = new Set<string>();
+  /** When each node last sent a fingerprint. Each poll drops the entries that are too old. */
+  readonly #toldAt = new Map<string, number>();
   #asked = 0;
 
   constructor(work: VolumeWork) {
@@ -35,7 +42,9 @@ export class VolumeReports {
     });
     let cancel = () => {};
     const regularly = () => {
-      for (const { ID } of store.all("node")) this.#waiting.add(ID);
+      const oldest = clock.monotonic() - FRESH_MS;
+      for (const [id, at] of this.#toldAt) if (at < oldest) this.#toldAt.delete(id);
+      for (const { ID } of store.all("node")) if (!this.#toldAt.has(ID)) this.#waiting.add(ID);
       this.#next(signal);
       cancel = clock.after(ASK_EVERY_MS, regularly);
     };
@@ -44,6 +53,24 @@ export class VolumeReports {
       cancel();
     }, { once: true });
     regularly();
+  }
+
+  /**
+   * Takes the fingerprint of a node's volumes, and asks the node for its list only if the store may
+   * be out of date. Asking is expensive, because the node must open a new TLS connection.
+   */
+  told(nodeId: string, fingerprint: number, signal: AbortSignal): void {
+    const { clock } = this.#work.options;
+    if (clock.monotonic() - (this.#toldAt.get(nodeId) ?? -Infinity) < LEAST_GAP_MS) return;
+    this.#toldAt.set(nodeId, clock.monotonic());
+    const names = this.#storedOn(nodeId).map(({ ID }) => ID);
+    try {
+      if (fingerprint === fingerprintOf(names) && !this.#wouldChange(nodeId, names)) return;
+    } catch (error) {
+      return noteFailure(this.#work.options, "a node's volumes were not compared", error);
+    }
+    this.#waiting.add(nodeId);
+    this.#next(signal);
   }
 
   #look(change: Applied): void {
@@ -81,15 +108,30 @@ export class VolumeReports {
   }
 
   async #ask(nodeId: string, signal: AbortSignal): Promise<void> {
-    const { store, clock, perform } = this.#work.options;
+    const { store, perform } = this.#work.options;
     const limit = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
     const asked = store.index;
     const answer = await this.#work.ask<unknown>(nodeId, "volumes", {}, limit);
     const found = decodeFromNode(list(str), answer, "volumes");
     const volumes = [...this.#changing(nodeId, asked), ...found];
+    if (this.#wouldChange(nodeId, volumes)) await perform("volume.report", { nodeId, volumes });
+  }
+
+  /**
+   * Whether reporting these volumes would change the store, which also records the tasks that use
+   * them.
+   * @throws FleetError while a manager is too old to know volumes
+   */
+  #wouldChange(nodeId: string, volumes: readonly string[]): boolean {
+    const { store, clock } = this.#work.options;
     const trial = new Transaction(store, clock.now());
     reportVolumes({ tx: trial } as ControlContext, { nodeId, volumes });
-    if (trial.size > 0) await perform("volume.report", { nodeId, volumes });
+    return trial.size > 0;
+  }
+
+  #storedOn(nodeId: string): Volume[] {
+    return [...this.#work.options.store.all("volume")]
+      .filter(({ Places }) => Places.some(({ NodeID }) => NodeID === nodeId));
   }
 
   /**
@@ -98,9 +140,8 @@ export class VolumeReports {
    * data may only just have arrived. It also counts while a restore may be replacing its data.
    */
   #changing(nodeId: string, asked: number): string[] {
-    return [...this.#work.options.store.all("volume")].filter(({ Places, Version, Job }) =>
-      Places.some(({ NodeID }) => NodeID === nodeId) &&
-      (Version.Index > asked || Job?.Phase === "stop")
-    ).map(({ ID }) => ID);
+    return this.#storedOn(nodeId)
+      .filter(({ Version, Job }) => Version.Index > asked || Job?.Phase === "stop")
+      .map(({ ID }) => ID);
   }
 }

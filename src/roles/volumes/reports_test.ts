@@ -7,11 +7,12 @@ import { perform } from "../../core/control/perform.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import type { Node } from "../../model/node.ts";
+import { fingerprintOf } from "../../model/volume.ts";
 import { VolumeReports } from "./reports.ts";
 import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
 
-Deno.test("a node's list from before its copy took over does not make the cluster forget the data", async () => {
+function setUp() {
   const clock = new ManualClock();
   const store = new MemoryStore();
   const write = <T>(change: (tx: Transaction) => T): T => {
@@ -25,6 +26,11 @@ Deno.test("a node's list from before its copy took over does not make the cluste
       Promise.resolve().then(() =>
         write((tx) => perform({ ...controlContext(), tx, nowMs: clock.now() }, method, args))
       )) as LeaderVolumesOptions["perform"];
+  return { clock, store, write, call };
+}
+
+Deno.test("a node's list from before its copy took over does not make the cluster forget the data", async () => {
+  const { clock, store, write, call } = setUp();
   write((tx) => {
     const Description = { Hostname: "node2", Volumes: {} };
     tx.create("node", { ID: "node2", Spec: {}, Status: { State: "ready" }, Description } as Node);
@@ -47,5 +53,42 @@ Deno.test("a node's list from before its copy took over does not make the cluste
   assert.deepEqual(places(), ["node2"]);
   await clock.advance(60_000);
   assert.equal(places(), undefined, "the volume was removed");
+  leading.abort();
+});
+
+Deno.test("a node is asked for its volumes only if its fingerprint differs or is overdue", async () => {
+  const { clock, store, write, call } = setUp();
+  write((tx) => {
+    const Description = { Hostname: "n1", Volumes: {} };
+    tx.create("node", { ID: "n1", Spec: {}, Status: { State: "ready" }, Description } as Node);
+  });
+  let names = ["b", "a"];
+  let asked = 0;
+  const ask = () => (asked++, Promise.resolve(resultLines(() => Promise.resolve(names))));
+  const leading = new AbortController();
+  const reports = new VolumeReports(
+    new VolumeWork({ store, clock, logger: silentLogger, ask, perform: call }),
+  );
+  reports.start(leading.signal);
+  await clock.advance(30_000);
+  const minuteWithNews = async () => {
+    reports.told("n1", fingerprintOf(names), leading.signal);
+    await clock.advance(60_000);
+  };
+  for (let minute = 0; minute < 5; minute++) await minuteWithNews();
+  assert.equal(asked, 1, "only the new leader's first question");
+
+  names = ["b", "c"];
+  await minuteWithNews();
+  await minuteWithNews();
+  assert.equal(asked, 2);
+  assert.deepEqual([...store.all("volume")].map(({ ID }) => ID), ["b", "c"]);
+
+  for (let i = 0; i < 100; i++) reports.told("n1", i, leading.signal);
+  await clock.settle();
+  assert.equal(asked, 3, "a flood of fingerprints causes one question");
+
+  await clock.advance(3 * 60_000);
+  assert.equal(asked, 4, "a node that has stopped sending is polled again");
   leading.abort();
 });

@@ -1,0 +1,25 @@
+import { sleep, untilBeat } from "../../base/clock.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { FromAgent } from "../../model/session.ts";
+import { fingerprintOf, VOLUME_NEWS_MS } from "../../model/volume.ts";
+
+/** Returns the names of the volumes that have data on this node. */
+export type ListVolumes = (signal: AbortSignal) => Promise<readonly string[]>;
+
+/**
+ * Regularly sends the leader a fingerprint of this node's volumes, until the signal aborts. The
+ * leader then asks for the whole list only if its own list differs. If this node cannot list its
+ * volumes, it sends nothing, and the leader falls back to asking.
+ */
+export async function tellVolumes(
+  list: ListVolumes,
+  send: (message: FromAgent) => Promise<void>,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<never> {
+  for (;;) {
+    await sleep(clock, untilBeat(clock, VOLUME_NEWS_MS), signal);
+    const names = await list(signal).catch(() => undefined);
+    if (names) await send({ type: "heartbeat", volumes: fingerprintOf(names) });
+  }
+}
