@@ -68,7 +68,10 @@ export class VolumeMoves {
   start(signal: AbortSignal): void {
     const { store } = this.#work.options;
     const unsubscribe = store.onApply((changes) => {
-      if (changes.some(({ table }) => table === "volume")) this.#look(signal);
+      const matters = changes.some(({ table, object }) =>
+        table === "volume" || (table === "node" && this.#isLost(object.ID))
+      );
+      if (matters) this.#look(signal);
     });
     signal.addEventListener("abort", () => {
       unsubscribe();
@@ -87,10 +90,23 @@ export class VolumeMoves {
     for (const [id, running] of this.#running) if (!moves.has(id)) running.abort();
     const waiting = [...moves.values()].filter(({ move }) => !this.#running.has(move.ID));
     for (const { move, names } of waiting.sort((a, b) => compareTurns(a.move, b.move))) {
-      // A move whose tasks an earlier leader has stopped must not wait: its service is down.
-      if (this.#running.size >= MAX_MOVING && move.Phase !== "switch") return;
-      this.#begin(move, names.sort(), group);
+      if (this.#running.size < MAX_MOVING || this.#isUrgent(move)) {
+        this.#begin(move, names.sort(), group);
+      }
     }
+  }
+
+  /**
+   * Whether the move's service is down, so that the move must not wait for its turn. Either an
+   * earlier leader has stopped the tasks, or the node with the data is lost. In the second case the
+   * move must fail soon, because no copy can take over while a volume is moving.
+   */
+  #isUrgent({ Phase, From }: VolumeMove): boolean {
+    return Phase === "switch" || this.#isLost(From);
+  }
+
+  #isLost(nodeId: string): boolean {
+    return (this.#work.options.store.get("node", nodeId)?.Status.State ?? "down") === "down";
   }
 
   #begin(move: VolumeMove, names: readonly string[], group: AbortSignal): void {

@@ -70,7 +70,7 @@ function world(
     for (let turn = 0; turn < 50 && volume()?.Move; turn++) await clock.advance(1_000);
     assert.deepEqual(volume()?.Places.map(({ NodeID }) => NodeID), [to]);
   };
-  return { clock, lead, volume, beginMove, moveTo, refusal, call };
+  return { clock, lead, volume, beginMove, moveTo, refusal, call, store };
 }
 
 Deno.test("a volume that was moved back keeps its data, even if the first move still cleans up", async () => {
@@ -177,5 +177,24 @@ Deno.test("a new leader does not make a move wait whose tasks are stopped", asyn
   const stop = lead();
   await clock.advance(1_000);
   assert.deepEqual([...begun], stopped);
+  stop();
+});
+
+Deno.test("a waiting move fails when its node is lost, so that a copy can take over", async () => {
+  const names = Array.from({ length: 9 }, (_, at) => `data${at}`);
+  const { clock, lead, volume, beginMove, store } = world((_, what, name) => {
+    if (name === "data8") return Promise.reject(new FleetError("unavailable", "node1 is down"));
+    return what === "volume-fetch" ? new Promise(() => {}) : Promise.resolve();
+  }, names);
+  const stop = lead();
+  for (const name of names) await beginMove("node2", name);
+  await clock.advance(30_000);
+  assert.equal(volume("data8")?.Move?.Phase, "copy");
+  const tx = new Transaction(store, clock.now());
+  tx.update("node", { ...store.get("node", "node1")!, Status: { State: "down" } });
+  store.apply(store.index + 1, tx.changes());
+  await clock.advance(30_000);
+  assert.equal(volume("data8")?.Move, undefined);
+  assert.match(volume("data8")?.LastMove?.Problem ?? "", /node1 is down/);
   stop();
 });
