@@ -102,7 +102,7 @@ export class NodeBackups {
   /**
    * The running step of each volume's backup. A new leader's step cancels the old leader's step.
    * Otherwise the old step could start a `before` command that rewrites a dump while the new step
-   * saves it.
+   * saves it, or keep the repository locked.
    */
   readonly #steps = new NewestWins();
 
@@ -301,7 +301,11 @@ export class NodeBackups {
   }
 
   /** Removes old snapshots, and with `prune` also the data that no snapshot needs. */
-  async tidy(
+  tidy(backup: Backup, tidying: Tidying, caller: AbortSignal): Promise<void> {
+    return this.#steps.run(backup.name, caller, (signal) => this.#tidy(backup, tidying, signal));
+  }
+
+  async #tidy(
     { access, name }: Backup,
     { keep, prune, hosts, ownHistory = false }: Tidying,
     signal: AbortSignal,

@@ -370,3 +370,12 @@ Deno.test("a new leader's step of a backup cancels the step that the old leader 
     await old;
     assert.equal(dumps, 0);
   }));
+
+Deno.test("a new leader's backup cancels the old leader's removal of snapshots", () =>
+  withBackups(async ({ backups, backup, data }) => {
+    await Deno.writeTextFile(`${data}/rows`, "1");
+    const tidying = backups.tidy(backup, { keep: {}, prune: true, hosts: [] }, signal);
+    const old = assert.rejects(tidying, { kind: "canceled" });
+    await backups.save(backup, "freeze", "", signal);
+    await old;
+  }));
