@@ -1,5 +1,10 @@
+import { withFileLock } from "../src/adapters/lab_hosts/lock.ts";
 import { withLazyModules } from "./lazy_modules.ts";
 import { fromRoot, run } from "./run.ts";
+
+/** How long to wait for another process that downloads the bundler. */
+const INSTALL_WAIT_MS = 10 * 60_000;
+let installed: Promise<void> | undefined;
 
 /**
  * Bundles `entry`, a path in the checkout, and returns the scripts by file name. The bundle is
@@ -25,6 +30,7 @@ export async function denoBundle(
   folder: string,
   flags: readonly string[],
 ): Promise<void> {
+  await (installed ??= installBundler());
   await run([
     Deno.execPath(),
     "bundle",
@@ -37,4 +43,19 @@ export async function denoBundle(
     folder,
     fromRoot(entry),
   ], { cwd: fromRoot("") });
+}
+
+/**
+ * Makes Deno download its bundler, by bundling a tiny file under a lock. If several runs of
+ * `deno bundle` download it at the same time, one can delete the file that another is copying.
+ */
+async function installBundler(): Promise<void> {
+  await Deno.mkdir(fromRoot("dist"), { recursive: true });
+  const tiny = [Deno.execPath(), "bundle", "--frozen", "--quiet", fromRoot("src/base/fnv.ts")];
+  await withFileLock(
+    fromRoot("dist/bundler.lock"),
+    "the bundler",
+    INSTALL_WAIT_MS,
+    () => run(tiny, { cwd: fromRoot(""), stdout: "null" }),
+  );
 }
