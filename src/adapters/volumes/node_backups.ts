@@ -1,31 +1,16 @@
 import { basename, dirname } from "node:path";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import { NewestWins } from "../../base/newest_wins.ts";
-import { timeMs } from "../../model/meta.ts";
-import type { KeepRules, RepositoryAccess, Snapshot } from "../../model/volume_backup.ts";
+import type { RepositoryAccess, Snapshot } from "../../model/volume_backup.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { Gate } from "./gate.ts";
 import { runCommands } from "./container_commands.ts";
 import type { CommandLabels } from "./container_commands.ts";
 import type { NodeVolumes } from "./node_volumes.ts";
 import { endOrphans, Restic } from "./restic.ts";
+import { clusterTags, nodeTag, PASS, Snapshots, WHOLE } from "./snapshots.ts";
+import type { Tidying } from "./snapshots.ts";
 
-/**
- * `WHOLE` is the tag of the snapshots that users see. `PASS` is the tag of preliminary snapshots,
- * which are only taken to shorten the time for which containers are frozen.
- */
-const WHOLE = "fleet-volume";
-const PASS = "fleet-pass";
-const CLUSTER_TAG = "fleet-cluster-";
-const clusterTag = (id: string) => `${CLUSTER_TAG}${id.replace(/[^0-9a-z]/g, "")}`;
-const clusterTags = ({ cluster }: RepositoryAccess) =>
-  cluster === undefined ? [] : [clusterTag(cluster)];
-/**
- * Prefix of the tag that records which node a snapshot came from. The tag is needed because a
- * volume can have different data on each node.
- */
-const NODE_TAG = "fleet-node-";
-const nodeTag = () => `${NODE_TAG}${Deno.hostname().replaceAll(",", "")}`;
 /**
  * Maximum number of preliminary backup passes, which run while tasks still use the data. No further
  * preliminary pass starts once a pass takes less than {@link SHORT_PASS_MS}. Little data is then
@@ -33,11 +18,6 @@ const nodeTag = () => `${NODE_TAG}${Deno.hostname().replaceAll(",", "")}`;
  */
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 10_000;
-/**
- * A repository lock older than this was left behind by a restic run that has ended. A live run
- * renews its locks every 5 minutes, so the limit allows for two missed renewals.
- */
-const DEAD_LOCK_MS = 11 * 60_000;
 const NAMED_FILES = 3;
 
 export interface Backup {
@@ -53,28 +33,11 @@ export interface Saved {
   readonly pauseMs: number;
 }
 
-export interface Tidying {
-  readonly keep: KeepRules;
-  readonly prune: boolean;
-  /** Host names of the cluster's nodes. Stale repository locks held by these hosts are removed. */
-  readonly hosts: readonly string[];
-  /** If true, the `keep` rules apply only to snapshots that were taken on this node. */
-  readonly ownHistory?: boolean;
-}
-
 interface Summary {
   readonly message_type: string;
   readonly snapshot_id: string;
   readonly total_bytes_processed: number;
   readonly data_added: number;
-}
-
-interface Listed {
-  readonly tags?: readonly string[] | null;
-  readonly id: string;
-  readonly time: string;
-  readonly hostname: string;
-  readonly summary?: { readonly total_bytes_processed?: number };
 }
 
 /**
@@ -86,11 +49,6 @@ interface Listed {
 async function readAgain(folder: string, mark: string): Promise<void> {
   const args = [folder, "-type", "f", "-newer", mark, "-exec", "chmod", "u+", "{}", "+"];
   await new Deno.Command("find", { args, stderr: "null" }).output();
-}
-
-function nodeOf(tags: Listed["tags"]): Pick<Snapshot, "Node"> {
-  const tag = (tags ?? []).find((each) => each.startsWith(NODE_TAG));
-  return tag === undefined ? {} : { Node: tag.slice(NODE_TAG.length) };
 }
 
 /** Backs up and restores this node's volumes. */
@@ -300,93 +258,29 @@ export class NodeBackups {
     });
   }
 
-  /** Removes old snapshots, and with `prune` also the data that no snapshot needs. */
-  tidy(backup: Backup, tidying: Tidying, caller: AbortSignal): Promise<void> {
-    return this.#steps.run(backup.name, caller, (signal) => this.#tidy(backup, tidying, signal));
+  /** See {@link Snapshots.tidy}. */
+  tidy({ access, name }: Backup, tidying: Tidying, caller: AbortSignal): Promise<void> {
+    const step = (signal: AbortSignal) => this.#snapshots(access).tidy(name, tidying, signal);
+    return this.#steps.run(name, caller, step);
   }
 
-  async #tidy(
-    { access, name }: Backup,
-    { keep, prune, hosts, ownHistory = false }: Tidying,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const restic = this.#restic(access);
-    await this.clearLocks(access, hosts, Date.now(), signal);
-    const own = clusterTags(access);
-    // Keep the preliminary snapshots of other clusters: their backups may still build on them.
-    const passes = (await this.#list(access, ["--host", name, "--tag", PASS], signal))
-      .filter(({ tags }) =>
-        (tags ?? []).every((tag) => !tag.startsWith(CLUSTER_TAG) || own.includes(tag))
-      );
-    if (passes.length > 0) {
-      await restic.command(["forget", ...passes.map(({ id }) => id)], { signal });
-    }
-    const rules = Object.entries(keep).flatMap(([which, count]) => [
-      `--keep-${which.toLowerCase()}`,
-      String(count),
-    ]);
-    if (rules.length > 0) {
-      // Other clusters may use the repository, so apply the rules only to this cluster's snapshots.
-      const tags = [WHOLE, ...own, ...(ownHistory ? [nodeTag()] : [])];
-      const which = ["--host", name, "--tag", tags.join(","), "--group-by", "host"];
-      await restic.command(["forget", ...which, ...rules], { signal });
-    }
-    if (prune) await restic.command(["prune"], { signal });
-  }
-
-  /**
-   * Removes the locks that killed restic runs left behind. First, `restic unlock` removes this
-   * machine's stale locks and any lock older than half an hour. The remaining locks are then
-   * removed only if every one belongs to a host in `hosts` and is older than {@link DEAD_LOCK_MS}.
-   */
-  async clearLocks(
+  /** See {@link Snapshots.clearLocks}. */
+  clearLocks(
     access: RepositoryAccess,
     hosts: readonly string[],
     nowMs: number,
     signal: AbortSignal,
   ): Promise<void> {
-    const restic = this.#restic(access);
-    await restic.command(["unlock"], { signal });
-    const ids: string[] = [];
-    const onLine = (line: string) => void (line.trim() !== "" && ids.push(line.trim()));
-    await restic.command(["list", "locks", "--no-lock"], { signal, onLine });
-    if (ids.length === 0 || hosts.length === 0) return;
-    for (const id of ids) {
-      const lock = await restic.json<{ time: string; hostname: string }>(
-        ["cat", "lock", id, "--no-lock"],
-        { signal },
-      );
-      const isDead = hosts.includes(lock.hostname) && nowMs - timeMs(lock.time) > DEAD_LOCK_MS;
-      if (!isDead) return;
-    }
-    await restic.command(["unlock", "--remove-all"], { signal });
+    return this.#snapshots(access).clearLocks(hosts, nowMs, signal);
   }
 
-  /** The snapshots of one volume, newest first; without a name, those of all volumes. */
-  async snapshots(
+  /** See {@link Snapshots.list}. */
+  snapshots(
     access: RepositoryAccess,
     name: string | undefined,
     signal: AbortSignal,
   ): Promise<Snapshot[]> {
-    const own = name === undefined ? [] : ["--host", name];
-    const found = await this.#list(access, [...own, "--tag", WHOLE], signal);
-    const isOwn = (tags: Listed["tags"]) =>
-      access.cluster === undefined || (tags ?? []).includes(clusterTag(access.cluster));
-    return found.map(({ id, time, hostname, summary, tags }) => ({
-      ID: id.slice(0, 8),
-      Volume: hostname,
-      ...nodeOf(tags),
-      ...(isOwn(tags) ? {} : { Foreign: true }),
-      Time: time.replace(/\.\d+/, ""),
-      ...(summary?.total_bytes_processed === undefined
-        ? {}
-        : { Bytes: summary.total_bytes_processed }),
-    })).sort((a, b) => timeMs(b.Time) - timeMs(a.Time));
-  }
-
-  async #list(access: RepositoryAccess, which: string[], signal: AbortSignal): Promise<Listed[]> {
-    const args = ["snapshots", "--no-lock", ...which];
-    return await this.#restic(access).json<Listed[] | null>(args, { signal }) ?? [];
+    return this.#snapshots(access).list(name, signal);
   }
 
   /**
@@ -437,6 +331,10 @@ export class NodeBackups {
         `snapshot ${snapshot} cannot be read: ${messageOf(error)}`,
       );
     }
+  }
+
+  #snapshots(access: RepositoryAccess): Snapshots {
+    return new Snapshots(this.#restic(access), access);
   }
 
   #restic(access: RepositoryAccess): Restic {
