@@ -6,11 +6,12 @@ import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { Executor } from "../../core/task/controller.ts";
 import type { Assignments, FromAgent, FromDispatcher } from "../../model/session.ts";
-import type { NodeDescription, TLSInfo } from "../../model/node.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import type { DialEngine } from "../exchange/engine_request.ts";
 import { NodeExchanges } from "../exchange/node.ts";
 import type { OwnAnswers } from "../exchange/node.ts";
+import { DescriptionNews } from "./description_news.ts";
+import type { OwnCertificate } from "./description_news.ts";
 import { Draining } from "./draining.ts";
 import type { ConnectionCounter } from "./draining.ts";
 import { keepEnded } from "./ended_tasks.ts";
@@ -104,11 +105,7 @@ export interface AgentOptions {
   readonly listVolumes?: ListVolumes;
   readonly onSession: (session: Extract<FromDispatcher, { type: "session" }>) => void;
   /** This node's certificate; its details are included in the node's description. */
-  readonly tls?: {
-    info(): TLSInfo;
-    /** Calls `listener` when the certificate changes. The returned function unsubscribes. */
-    onChange(listener: () => void): () => void;
-  };
+  readonly tls?: OwnCertificate;
 }
 
 /**
@@ -122,8 +119,6 @@ const LAST_BACKOFF_MS = 8_000;
 const QUIET_FAILURES = 3;
 /** How long the leader may take to answer a hello. After that, the agent opens another session. */
 const HELLO_TIMEOUT_MS = 10_000;
-/** How often the node's description is checked for changes, as in Docker. */
-const DESCRIBE_EVERY_MS = 20_000;
 /** Retry delay after a failure to remove orphaned containers (containers that have no task). */
 const SWEEP_RETRY_MS = 5_000;
 
@@ -247,7 +242,8 @@ export class Agent {
     const { transport, executor, clock } = this.#options;
     // Query the engine before opening the session. If the engine is down, no task can run here, so
     // the attempt must fail before the managers see this node connect.
-    const description = this.#withTls(await executor.describe(signal));
+    const news = new DescriptionNews(this.#options);
+    const description = await news.current(signal);
     const session = await transport.open(signal);
     const group = new Group(signal);
     // Close the session when any loop in the group fails. Otherwise the loop that reads the
@@ -283,7 +279,7 @@ export class Agent {
       });
       group.go(
         "description",
-        (inner) => this.#redescribe(session, description, inner),
+        (inner) => news.run(session, description, inner),
       );
       group.go("engine", async (inner) => {
         try {
@@ -388,66 +384,5 @@ export class Agent {
         await sleep(clock, SWEEP_RETRY_MS, signal);
       }
     }
-  }
-
-  #withTls(description: NodeDescription): NodeDescription {
-    const { tls } = this.#options;
-    return tls ? { ...description, TLSInfo: tls.info() } : description;
-  }
-
-  /**
-   * Sends the node's description to the leader again whenever it changes, for example when the
-   * engine's labels, plug-ins or version change. These changes are found by polling, but a new
-   * certificate is reported at once.
-   */
-  async #redescribe(
-    session: OpenSession,
-    told: NodeDescription,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { clock } = this.#options;
-    let known = told;
-    for (;;) {
-      const current = this.#withTls(known);
-      if (JSON.stringify(current) !== JSON.stringify(known)) {
-        known = current;
-        await session.send({ type: "hello", description: known });
-      }
-      if (await this.#untilTlsChange(untilBeat(clock, DESCRIBE_EVERY_MS), signal)) continue;
-      const description = await this.#options.executor.describe(signal).catch(() => undefined);
-      if (!description || JSON.stringify(this.#withTls(description)) === JSON.stringify(known)) {
-        continue;
-      }
-      known = this.#withTls(description);
-      await session.send({ type: "hello", description: known });
-    }
-  }
-
-  /**
-   * Resolves to true when the certificate changes, or to false after `ms` without a change.
-   * @throws the signal's reason
-   */
-  #untilTlsChange(ms: number, signal: AbortSignal): Promise<boolean> {
-    return new Promise((resolve, reject) => {
-      if (signal.aborted) return reject(signal.reason);
-      const end = () => {
-        cancel();
-        unsubscribe();
-        signal.removeEventListener("abort", onAbort);
-      };
-      const onAbort = () => {
-        end();
-        reject(signal.reason);
-      };
-      const cancel = this.#options.clock.after(ms, () => {
-        end();
-        resolve(false);
-      });
-      const unsubscribe = this.#options.tls?.onChange(() => {
-        end();
-        resolve(true);
-      }) ?? (() => {});
-      signal.addEventListener("abort", onAbort, { once: true });
-    });
   }
 }

@@ -1,0 +1,95 @@
+import { untilBeat } from "../../base/clock.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { Executor } from "../../core/task/controller.ts";
+import type { NodeDescription, TLSInfo } from "../../model/node.ts";
+import type { FromAgent } from "../../model/session.ts";
+
+/** How often the node's description is checked for changes, as in Docker. */
+const DESCRIBE_EVERY_MS = 20_000;
+
+export interface OwnCertificate {
+  info(): TLSInfo;
+  /** Calls `listener` when the certificate changes. The returned function unsubscribes. */
+  onChange(listener: () => void): () => void;
+}
+
+interface DescriptionOptions {
+  readonly executor: Pick<Executor, "describe">;
+  readonly clock: Clock;
+  readonly tls?: OwnCertificate;
+}
+
+/** Describes this node to the leader. */
+export class DescriptionNews {
+  readonly #options: DescriptionOptions;
+
+  constructor(options: DescriptionOptions) {
+    this.#options = options;
+  }
+
+  /** @throws if the engine does not answer */
+  async current(signal: AbortSignal): Promise<NodeDescription> {
+    return this.#withTls(await this.#options.executor.describe(signal));
+  }
+
+  #withTls(description: NodeDescription): NodeDescription {
+    const { tls } = this.#options;
+    return tls ? { ...description, TLSInfo: tls.info() } : description;
+  }
+
+  /**
+   * Sends the node's description to the leader again whenever it changes, for example when the
+   * engine's labels, plug-ins or version change. These changes are found by polling, but a new
+   * certificate is reported at once.
+   */
+  async run(
+    session: { send(message: FromAgent): Promise<void> },
+    told: NodeDescription,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { clock } = this.#options;
+    let known = told;
+    for (;;) {
+      const current = this.#withTls(known);
+      if (JSON.stringify(current) !== JSON.stringify(known)) {
+        known = current;
+        await session.send({ type: "hello", description: known });
+      }
+      if (await this.#untilTlsChange(untilBeat(clock, DESCRIBE_EVERY_MS), signal)) continue;
+      const description = await this.#options.executor.describe(signal).catch(() => undefined);
+      if (!description || JSON.stringify(this.#withTls(description)) === JSON.stringify(known)) {
+        continue;
+      }
+      known = this.#withTls(description);
+      await session.send({ type: "hello", description: known });
+    }
+  }
+
+  /**
+   * Resolves to true when the certificate changes, or to false after `ms` without a change.
+   * @throws the signal's reason
+   */
+  #untilTlsChange(ms: number, signal: AbortSignal): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      if (signal.aborted) return reject(signal.reason);
+      const end = () => {
+        cancel();
+        unsubscribe();
+        signal.removeEventListener("abort", onAbort);
+      };
+      const onAbort = () => {
+        end();
+        reject(signal.reason);
+      };
+      const cancel = this.#options.clock.after(ms, () => {
+        end();
+        resolve(false);
+      });
+      const unsubscribe = this.#options.tls?.onChange(() => {
+        end();
+        resolve(true);
+      }) ?? (() => {});
+      signal.addEventListener("abort", onAbort, { once: true });
+    });
+  }
+}
