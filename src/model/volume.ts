@@ -180,6 +180,6 @@ function nameOf(source: string, task: Task): string {
 export const VOLUME_NEWS_MS = 60_000;
 
 /** A hash of the names of a node's volumes. The order of the names does not matter. */
-export function fingerprintOf(names: readonly string[]): number {
+export function volumesFingerprint(names: readonly string[]): number {
   return fnv32(names.toSorted().join(" "));
 }

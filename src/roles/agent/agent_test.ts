@@ -7,7 +7,7 @@ import { silentLogger } from "../../base/log.ts";
 import type { LogLevel } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
 import { MAX_STATUS_BATCH } from "../../model/session.ts";
-import { fingerprintOf } from "../../model/volume.ts";
+import { volumesFingerprint } from "../../model/volume.ts";
 import { Agent } from "./agent.ts";
 import { MemoryTaskStore } from "./task_store.ts";
 
@@ -289,7 +289,7 @@ Deno.test("an agent sends the fingerprint of its volumes every minute that it ca
     await bench.clock.advance(60_000);
   }
   const told = bench.session.received.flatMap((sent) => "volumes" in sent ? [sent.volumes] : []);
-  assert.deepEqual(told, [fingerprintOf(["a"]), fingerprintOf(["b", "a"])]);
+  assert.deepEqual(told, [volumesFingerprint(["a"]), volumesFingerprint(["b", "a"])]);
   assert.equal(bench.dispatcher.sessions.length, 1);
   await bench.agent.stop();
 });

@@ -1,7 +1,7 @@
 import { sleep, untilBeat } from "../../base/clock.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { FromAgent } from "../../model/session.ts";
-import { fingerprintOf, VOLUME_NEWS_MS } from "../../model/volume.ts";
+import { VOLUME_NEWS_MS, volumesFingerprint } from "../../model/volume.ts";
 
 /** Returns the names of the volumes that have data on this node. */
 export type ListVolumes = (signal: AbortSignal) => Promise<readonly string[]>;
@@ -20,6 +20,6 @@ export async function tellVolumes(
   for (;;) {
     await sleep(clock, untilBeat(clock, VOLUME_NEWS_MS), signal);
     const names = await list(signal).catch(() => undefined);
-    if (names) await send({ type: "heartbeat", volumes: fingerprintOf(names) });
+    if (names) await send({ type: "heartbeat", volumes: volumesFingerprint(names) });
   }
 }

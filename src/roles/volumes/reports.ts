@@ -3,7 +3,7 @@ import type { ControlContext } from "../../core/control/context.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import { decodeFromNode } from "../../model/from_agent.ts";
 import { list, str } from "../../model/json.ts";
-import { fingerprintOf, localVolumes, VOLUME_NEWS_MS } from "../../model/volume.ts";
+import { localVolumes, VOLUME_NEWS_MS, volumesFingerprint } from "../../model/volume.ts";
 import type { Volume } from "../../model/volume.ts";
 import type { Applied } from "../../model/view.ts";
 import { noteFailure } from "./work.ts";
@@ -65,7 +65,7 @@ export class VolumeReports {
     this.#toldAt.set(nodeId, clock.monotonic());
     const names = this.#storedOn(nodeId).map(({ ID }) => ID);
     try {
-      if (fingerprint === fingerprintOf(names) && !this.#wouldChange(nodeId, names)) return;
+      if (fingerprint === volumesFingerprint(names) && !this.#wouldChange(nodeId, names)) return;
     } catch (error) {
       return noteFailure(this.#work.options, "a node's volumes were not compared", error);
     }

@@ -7,7 +7,7 @@ import { perform } from "../../core/control/perform.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import type { Node } from "../../model/node.ts";
-import { fingerprintOf } from "../../model/volume.ts";
+import { volumesFingerprint } from "../../model/volume.ts";
 import { VolumeReports } from "./reports.ts";
 import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
@@ -72,7 +72,7 @@ Deno.test("a node is asked for its volumes only if its fingerprint differs or is
   reports.start(leading.signal);
   await clock.advance(30_000);
   const minuteWithNews = async () => {
-    reports.told("n1", fingerprintOf(names), leading.signal);
+    reports.told("n1", volumesFingerprint(names), leading.signal);
     await clock.advance(60_000);
   };
   for (let minute = 0; minute < 5; minute++) await minuteWithNews();
