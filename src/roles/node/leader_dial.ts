@@ -40,7 +40,7 @@ export async function findLeader<T>(
       return await use(leader);
     } catch (error) {
       limits.signal?.throwIfAborted();
-      if (!leader) { for (const addr of dialled) failed.add(addr); }
+      if (!leader) dialled.forEach((addr) => failed.add(addr));
       if (error instanceof FleetError && !isTemporary(error)) {
         if (leader) throw error;
         // Save the error and try the other managers. This address may have refused the node only
