@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { controlContext } from "../../../tests/support/control_context.ts";
+import { makeTask } from "../../../tests/support/make_task.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { resultLines } from "../../base/http/result_lines.ts";
 import { silentLogger } from "../../base/log.ts";
@@ -90,5 +91,32 @@ Deno.test("a node is asked for its volumes only if its fingerprint differs or is
 
   await clock.advance(3 * 60_000);
   assert.equal(asked, 4, "a node that has stopped sending is polled again");
+  leading.abort();
+});
+
+Deno.test("a task's use of a volume is recorded later if the node did not answer at its start", async () => {
+  const { clock, store, write, call } = setUp();
+  write((tx) => {
+    const Description = { Hostname: "node1", Volumes: {} };
+    tx.create("node", { ID: "node1", Spec: {}, Status: { State: "ready" }, Description } as Node);
+    tx.create("volume", { ID: "data", Places: [{ NodeID: "node1" }] });
+    const container = { Mounts: [{ Type: "volume", Source: "data", Target: "/data" }] } as const;
+    tx.create("task", makeTask("t1", { container, Status: { State: "running" } }));
+  });
+  let answers = false;
+  const list = async () => answers ? ["data"] : assert.fail("the node does not answer");
+  const ask = () => Promise.resolve(resultLines(list));
+  const leading = new AbortController();
+  const reports = new VolumeReports(
+    new VolumeWork({ store, clock, logger: silentLogger, ask, perform: call }),
+  );
+  reports.start(leading.signal);
+  await clock.settle();
+  const users = () => store.get("volume", "data")?.Places[0]?.Users?.length ?? 0;
+  assert.equal(users(), 0);
+  answers = true;
+  reports.told("node1", volumesFingerprint(["data"]), leading.signal);
+  await clock.settle();
+  assert.equal(users(), 1, "the names were equal, but the store lacked the task");
   leading.abort();
 });
