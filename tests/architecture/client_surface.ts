@@ -1,4 +1,6 @@
-/** Lists the declarations of the client package from its syntax tree, because types have no values. */
+/**
+ * Lists the declarations of the client package from its syntax tree, because types have no values.
+ */
 import { fromRoot, sourceFiles } from "./source_files.ts";
 
 type Node = Deno.lint.Node;

@@ -1,4 +1,6 @@
-/** Everything in released.txt is still there. CONTRIBUTING.md says how a release extends the list. */
+/**
+ * Everything in released.txt is still there. CONTRIBUTING.md says how a release extends the list.
+ */
 import assert from "node:assert/strict";
 import { publicSurface } from "./public_surface.ts";
 import type { Row } from "./public_surface.ts";

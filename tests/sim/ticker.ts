@@ -8,7 +8,9 @@ interface Process {
   readonly responsive: boolean;
 }
 
-/** The manager role's ticker in a simulated process. No tick is delivered while the process hangs. */
+/**
+ * The manager role's ticker in a simulated process. No tick is delivered while the process hangs.
+ */
 export class SimTicker {
   readonly #process: Process;
   readonly #ticker: RaftTicker;

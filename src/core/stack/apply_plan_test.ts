@@ -30,7 +30,9 @@ async function deployment(step: FileStep, prune = false): Promise<Deployment> {
   return { stack: "shop", plan, files, prune };
 }
 
-/** Returns the requests that precede the service, and the id of the config that the service gets. */
+/**
+ * Returns the requests that precede the service, and the id of the config that the service gets.
+ */
 async function applied(
   given: Deployment,
 ): Promise<{ requests: StackRequest[]; configId: string | undefined }> {

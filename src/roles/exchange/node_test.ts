@@ -9,7 +9,9 @@ import { resultLines, resultOf } from "../../base/http/result_lines.ts";
 import { silentLogger } from "../../base/log.ts";
 import { NodeExchanges } from "./node.ts";
 
-/** Starts a request about a node. The node's work runs until `finish` is called or it is aborted. */
+/**
+ * Starts a request about a node. The node's work runs until `finish` is called or it is aborted.
+ */
 async function startWork() {
   const world = await ExchangeWorld.start(() => Promise.resolve());
   const clock = new ManualClock();

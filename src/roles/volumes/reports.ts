@@ -118,8 +118,8 @@ export class VolumeReports {
   }
 
   /**
-   * Whether reporting these volumes would change the store, which also records the tasks that use
-   * them.
+   * Whether reporting these volumes would change the store. A report also records which tasks use
+   * the volumes, so it can change the store even if the names are the same.
    * @throws FleetError while a manager is too old to know volumes
    */
   #wouldChange(nodeId: string, volumes: readonly string[]): boolean {
