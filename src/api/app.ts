@@ -8,7 +8,7 @@ import { asPerson, engineFor, guardRoutes } from "./access/guard.ts";
 import type { Passwords } from "./access/passwords.ts";
 import { asActor } from "./actor.ts";
 import { errorResponse } from "./error_status.ts";
-import { apiPath } from "./front/route_choice.ts";
+import { apiPath, pathOf } from "./front/route_choice.ts";
 import { auditRoutes } from "./routes/cluster/audit.ts";
 import { containerStartRoute } from "./routes/containers/start.ts";
 import { backupRoutes } from "./routes/cluster/backup.ts";
@@ -77,7 +77,7 @@ export function createApp(
   const words = new EngineWords(engine);
   const app = createRoutes(node, engine, words, options);
   return async (request) => {
-    await words.learn();
+    if (!words.areKnown) await words.learn();
     try {
       const target = targetOf(request.url);
       words.check(target);
@@ -154,7 +154,7 @@ function routePath(request: Request): string {
  * @throws FleetError invalid for a path that the engine or another node could read differently
  */
 function checkPath(target: string): void {
-  const path = target.split(/[?#]/, 1)[0]!;
+  const path = pathOf(target);
   if (isPlainPath(path)) return;
   throw new FleetError(
     "invalid",

@@ -18,6 +18,10 @@ export class EngineWords {
     this.#engine = engine;
   }
 
+  get areKnown(): boolean {
+    return this.#headers.size > 0;
+  }
+
   /** Caches the headers from a response of the engine. */
   note(headers: Headers): void {
     const found = HEADERS.flatMap((name) => {
@@ -29,9 +33,8 @@ export class EngineWords {
 
   /** Adds the engine's headers to one of fleet's own responses. */
   sign(response: Response): Response {
-    for (const [name, value] of this.#headers) {
-      if (!response.headers.has(name)) response.headers.set(name, value);
-    }
+    const { headers } = response;
+    this.#headers.forEach((value, name) => headers.has(name) || headers.set(name, value));
     return response;
   }
 
@@ -40,7 +43,7 @@ export class EngineWords {
    * about the cluster are still served while the engine does not answer.
    */
   async learn(): Promise<void> {
-    if (this.#headers.size > 0) return;
+    if (this.areKnown) return;
     try {
       const response = await this.#engine("/_ping", { method: "HEAD" });
       await response.body?.cancel();
@@ -55,9 +58,8 @@ export class EngineWords {
    * swarm routes
    */
   check(target: string): void {
-    const [, major, minor] = /^\/v(\d+)\.(\d+)\//.exec(target) ?? [];
-    if (major === undefined || minor === undefined) return;
-    const version = `${major}.${minor}`;
+    const version = /^\/v(\d+\.\d+)\//.exec(target)?.[1];
+    if (version === undefined) return;
     const newest = this.#headers.get("api-version");
     if (newest !== undefined && compareVersions(version, newest) > 0) {
       throw new FleetError(

@@ -23,15 +23,15 @@ const CODES: Partial<Record<ErrorKind, string>> = {
  * expect.
  */
 export function inManagersWords(backend: Backend): Backend {
-  const call: Backend["call"] = async (...args) => {
-    try {
-      return await backend.call(...args);
-    } catch (error) {
-      const code = error instanceof FleetError ? CODES[kindOf(error)] : undefined;
-      if (code === undefined || messageOf(error).includes("rpc error: ")) throw error;
-      const message = `rpc error: code = ${code} desc = ${messageOf(error)}`;
-      throw new FleetError(kindOf(error), message, { cause: error });
-    }
-  };
-  return withCall(backend, call);
+  return withCall(
+    backend,
+    (method, args, signal, actor) => backend.call(method, args, signal, actor).catch(withCode),
+  );
+}
+
+function withCode(error: unknown): never {
+  const code = error instanceof FleetError ? CODES[kindOf(error)] : undefined;
+  if (code === undefined || messageOf(error).includes("rpc error: ")) throw error;
+  const message = `rpc error: code = ${code} desc = ${messageOf(error)}`;
+  throw new FleetError(kindOf(error), message, { cause: error });
 }

@@ -10,7 +10,9 @@ export interface Duplex {
 const BUFFER = 64 * 1024;
 
 export async function writeAll(to: Pick<Duplex, "write">, bytes: Uint8Array): Promise<void> {
-  for (let done = 0; done < bytes.length;) done += await to.write(bytes.subarray(done));
+  for (let done = 0; done < bytes.length;) {
+    done += await to.write(done === 0 ? bytes : bytes.subarray(done));
+  }
 }
 
 /**

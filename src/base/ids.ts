@@ -10,10 +10,10 @@ export function base36(bytes: Uint8Array, length: number): string {
   let value = 0n;
   // A `number` is much faster than a `bigint`, and can hold six bytes without rounding.
   for (let at = 0; at < bytes.length; at += NUMBER_BYTES) {
-    const part = bytes.subarray(at, at + NUMBER_BYTES);
+    const end = Math.min(at + NUMBER_BYTES, bytes.length);
     let number = 0;
-    for (const byte of part) number = number * 256 + byte;
-    value = (value << BigInt(8 * part.length)) | BigInt(number);
+    for (let i = at; i < end; i++) number = number * 256 + bytes[i]!;
+    value = (value << BigInt(8 * (end - at))) | BigInt(number);
   }
   return value.toString(36).padStart(length, "0");
 }

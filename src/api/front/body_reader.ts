@@ -6,6 +6,7 @@ import type { RequestHead } from "./request_head.ts";
 const MAX_CHUNK_LINE = 1_024;
 const MAX_TRAILERS = 100;
 const READ_BYTES = 64 * 1024;
+const NOTHING = new Uint8Array(0);
 
 /** The body is larger than fleet's routes accept. Only this error becomes status 413. */
 export class BodyTooLargeError extends FleetError {
@@ -20,29 +21,33 @@ export class BodyTooLargeError extends FleetError {
  */
 export class BodyReader {
   readonly #from: Duplex;
-  readonly #head: RequestHead;
+  /** Undefined for a chunked body. */
+  readonly #length: number | undefined;
   readonly #maxBytes: number;
   #buffer: Uint8Array;
 
   constructor(from: Duplex, head: RequestHead, after: Uint8Array, maxBytes: number) {
     this.#from = from;
-    this.#head = head;
+    const isChunked = header(head, "transfer-encoding") !== undefined;
+    this.#length = isChunked ? undefined : Number(header(head, "content-length") ?? 0);
     this.#buffer = after;
     this.#maxBytes = maxBytes;
   }
 
-  /** Bytes of the next request that arrived with this one. */
+  /** A copy of the bytes of the next request that arrived with this one. */
   get rest(): Uint8Array {
-    return this.#buffer;
+    return this.#buffer.length === 0 ? NOTHING : this.#buffer.slice();
   }
 
   /**
-   * Whether the whole body arrived with the head, as most small bodies do. Always false for a
-   * chunked body.
+   * Takes the body if all of it arrived with the head, as most small bodies do. The result is a view
+   * of the bytes after the head. Always undefined for a chunked body.
    */
-  get isHere(): boolean {
-    return header(this.#head, "transfer-encoding") === undefined &&
-      Number(header(this.#head, "content-length") ?? 0) <= this.#buffer.length;
+  takeIfHere(): Uint8Array | undefined {
+    if (this.#length === undefined || this.#length > this.#buffer.length) return undefined;
+    const all = this.#buffer;
+    this.#buffer = this.#length === all.length ? NOTHING : all.subarray(this.#length);
+    return this.#length === all.length ? all : all.subarray(0, this.#length);
   }
 
   /**
@@ -51,15 +56,14 @@ export class BodyReader {
    * @throws BodyTooLargeError
    */
   checkLength(): void {
-    if (header(this.#head, "transfer-encoding") !== undefined) return;
-    if (Number(header(this.#head, "content-length") ?? 0) > this.#maxBytes) this.#tooLarge();
+    if ((this.#length ?? 0) > this.#maxBytes) this.#tooLarge();
   }
 
   /** @throws FleetError invalid when the body is incomplete or malformed; BodyTooLargeError */
   async readAll(): Promise<Uint8Array> {
-    if (header(this.#head, "transfer-encoding") !== undefined) return await this.#chunks();
+    if (this.#length === undefined) return await this.#chunks();
     this.checkLength();
-    return await this.#take(Number(header(this.#head, "content-length") ?? 0));
+    return await this.#take(this.#length);
   }
 
   async #chunks(): Promise<Uint8Array> {

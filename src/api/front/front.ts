@@ -9,7 +9,16 @@ import type { Duplex } from "../../base/duplex.ts";
 import { FrontRequest } from "./front_request.ts";
 import { engineHead, headEnd, header, MAX_HEAD_BYTES, parseHead } from "./request_head.ts";
 import type { RequestHead } from "./request_head.ts";
-import { apiPath, isFleetRoute, isRegistryRoute, readContainer } from "./route_choice.ts";
+import {
+  apiPath,
+  isClusterPath,
+  isFleetRoute,
+  isRegistryRoute,
+  readContainer,
+} from "./route_choice.ts";
+import { STREAM_HEADER, writeResponse, writeWhole } from "./write_response.ts";
+
+export { STREAM_HEADER };
 
 type App = (request: Request) => Response | Promise<Response>;
 
@@ -58,11 +67,7 @@ const REQUEST_TIMEOUT_MS = 60_000;
 /** Bytes per read from a client; most requests are smaller. */
 const READ_BYTES = 16 * 1024;
 const encoder = new TextEncoder();
-/**
- * A route sets this header to mark its response as a stream. The header is removed before the
- * response is sent to the client.
- */
-export const STREAM_HEADER = "fleet-stream";
+const CONTINUE = encoder.encode("HTTP/1.1 100 Continue\r\n\r\n");
 /** The first byte that a TLS client sends. */
 const TLS_HANDSHAKE = 0x16;
 
@@ -94,35 +99,25 @@ export async function serveConnection(client: Duplex, options: FrontOptions): Pr
           throw new RefusedError(error);
         })
         : options.app;
-      const exchange = await options.openRemote?.(head);
-      if (exchange) {
-        relax();
-        await continueIfAsked(client, head);
-        return await splice(client, exchange, after);
-      }
-      if (options.dialRegistry && isRegistryRoute(head.target)) {
-        relax();
-        return await toEngine(client, head, after, {
-          ...options,
-          dialEngine: options.dialRegistry,
-        });
-      }
-      const container = readContainer(head.method, head.target);
-      const remote = container !== undefined && await options.isRemote?.(container);
-      if (!remote && !isFleetRoute(head.method, head.target)) {
-        relax();
-        return await toEngine(client, head, after, options);
-      }
-      const maxBytes = maxBodyBytes(head.target);
+      const path = apiPath(head.target);
+      if (!isClusterPath(path) && await passOn(client, head, after, options, relax)) return;
+      const maxBytes = path.startsWith("/fleet/backup/") ? MAX_BACKUP_BYTES : MAX_BODY_BYTES;
       const body = new BodyReader(client, head, after, maxBytes);
+      body.checkLength();
+      let bytes = body.takeIfHere();
       // Backups have no time limit, because disks and networks can be slow.
       if (maxBytes > MAX_BODY_BYTES) relax();
-      else if (!body.isHere) hurry();
-      body.checkLength();
-      await continueIfAsked(client, head);
-      const request = new FrontRequest(head, await body.readAll());
+      else if (!bytes) hurry();
+      if (expectsContinue(head)) await writeAll(client, CONTINUE);
+      bytes ??= await body.readAll();
       relax();
-      const keepAlive = await answer(client, head, request, { ...options, app });
+      const keepAlive = await answer(
+        client,
+        head,
+        new FrontRequest(head, bytes),
+        app,
+        options.logger,
+      );
       if (!keepAlive) return;
       rest = body.rest;
     }
@@ -142,6 +137,36 @@ export async function serveConnection(client: Duplex, options: FrontOptions): Pr
     relax();
     close(client);
   }
+}
+
+/**
+ * Connects the client to another node's engine, the registry or this node's engine, if the request
+ * is for one of them, and returns true when that connection has ended. Calls `relax` before it
+ * connects, because such a request has no time limit.
+ */
+async function passOn(
+  client: Duplex,
+  head: RequestHead,
+  after: Uint8Array,
+  options: FrontOptions,
+  relax: () => void,
+): Promise<boolean> {
+  const exchange = await options.openRemote?.(head);
+  if (exchange) {
+    relax();
+    if (expectsContinue(head)) await writeAll(client, CONTINUE);
+    await splice(client, exchange, after);
+    return true;
+  }
+  const dialRegistry = isRegistryRoute(head.target) ? options.dialRegistry : undefined;
+  if (!dialRegistry) {
+    if (isFleetRoute(head.method, head.target)) return false;
+    const container = readContainer(head.method, head.target);
+    if (container !== undefined && await options.isRemote?.(container)) return false;
+  }
+  relax();
+  await toEngine(client, head, after, dialRegistry ?? options.dialEngine);
+  return true;
 }
 
 /**
@@ -171,16 +196,12 @@ class RefusedError extends Error {
   }
 }
 
-function maxBodyBytes(target: string): number {
-  return apiPath(target).startsWith("/fleet/backup/") ? MAX_BACKUP_BYTES : MAX_BODY_BYTES;
+/** Whether the client waits for `100 Continue` before it sends the body. */
+function expectsContinue(head: RequestHead): boolean {
+  return header(head, "expect")?.toLowerCase() === "100-continue";
 }
 
-/** Sends `100 Continue` if the client is waiting for that response before sending the body. */
-async function continueIfAsked(client: Duplex, head: RequestHead): Promise<void> {
-  if (header(head, "expect")?.toLowerCase() !== "100-continue") return;
-  await writeAll(client, encoder.encode("HTTP/1.1 100 Continue\r\n\r\n"));
-}
-
+/** Reads the next request's head. `after` may be a view of `buffer`, valid until the next call. */
 async function readHead(
   client: Duplex,
   rest: Uint8Array,
@@ -193,7 +214,7 @@ async function readHead(
   let held = bytes.length;
   let seen = 0;
   for (;;) {
-    const end = headEnd(bytes.subarray(0, held), seen);
+    const end = held === 0 ? -1 : headEnd(bytes.subarray(0, held), seen);
     if (end >= 0) return { head: parseHead(bytes.subarray(0, end)), after: bytes.slice(end, held) };
     if (held > MAX_HEAD_BYTES) {
       throw new FleetError("invalid", "bad HTTP request: the head is too long");
@@ -212,7 +233,7 @@ async function readHead(
       const whole = headEnd(buffer.subarray(0, n));
       if (whole >= 0) {
         const head = parseHead(buffer.subarray(0, whole));
-        return { head, after: buffer.slice(whole, n) };
+        return { head, after: buffer.subarray(whole, n) };
       }
     }
     if (held + n > bytes.length || bytes === rest) {
@@ -229,11 +250,11 @@ async function toEngine(
   client: Duplex,
   head: RequestHead,
   after: Uint8Array,
-  options: FrontOptions,
+  dial: () => Promise<Duplex>,
 ): Promise<void> {
   let engine: Duplex;
   try {
-    engine = await options.dialEngine();
+    engine = await dial();
   } catch (error) {
     await writeResponse(client, errorResponse(error), { keepAlive: false, head });
     return;
@@ -245,13 +266,14 @@ async function answer(
   client: Duplex,
   head: RequestHead,
   request: FrontRequest,
-  options: FrontOptions,
+  app: App,
+  logger: Logger,
 ): Promise<boolean> {
   const connection = header(head, "connection")?.toLowerCase();
   const keepAlive = connection !== "close" &&
     (head.version === "1.1" || connection === "keep-alive");
   try {
-    const response = await options.app(request.asRequest());
+    const response = await app(request.asRequest());
     if (!response.headers.has(STREAM_HEADER)) {
       await writeWhole(client, response, { keepAlive, head });
       return keepAlive;
@@ -261,7 +283,7 @@ async function answer(
     await writeResponse(client, response, { keepAlive: false, head }, (error) => {
       // The headers have been sent, so it is too late for an error response. The missing final
       // chunk tells the client that the stream was cut short.
-      options.logger.log("debug", "a stream was cut", { error: messageOf(error) });
+      logger.log("debug", "a stream was cut", { error: messageOf(error) });
       request.abort(error);
     });
     return false;
@@ -279,114 +301,3 @@ function watchForEnd(client: Duplex, request: FrontRequest): Promise<void> {
   const gone = () => request.abort(new FleetError("canceled", "the client is gone"));
   return client.read(new Uint8Array(1)).then(gone, gone);
 }
-
-/**
- * Sends a response's head and body in a single write. Writes are expensive: one write takes as long
- * as building the whole response.
- */
-async function writeWhole(
-  client: Duplex,
-  response: Response,
-  options: { keepAlive: boolean; head: RequestHead },
-): Promise<void> {
-  const bodiless = response.status === 204 || response.status === 304;
-  const body = bodiless ? new Uint8Array(0) : new Uint8Array(await response.arrayBuffer());
-  let head = statusLine(response);
-  for (const [name, value] of response.headers) {
-    if (name !== "content-length") head += `${wireName(name)}: ${value}\r\n`;
-  }
-  const connection = options.keepAlive ? "keep-alive" : "close";
-  head += bodiless ? "" : `Content-Length: ${body.length}\r\n`;
-  const start = encoder.encode(`${head}Connection: ${connection}\r\n\r\n`);
-  await writeAll(client, options.head.method === "HEAD" ? start : concatBytes([start, body]));
-}
-
-function statusLine({ status, statusText }: Response): string {
-  return `HTTP/1.1 ${status} ${statusText || REASONS[status] || "Status"}\r\n`;
-}
-
-const wireNames = new Map<string, string>();
-/**
- * Maximum number of cached header names. This is far more than the number of distinct names that
- * fleet's routes and the engine send.
- */
-const MAX_WIRE_NAMES = 200;
-
-/** Capitalizes a header name: `content-type` becomes `Content-Type`. */
-function wireName(name: string): string {
-  let text = wireNames.get(name);
-  if (text === undefined) {
-    text = name.replace(/(^|-)[a-z]/g, (part) => part.toUpperCase());
-    if (wireNames.size < MAX_WIRE_NAMES) wireNames.set(name, text);
-  }
-  return text;
-}
-
-/**
- * Writes a response to the client, sending the body in pieces as they become available.
- * @param cut Called with the error if reading or sending the body fails partway. By default, the
- * error is thrown.
- */
-async function writeResponse(
-  client: Duplex,
-  response: Response,
-  options: { keepAlive: boolean; head: RequestHead | undefined },
-  cut: (error: unknown) => void = (error) => {
-    throw error;
-  },
-): Promise<void> {
-  const headers = new Headers(response.headers);
-  headers.delete(STREAM_HEADER);
-  const bodiless = options.head?.method === "HEAD" || response.status === 204 ||
-    response.status === 304;
-  const known = headers.has("content-length") || bodiless || response.body === null;
-  if (response.body === null && !headers.has("content-length") && response.status !== 204) {
-    headers.set("content-length", "0");
-  }
-  const chunked = !known && options.head?.version !== "1.0";
-  if (chunked) headers.set("transfer-encoding", "chunked");
-  headers.set("connection", options.keepAlive ? "keep-alive" : "close");
-  let start = statusLine(response);
-  for (const [name, value] of headers) start += `${wireName(name)}: ${value}\r\n`;
-  // The head is sent at once: some clients wait for it before they continue.
-  await writeAll(client, encoder.encode(start + "\r\n"));
-  if (bodiless || !response.body) {
-    await response.body?.cancel();
-    return;
-  }
-  try {
-    for await (const chunk of response.body) {
-      if (chunk.length > 0) await writeAll(client, chunked ? asChunk(chunk) : chunk);
-    }
-    if (chunked) await writeAll(client, LAST_CHUNK);
-  } catch (error) {
-    cut(error);
-  }
-}
-
-const LAST_CHUNK = encoder.encode("0\r\n\r\n");
-const LINE_END = encoder.encode("\r\n");
-
-/**
- * Encodes `bytes` as one HTTP chunk (size, data and line end) in a single array. Copying the data
- * costs far less than writing the parts separately.
- */
-function asChunk(bytes: Uint8Array): Uint8Array {
-  const size = encoder.encode(`${bytes.length.toString(16)}\r\n`);
-  return concatBytes([size, bytes, LINE_END]);
-}
-
-const REASONS: Readonly<Record<number, string>> = {
-  200: "OK",
-  201: "Created",
-  204: "No Content",
-  400: "Bad Request",
-  401: "Unauthorized",
-  403: "Forbidden",
-  404: "Not Found",
-  409: "Conflict",
-  413: "Request Entity Too Large",
-  500: "Internal Server Error",
-  501: "Not Implemented",
-  503: "Service Unavailable",
-};

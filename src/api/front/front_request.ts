@@ -12,34 +12,20 @@ const decoder = new TextDecoder();
  */
 export class FrontRequest {
   readonly url: string;
+  readonly headers: FrontHeaders;
   readonly #head: RequestHead;
   readonly #body: Uint8Array;
-  #headers: Headers | undefined;
   #controller: AbortController | undefined;
 
   constructor(head: RequestHead, body: Uint8Array) {
     this.#head = head;
     this.#body = body;
+    this.headers = new FrontHeaders(head);
     this.url = `http://fleet${head.target}`;
   }
 
   get method(): string {
     return this.#head.method;
-  }
-
-  /**
-   * `get` and `has` search the parsed request head directly. The complete set of headers is only
-   * built for `forEach`.
-   */
-  get headers(): Pick<Headers, "get" | "has" | "forEach"> {
-    return {
-      get: (name) => header(this.#head, name.toLowerCase()) ?? null,
-      has: (name) => header(this.#head, name.toLowerCase()) !== undefined,
-      forEach: (callback) => {
-        this.#headers ??= new Headers(this.#head.headers as [string, string][]);
-        this.#headers.forEach(callback);
-      },
-    };
   }
 
   /**
@@ -76,5 +62,29 @@ export class FrontRequest {
    */
   asRequest(): Request {
     return this as unknown as Request;
+  }
+}
+
+/**
+ * `get` and `has` search the parsed request head directly. The complete set of headers is only
+ * built for `forEach`.
+ */
+class FrontHeaders implements Pick<Headers, "get" | "has" | "forEach"> {
+  readonly #head: RequestHead;
+
+  constructor(head: RequestHead) {
+    this.#head = head;
+  }
+
+  get(name: string): string | null {
+    return header(this.#head, name.toLowerCase()) ?? null;
+  }
+
+  has(name: string): boolean {
+    return this.get(name) !== null;
+  }
+
+  forEach(callback: Parameters<Headers["forEach"]>[0]): void {
+    new Headers(this.#head.headers as [string, string][]).forEach(callback);
   }
 }

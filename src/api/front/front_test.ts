@@ -6,6 +6,8 @@ import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import type { Duplex } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
 import { serveConnection, STREAM_HEADER } from "./front.ts";
+import { FrontResponse } from "./front_response.ts";
+import { engineHead, parseHead } from "./request_head.ts";
 
 const encoder = new TextEncoder();
 
@@ -350,4 +352,31 @@ Deno.test("each piece of a stream is one write, and the next piece is only produ
 Deno.test("a TLS handshake is refused at once, so that the client can try plain HTTP", async () => {
   const { client } = await serve([new Uint8Array([0x16, 3, 1, 0, 200, 1])]);
   assert.match(client.said, /^HTTP\/1\.1 400 [^]*plain HTTP/);
+});
+
+Deno.test("every byte of a header's value reaches the engine unchanged", () => {
+  const value = Array.from({ length: 128 }, (_, i) => String.fromCharCode(128 + i)).join("");
+  const head = `GET /version HTTP/1.1\r\nx-a: <${value}>\r\nconnection: close\r\n\r\n`;
+  const bytes = Uint8Array.from(head, (char) => char.charCodeAt(0));
+  assert.deepEqual(engineHead(parseHead(bytes)), bytes);
+});
+
+Deno.test("a light response looks the same on the wire as the platform's", async () => {
+  for (const [status, json] of [[201, '{"ID":"a"}'], [200, '"Grüße"'], [200], [204]] as const) {
+    const headers = json ? { "content-type": "application/json" } : {};
+    const request = [`GET /nodes HTTP/1.1\r\n${HOST}\r\n`];
+    const light = await serve(request, { app: () => new FrontResponse(status, json).asResponse() });
+    const real = await serve(request, { app: () => new Response(json, { status, headers }) });
+    assert.deepEqual(light.client.writes, real.client.writes);
+  }
+});
+
+Deno.test("a request that begins in the same read as the one before keeps its bytes", async () => {
+  const post = (path: string) => `POST ${path} HTTP/1.1\r\n${HOST}Content-Length: 3\r\n\r\nabc`;
+  const second = post("/secrets/create");
+  const { seen } = await serve([
+    post("/nodes/a") + second.slice(0, 20),
+    second.slice(20) + post("/configs/create"),
+  ]);
+  assert.deepEqual(seen, ["POST /nodes/a 3", "POST /secrets/create 3", "POST /configs/create 3"]);
 });

@@ -1,4 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
+import { pathOf } from "./route_choice.ts";
 
 /**
  * Size limit for a request's line and headers. No real client sends this much, so a longer head is
@@ -18,8 +19,11 @@ export interface RequestHead {
   readonly length: number;
 }
 
-const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
-const decoder = new TextDecoder("latin1");
+const REQUEST_LINE = /^([!#$%&'*+\-.^_`|~0-9A-Za-z]+) ([\x21-\x7e\xa0-\xff]+) HTTP\/(1\.[01])\r\n/;
+/** A name, a colon and a value without control characters, except the tab. */
+const HEADER_LINE = /[!#$%&'*+\-.^_`|~0-9A-Za-z]+:[\t\x20-\xff]*\r\n/y;
+/** Bytes per call of `String.fromCharCode`, whose number of arguments is limited. */
+const TEXT_PART_BYTES = 8 * 1024;
 
 /**
  * Returns the offset just after the blank line that ends the head, or -1 if there is none. Skips
@@ -40,34 +44,30 @@ export function headEnd(bytes: Uint8Array, seen = 0): number {
  * @throws FleetError invalid
  */
 export function parseHead(bytes: Uint8Array): RequestHead {
-  const text = decoder.decode(bytes);
-  const [first = "", ...lines] = text.slice(0, -4).split("\r\n");
-  const start = /^([!#$%&'*+\-.^_`|~0-9A-Za-z]+) ([\x21-\x7e\x80-\xff]+) HTTP\/(1\.[01])$/.exec(
-    first,
-  );
+  const text = oneCharPerByte(bytes);
+  const start = REQUEST_LINE.exec(text);
   if (!start) bad("malformed request line");
-  if (lines.length > MAX_HEADERS) bad("too many headers");
-  const headers = lines.map((line) => {
-    const colon = line.indexOf(":");
-    const name = line.slice(0, colon);
-    // deno-lint-ignore no-control-regex
-    if (colon < 1 || !TOKEN.test(name) || /[\x00-\x08\n\r\x0b-\x1f]/.test(line)) {
-      bad("malformed header");
+  const headers: (readonly [string, string])[] = [];
+  let hasLength = false;
+  let isChunked = false;
+  for (let at = start[0].length; at < text.length - 2; at = HEADER_LINE.lastIndex) {
+    if (headers.length === MAX_HEADERS) bad("too many headers");
+    HEADER_LINE.lastIndex = at;
+    if (!HEADER_LINE.test(text)) bad("malformed header");
+    const colon = text.indexOf(":", at);
+    const name = text.slice(at, colon).toLowerCase();
+    const value = text.slice(colon + 1, HEADER_LINE.lastIndex).trim();
+    headers.push([name, value]);
+    if (name === "content-length") {
+      if (hasLength || !/^\d{1,15}$/.test(value)) bad("malformed Content-Length");
+      hasLength = true;
+    } else if (name === "transfer-encoding") {
+      if (isChunked || value.toLowerCase() !== "chunked") bad("unsupported Transfer-Encoding");
+      isChunked = true;
     }
-    return [name.toLowerCase(), line.slice(colon + 1).trim()] as const;
-  });
-  const lengths = headers.filter(([name]) => name === "content-length").map(([, value]) => value);
-  const encodings = headers.filter(([name]) => name === "transfer-encoding").map(([, value]) =>
-    value
-  );
-  if (lengths.length > 1 || lengths.some((value) => !/^\d{1,15}$/.test(value))) {
-    bad("malformed Content-Length");
   }
-  if (encodings.length > 1 || encodings.some((value) => value.toLowerCase() !== "chunked")) {
-    bad("unsupported Transfer-Encoding");
-  }
-  if (encodings.length > 0 && start[3] === "1.0") bad("Transfer-Encoding in HTTP/1.0");
-  if (lengths.length > 0 && encodings.length > 0) bad("both Content-Length and Transfer-Encoding");
+  if (isChunked && start[3] === "1.0") bad("Transfer-Encoding in HTTP/1.0");
+  if (hasLength && isChunked) bad("both Content-Length and Transfer-Encoding");
   return {
     method: start[1]!,
     target: checkedTarget(originForm(start[2]!)),
@@ -78,10 +78,24 @@ export function parseHead(bytes: Uint8Array): RequestHead {
 }
 
 /**
+ * Reads each byte as the character with the same code, so that {@link engineHead} gives the same
+ * bytes back. The platform's "latin1" decoder is Windows-1252, which changes 27 of them.
+ */
+function oneCharPerByte(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += TEXT_PART_BYTES) {
+    const part = bytes.length > TEXT_PART_BYTES ? bytes.subarray(at, at + TEXT_PART_BYTES) : bytes;
+    text += String.fromCharCode.apply(null, part as unknown as number[]);
+  }
+  return text;
+}
+
+/**
  * Shortens `http://host/path` to `/path`. A server must accept both (RFC 9112, section 3.2.2), and
  * Deno's fetch sends the long form over a unix socket.
  */
 function originForm(target: string): string {
+  if (target.startsWith("/")) return target;
   const path = /^https?:\/\/[^/?#]*(.*)$/i.exec(target)?.[1];
   if (path === undefined) return target;
   return path.startsWith("/") ? path : `/${path}`;
@@ -94,9 +108,10 @@ function originForm(target: string): string {
  * @throws FleetError invalid
  */
 function checkedTarget(target: string): string {
-  const path = target.split(/[?#]/, 1)[0]!;
-  const [, first = "", second = ""] = path.split("/");
   if (!target.startsWith("/") && target !== "*") bad("malformed target");
+  if (!target.includes("%")) return target;
+  const path = pathOf(target);
+  const [, first = "", second = ""] = path.split("/");
   if (first.includes("%") || (/^v\d/.test(first) && second.includes("%"))) bad("malformed path");
   try {
     decodeURIComponent(path);
@@ -111,7 +126,8 @@ function bad(what: string): never {
 }
 
 export function header(head: RequestHead, name: string): string | undefined {
-  return head.headers.find(([key]) => key === name)?.[1];
+  for (const pair of head.headers) if (pair[0] === name) return pair[1];
+  return undefined;
 }
 
 /**

@@ -12,10 +12,26 @@ const COMPLETED = new Set(["_ping", "info", "events"]);
 /** Routes of the engine that may need one of the cluster's registry logins. */
 const WITH_LOGIN = new Set(["distribution"]);
 
+/** The path without query. */
+export function pathOf(target: string): string {
+  const end = target.search(/[?#]/);
+  return end < 0 ? target : target.slice(0, end);
+}
+
 /** The path without version prefix and query. */
 export function apiPath(target: string): string {
-  const path = target.split(/[?#]/, 1)[0] ?? "";
-  return path.replace(/^\/v\d+\.\d+(?=\/)/, "");
+  const path = pathOf(target);
+  return path.startsWith("/v") ? path.replace(/^\/v\d+\.\d+(?=\/)/, "") : path;
+}
+
+/**
+ * Whether a request is about the cluster alone. Such a request never goes to an engine or to the
+ * registry.
+ * @param path a result of {@link apiPath}
+ */
+export function isClusterPath(path: string): boolean {
+  const end = path.indexOf("/", 1);
+  return CLUSTER.has(path.slice(1, end < 0 ? undefined : end));
 }
 
 /**

@@ -7,6 +7,7 @@ import { SecretSpec } from "../../../model/secret.ts";
 import { stackVersionOf } from "../../../model/stack_version.ts";
 import type { Objects } from "../../../model/objects.ts";
 import type { Backend } from "../../backend.ts";
+import { answer } from "../answer.ts";
 import { lookUp } from "../lookup.ts";
 import { bodyOf, filtersOf, labelMatches, passes, versionOf } from "../query.ts";
 import { read } from "../read.ts";
@@ -44,7 +45,8 @@ function withPlainData<T extends { readonly Data?: string | undefined }>(spec: T
   if (fault !== undefined) {
     throw new FleetError("invalid", `illegal base64 data at input byte ${fault}`);
   }
-  return spec.Data === undefined ? spec : { ...spec, Data: spec.Data.replace(/[\r\n]/g, "") };
+  const hasLines = spec.Data?.includes("\n") || spec.Data?.includes("\r");
+  return hasLines ? { ...spec, Data: spec.Data!.replace(/[\r\n]/g, "") } : spec;
 }
 
 /** Routes for secrets or for configs, depending on `kind`. */
@@ -69,7 +71,7 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
   app.post(`${base}/create`, async (c) => {
     const spec = withPlainData(await bodyOf(c, SCHEMA[kind], `${kind} spec`));
     const { id } = await backend.call(`${kind}.create`, { spec }, c.req.raw.signal);
-    return c.json({ ID: id }, 201);
+    return answer(c, 201, { ID: id });
   });
   app.get(
     `${base}/:id`,
@@ -80,7 +82,7 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
     const spec = withPlainData(await bodyOf(c, SCHEMA[kind], `${kind} spec`));
     const { value: object } = await backend.read((view) => lookUp(view, kind, c.req.param("id")));
     await backend.call(`${kind}.update`, { id: object.ID, version, spec }, c.req.raw.signal);
-    return c.body(null, 200);
+    return answer(c, 200);
   });
   // This route is a fleet extension: Docker has no way to change the data of a secret or config.
   app.post(`/fleet${base}/:id/rotate`, async (c) => {
@@ -94,7 +96,7 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
       ...(Labels ? { labels: Labels } : {}),
       except: Except,
     }, c.req.raw.signal);
-    return c.json({ ID: id, Services: services });
+    return answer(c, 200, { ID: id, Services: services });
   });
   app.post(`/fleet${base}/:id/compare`, async (c) => {
     const { Data } = await bodyOf(c, CompareBody, `${kind} data`);
@@ -107,11 +109,11 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
         "this manager may not know the newest version; try again",
       );
     }
-    return c.json({ Same: object.Spec.Data === Data });
+    return answer(c, 200, { Same: object.Spec.Data === Data });
   });
   app.delete(`${base}/:id`, async (c) => {
     const { value: object } = await backend.read((view) => lookUp(view, kind, c.req.param("id")));
     await backend.call(`${kind}.remove`, { id: object.ID }, c.req.raw.signal);
-    return c.body(null, 204);
+    return answer(c, 204);
   });
 }

@@ -1,0 +1,28 @@
+/**
+ * A lightweight substitute for the platform's `Response`, for answers that go straight to a client
+ * of the front. It has only what is used between a route and the socket. A real `Response` checks
+ * and sorts its headers and wraps its body, which takes a tenth of the time of a small request.
+ */
+export class FrontResponse {
+  readonly status: number;
+  readonly statusText = "";
+  /** By lower-case name. */
+  readonly headers = new Map<string, string>();
+  readonly content: string;
+
+  /** @param json the body; none if absent */
+  constructor(status: number, json?: string) {
+    this.status = status;
+    this.content = json ?? "";
+    if (json !== undefined) this.headers.set("content-type", "application/json");
+  }
+
+  text(): Promise<string> {
+    return Promise.resolve(this.content);
+  }
+
+  /** Casts this object to the `Response` that Hono expects. Hono only passes it on. */
+  asResponse(): Response {
+    return this as unknown as Response;
+  }
+}
