@@ -1,4 +1,5 @@
 import { assert, must } from "../../base/assert.ts";
+import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { entryBytes } from "../../core/raft/size.ts";
 import type {
@@ -10,6 +11,8 @@ import type {
 } from "../../core/raft/types.ts";
 import { recordKeys } from "../crypto/record_keys.ts";
 import type { RecordKeys } from "../crypto/record_keys.ts";
+import { realClock } from "../host/real_clock.ts";
+import { Burst, continues } from "./burst.ts";
 import { Database, removeDatabase } from "./database.ts";
 import { EMPTY_LOG, MissingParts, partsOf, RaftRows } from "./raft_rows.ts";
 import type { LogState } from "./raft_rows.ts";
@@ -38,6 +41,11 @@ export interface LogBatch {
   readonly mustSync?: boolean;
 }
 
+export interface LogOptions {
+  readonly recentMaxBytes?: number;
+  readonly clock?: Pick<Clock, "after">;
+}
+
 /**
  * Stores the raft log, hard state and newest snapshot on disk. Every record is encrypted and bound
  * to its row: a record moved to another row cannot be decrypted. An `append` needs at most one
@@ -50,6 +58,7 @@ export class RaftLogStore implements RaftLogStorage {
   readonly #rows: RaftRows;
   readonly #mark: WriteMark;
   readonly #recent: RecentEntries;
+  readonly #burst: Burst;
   #state: LogState = EMPTY_LOG;
   /** Terms of the entries after `#state.baseIndex`. */
   #terms: number[] = [];
@@ -84,11 +93,11 @@ export class RaftLogStore implements RaftLogStorage {
   static open(
     path: string,
     key: RecordKeys | Uint8Array,
-    options: { recentMaxBytes?: number } = {},
+    options: LogOptions = {},
   ): RaftLogStore {
     const database = Database.open<RaftSchema>(path, RAFT_FORMAT);
     try {
-      return new RaftLogStore(path, database, recordKeys(key), options.recentMaxBytes);
+      return new RaftLogStore(path, database, recordKeys(key), options);
     } catch (error) {
       database.close();
       throw error;
@@ -109,12 +118,13 @@ export class RaftLogStore implements RaftLogStorage {
     path: string,
     database: Database<RaftSchema>,
     keys: RecordKeys,
-    recentMaxBytes: number | undefined,
+    { recentMaxBytes, clock = realClock }: LogOptions,
   ) {
     this.#path = path;
     this.#database = database;
     this.#rows = new RaftRows(database, keys);
     this.#recent = new RecentEntries(recentMaxBytes);
+    this.#burst = new Burst(clock, () => this.#saveQuietly());
     this.#mark = WriteMark.open(path);
     try {
       this.#database.read(() => this.#load());
@@ -136,18 +146,25 @@ export class RaftLogStore implements RaftLogStorage {
     const state = this.#rows.loadState();
     if (!state) throw this.#damaged("its raft state is missing");
     this.#state = state;
-    const confirmed = this.#mark.read() ?? 0;
-    if (state.writes < confirmed) throw this.#older(state.writes, confirmed);
     this.#snapshot = this.#rows.loadSnapshot();
     this.#memory = this.#rows.loadMemory();
     let next = state.baseIndex + 1;
     for (const entry of this.#rows.entries(0, -1)) {
       if (entry.index !== next) throw this.#missing(next, entry.index - 1);
+      if (next > state.lastIndex && !continues(state, this.term(next - 1), entry)) {
+        throw this.#missing(next, next - 1);
+      }
       next++;
       this.#terms.push(entry.term);
       this.#recent.push(entry);
+      this.#burst.note(entry);
     }
-    if (next !== state.lastIndex + 1) throw this.#missing(next, state.lastIndex);
+    if (next <= state.lastIndex) throw this.#missing(next, state.lastIndex);
+    const uncounted = next - 1 - state.lastIndex;
+    this.#state = { ...state, lastIndex: next - 1, writes: state.writes + uncounted };
+    this.#unsaved = uncounted > 0;
+    const confirmed = this.#mark.read() ?? 0;
+    if (this.#state.writes < confirmed) throw this.#older(this.#state.writes, confirmed);
     const covered = this.#snapshot?.meta.index ?? 0;
     if (covered < state.baseIndex) {
       throw this.#damaged(
@@ -246,32 +263,46 @@ export class RaftLogStore implements RaftLogStorage {
       return;
     }
     const before = this.#state;
-    const base = snapshot
-      ? { baseIndex: snapshot.meta.index, baseTerm: snapshot.meta.term }
-      : { baseIndex: before.baseIndex, baseTerm: before.baseTerm };
-    const end = snapshot ? base.baseIndex : before.lastIndex;
+    const baseIndex = snapshot ? snapshot.meta.index : before.baseIndex;
+    const baseTerm = snapshot ? snapshot.meta.term : before.baseTerm;
+    const end = snapshot ? baseIndex : before.lastIndex;
     const first = entries[0]?.index ?? end + 1;
-    assert(first > base.baseIndex, `entry ${first} is compacted already`);
+    assert(first > baseIndex, `entry ${first} is compacted already`);
     assert(first <= end + 1, `there is a gap before entry ${first}`);
-    for (const [i, { index }] of entries.entries()) {
-      assert(index === first + i, `entry ${index} is not the next one`);
+    let next = first;
+    for (const entry of entries) {
+      assert(entry.index === next++, `entry ${entry.index} is not the next one`);
+      this.#burst.note(entry);
     }
-    this.#write({
+    const state: LogState = {
       hardState: hardState ?? before.hardState,
-      ...base,
-      lastIndex: entries.length > 0 ? first + entries.length - 1 : end,
-    }, () => {
-      if (snapshot) this.#replaceAll(snapshot);
-      else if (first <= end) this.#rows.cutEntriesFrom(first);
-      for (const entry of entries) this.#rows.insertEntry(entry);
-    });
+      baseIndex,
+      baseTerm,
+      lastIndex: next - 1,
+      writes: before.writes + 1,
+    };
+    const isAlone = !snapshot && entries.length === 1 && first > end && !this.#memoryWaits &&
+      continues(state, this.term(end), entries[0]!) && this.#burst.allows(state);
+    if (isAlone) {
+      this.#database.statement(() => this.#rows.insertEntry(entries[0]!));
+      this.#state = state;
+      this.#mark.write(state.writes);
+    } else {
+      this.#write(state, () => {
+        if (snapshot) this.#replaceAll(snapshot);
+        else if (first <= end) this.#rows.cutEntriesFrom(first);
+        for (const entry of entries) this.#rows.insertEntry(entry);
+      });
+    }
+    this.#burst.appended({ withState: !isAlone });
     if (snapshot) {
       this.#snapshot = snapshot;
       this.#terms = [];
       this.#recent.cutFrom(0);
+    } else if (first <= end) {
+      this.#terms.length = first - baseIndex - 1;
+      this.#recent.cutFrom(first);
     }
-    this.#terms.length = first - base.baseIndex - 1;
-    this.#recent.cutFrom(first);
     for (const entry of entries) {
       this.#terms.push(entry.term);
       this.#recent.push(entry);
@@ -372,6 +403,7 @@ export class RaftLogStore implements RaftLogStorage {
     });
     this.#state = next;
     this.#unsaved = this.#memoryWaits = false;
+    this.#burst.saved(next);
     this.#mark.write(next.writes);
   }
 
@@ -411,16 +443,22 @@ export class RaftLogStore implements RaftLogStorage {
 
   close(): void {
     if (this.#closed) return;
+    this.#burst.stop();
+    if (this.#unsaved || this.#memoryWaits || this.#burst.isBehind) this.#saveQuietly();
+    this.#closed = true;
+    this.#mark.close();
+    this.#database.close();
+  }
+
+  /**
+   * Saves the state that is only in memory. Otherwise this node would have to learn the commit
+   * index from the other members after its next start.
+   */
+  #saveQuietly(): void {
     try {
-      // Save any state that is only in memory. Otherwise this node would have to learn the commit
-      // index from the other members after its next start.
-      if (this.#unsaved || this.#memoryWaits) this.#write(this.#state, () => {});
+      this.#write(this.#state, () => {});
     } catch {
       // The disk may be full. Nothing is lost, because confirmed writes are on disk already.
-    } finally {
-      this.#closed = true;
-      this.#mark.close();
-      this.#database.close();
     }
   }
 }

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import type { Entry, Snapshot } from "../../core/raft/types.ts";
+import { BURST_MS } from "./burst.ts";
 import { RaftLogStore } from "./raft_log_store.ts";
 import { PART_BYTES } from "./raft_rows.ts";
 import { withFolder } from "./test_support.ts";
@@ -373,4 +375,83 @@ Deno.test("a log opens completely when its write mark is damaged or outdated aft
       assert.deepEqual(all(again), range(1, 3));
       again.close();
     }
+  }));
+
+/** A log in the middle of a burst: the state row counts entry 1, and entries 2 to 5 follow it. */
+function inBurst(folder: string) {
+  const path = `${folder}/raft.db`;
+  RaftLogStore.create(path, KEY).close();
+  const clock = new ManualClock();
+  const log = RaftLogStore.open(path, KEY, { clock });
+  for (let i = 1; i <= 5; i++) append(log, [entry(i, 1)], i - 1);
+  let crashes = 0;
+  /** Opens the files as a crash would leave them now, after `sql` has changed them. */
+  const afterCrash = (sql = "") => {
+    const copy = image(path, folder, `crash${crashes++}.db`);
+    const raw = new DatabaseSync(copy);
+    raw.exec(sql);
+    raw.close();
+    const found = RaftLogStore.open(copy, KEY);
+    const state = { last: all(found).at(-1)?.index, ...found.initialState().hardState };
+    found.close();
+    return state;
+  };
+  return { path, clock, log, afterCrash };
+}
+
+Deno.test("a crash during a burst loses no entry, and the commit index of a second at most", () =>
+  withFolder(async (folder) => {
+    const { clock, log, afterCrash } = inBurst(folder);
+    assert.deepEqual(afterCrash(), { last: 5, term: 1, vote: "a", commit: 0 });
+    await clock.advance(BURST_MS);
+    assert.deepEqual(afterCrash(), { last: 5, term: 1, vote: "a", commit: 4 });
+    assert.equal(clock.timers, 0);
+    log.close();
+  }));
+
+Deno.test("a log that is closed during a burst has a complete state row, as older versions need", () =>
+  withFolder((folder) => {
+    const { path, clock, log } = inBurst(folder);
+    log.close();
+    const raw = new DatabaseSync(path);
+    assert.equal(raw.prepare("SELECT last_index FROM raft_state").get()?.["last_index"], 5);
+    raw.close();
+    assert.equal(clock.timers, 0);
+  }));
+
+Deno.test("terms, votes and the commit of a membership change reach the disk during a burst", () =>
+  withFolder((folder) => {
+    const { log, afterCrash } = inBurst(folder);
+    const store = (one: Entry, vote: string, commit: number) =>
+      log.append({
+        entries: [one],
+        hardState: { term: one.term, vote, commit },
+        snapshot: undefined,
+      });
+    store(entry(6, 2), "", 5);
+    assert.deepEqual(afterCrash(), { last: 6, term: 2, vote: "", commit: 5 });
+    store(entry(7, 2), "b", 5);
+    assert.equal(afterCrash().vote, "b");
+    store({ ...entry(8, 2), type: "conf" }, "b", 7);
+    store(entry(9, 2), "b", 8);
+    store(entry(10, 2), "b", 9);
+    assert.deepEqual(afterCrash(), { last: 10, term: 2, vote: "b", commit: 8 });
+    log.close();
+  }));
+
+Deno.test("entries of a burst that are removed, or put back after they were dropped, are detected", () =>
+  withFolder((folder) => {
+    const { path, log, afterCrash } = inBurst(folder);
+    assert.throws(() => afterCrash("DELETE FROM raft_entry WHERE idx = 5"), /is older than/);
+    assert.throws(() => afterCrash("DELETE FROM raft_entry WHERE idx = 3"), /entry 3 is missing/);
+    const old = image(path, folder, "old.db");
+    append(log, [entry(4, 2)], 3);
+    assert.throws(
+      () =>
+        afterCrash(
+          `ATTACH '${old}' AS old; INSERT INTO raft_entry SELECT * FROM old.raft_entry WHERE idx = 5`,
+        ),
+      /entry 5 does not belong there/,
+    );
+    log.close();
   }));
