@@ -69,8 +69,7 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
       local.figures.manager = manager;
       local.memory.releaseSoon();
     },
-    // Use `setImmediate`, because even a 0 ms timer takes 1 ms. Each write to the store is deferred
-    // three times, so timers would dominate write latency.
+    // Use `setImmediate`, because even a 0 ms timer takes 1 ms, and every read is deferred.
     defer: (fn) => void setImmediate(fn),
     tickMs: options.raftTickMs,
     listenAddr: options.listenAddr,

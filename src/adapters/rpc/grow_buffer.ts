@@ -20,7 +20,7 @@ export class GrowBuffer {
     const start = this.#length;
     const needed = start + n;
     if (needed > this.#bytes.length) {
-      const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2, this.initialCapacity));
+      const grown = new Uint8Array(Math.max(needed, start * 2, this.initialCapacity));
       grown.set(this.#bytes.subarray(0, start));
       this.#bytes = grown;
     }
@@ -38,10 +38,14 @@ export class GrowBuffer {
     return this.#bytes;
   }
 
-  /** Returns the collected bytes, and empties the buffer. Later appends use new memory. */
+  /**
+   * Returns the collected bytes, and empties the buffer. Later appends do not change these bytes.
+   * They use the rest of a small buffer, because allocating memory takes longer than a small write.
+   */
   take(): Uint8Array<ArrayBuffer> {
     const taken = this.#bytes.subarray(0, this.#length);
-    this.#bytes = new Uint8Array(0);
+    const isSmall = this.#bytes.buffer.byteLength <= this.initialCapacity;
+    this.#bytes = isSmall ? this.#bytes.subarray(this.#length) : new Uint8Array(0);
     this.#length = 0;
     return taken;
   }

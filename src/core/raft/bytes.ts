@@ -123,7 +123,9 @@ export class ByteReader {
     throw this.corrupt("a number is too large");
   }
 
-  text(): string {
+  /** Reads a string. If it equals `likely`, returns `likely` itself, which saves building it. */
+  text(likely?: string): string {
+    if (likely !== undefined && this.#skip(likely)) return likely;
     const length = this.#buffer[this.#offset];
     if (length !== undefined && length <= SHORT_TEXT) {
       const begin = this.#offset + 1;
@@ -148,6 +150,18 @@ export class ByteReader {
       if (error instanceof FleetError) throw error;
       throw this.corrupt("a text is not UTF-8");
     }
+  }
+
+  /** Skips the next string if it is `value`, and `value` is short and ASCII. */
+  #skip(value: string): boolean {
+    const begin = this.#offset + 1;
+    if (value.length > SHORT_TEXT || this.#buffer[this.#offset] !== value.length) return false;
+    for (let i = 0; i < value.length; i++) {
+      const code = value.charCodeAt(i);
+      if (code >= 0x80 || this.#buffer[begin + i] !== code) return false;
+    }
+    this.#offset = begin + value.length;
+    return true;
   }
 
   /** Reads a length-prefixed byte string. Returns a view into the buffer, not a copy. */

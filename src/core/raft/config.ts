@@ -12,8 +12,11 @@ export const DEFAULT_ELECTION_TICKS = 10;
 const DEFAULT_HEARTBEAT_TICKS = 1;
 /** Limit for the size of the entries in one append; a larger entry is sent alone. */
 const DEFAULT_MAX_MESSAGE_BYTES = 256 * 1024;
-/** The maximum number of unacknowledged appends to one follower. */
-const DEFAULT_MAX_INFLIGHT_MESSAGES = 256;
+/**
+ * The maximum number of unacknowledged appends to one follower. With so few, the entries for a
+ * follower with a slow disk gather at the leader, and share one append and one sync.
+ */
+const DEFAULT_MAX_INFLIGHT_MESSAGES = 2;
 const DEFAULT_MAX_INFLIGHT_BYTES = 16 * 1024 * 1024;
 /** Limit for the size of the uncommitted proposals; beyond it, the leader refuses new proposals. */
 const DEFAULT_MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024;

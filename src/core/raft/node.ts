@@ -281,6 +281,17 @@ export class RaftNode {
     membership.transferLeadership(this.#s, to);
   }
 
+  /**
+   * While on, the leader sends new entries only to the followers whose answers made the last
+   * commit, and announces commits only with entries and heartbeats. The other voters get what they
+   * lack when this is turned off, or after the next heartbeat.
+   */
+  setSparing(isOn: boolean): void {
+    const s = this.#s;
+    if (s.isSparing && !isOn && s.role === "leader") s.flushNeeded = true;
+    s.isSparing = isOn;
+  }
+
   /** Starts an election now (with pre-vote), if this member is eligible to become leader. */
   campaign(): void {
     election.maybeCampaign(this.#s, "pre-vote");
@@ -322,7 +333,7 @@ export class RaftNode {
     const hardState = s.hardState();
     const voted = hardState.term !== before.term || hardState.vote !== before.vote;
     const softState: SoftState = { leader: s.leader, role: s.role };
-    const ready: Ready = {
+    const ready: { -readonly [K in keyof Ready]: Ready[K] } = {
       mustSync: voted || entries.length > 0 || snapshot !== undefined ||
         s.log.hasConfIn(before.commit, hardState.commit),
       entries,
@@ -330,13 +341,13 @@ export class RaftNode {
       messagesEarly: s.early,
       messages: s.late,
       readStates: s.readStates,
-      ...(voted || hardState.commit !== before.commit ? { hardState } : {}),
-      ...(snapshot ? { snapshot } : {}),
-      ...(softState.leader !== this.#softState.leader || softState.role !== this.#softState.role
-        ? { softState }
-        : {}),
-      ...(s.regressed && !this.#regressedReported ? { regressed: s.regressed } : {}),
     };
+    if (voted || hardState.commit !== before.commit) ready.hardState = hardState;
+    if (snapshot) ready.snapshot = snapshot;
+    if (softState.leader !== this.#softState.leader || softState.role !== this.#softState.role) {
+      ready.softState = softState;
+    }
+    if (s.regressed && !this.#regressedReported) ready.regressed = s.regressed;
     this.#hardState = hardState;
     this.#softState = softState;
     this.#regressedReported = s.regressed !== undefined;

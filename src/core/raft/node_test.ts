@@ -455,3 +455,46 @@ Deno.test("periods can be changed while a member runs; invalid ones assert", () 
   assert.equal(heartbeats(cluster, 60), 3);
   assert.throws(() => node.setTiming(4, 4), /elections must wait longer/);
 });
+
+/** A group of three in which "2" has made the last commit, and the leader "1" spares "3". */
+function sparing(): TestCluster {
+  const cluster = new TestCluster(["1", "2", "3"]);
+  cluster.elect("1");
+  cluster.propose("1", "first");
+  cluster.node("1").setSparing(true);
+  return cluster;
+}
+
+Deno.test("a sparing leader commits with the faster follower, and the other gets the entries later", () => {
+  const cluster = sparing();
+  for (const text of ["a", "b", "c"]) cluster.propose("1", text);
+  assert.deepEqual(cluster.texts("1"), ["first", "a", "b", "c"]);
+  assert.deepEqual(cluster.texts("3"), ["first"]);
+  cluster.node("1").setSparing(false);
+  const appends = cluster.pump("1").messagesEarly.filter(({ to }) => to === "3");
+  assert.deepEqual(appends.map((m) => m.type === "append" && m.entries.length), [3]);
+  cluster.settle();
+  for (const id of ["2", "3"]) assert.deepEqual(cluster.texts(id), cluster.texts("1"));
+});
+
+Deno.test("if the faster follower is lost, a sparing leader goes on with the other", () => {
+  const cluster = sparing();
+  cluster.isolate("2");
+  cluster.propose("1", "a");
+  assert.deepEqual(cluster.texts("1"), ["first"]);
+  cluster.tick();
+  cluster.propose("1", "b");
+  assert.deepEqual(cluster.texts("1"), ["first", "a", "b"]);
+});
+
+Deno.test("the entries for a follower that does not answer yet gather, and share one append", () => {
+  const cluster = new TestCluster(["1", "2"]);
+  cluster.elect("1");
+  for (let i = 0; i < 10; i++) {
+    cluster.node("1").propose(bytes(10));
+    cluster.pump("1");
+  }
+  assert.equal(cluster.node("1").status().peers.find(({ id }) => id === "2")?.inflight, 2);
+  cluster.settle();
+  assert.equal(cluster.node("2").status().commit, cluster.node("1").status().lastIndex);
+});

@@ -37,7 +37,9 @@ export function flush(s: RaftState): void {
   s.flushNeeded = false;
   for (const progress of s.progress.values()) {
     if (progress.id === s.id) continue;
-    const news = progress.forced || progress.sentCommit < s.log.committed;
+    const spares = s.isSparing && !progress.forced && progress.state === "replicate";
+    if (spares && progress.missedCommit && !progress.learner) continue;
+    const news = progress.forced || (!spares && progress.sentCommit < s.log.committed);
     if (!maybeAppend(s, progress, news)) continue;
     for (let n = 1; maybeAppend(s, progress, false); n++) {
       if (n < MAX_APPENDS_PER_FLUSH) continue;
@@ -293,6 +295,7 @@ export function maybeCommit(s: RaftState): void {
   if (index <= s.log.committed) return;
   if (!s.rules.mayCommit(s.log.term(index) ?? 0, s.term)) return;
   s.log.commitTo(index);
+  for (const progress of s.progress.values()) progress.missedCommit = progress.match < index;
   s.flushNeeded = true;
   releaseReads(s);
 }

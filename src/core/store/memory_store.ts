@@ -10,6 +10,13 @@ import { SharedParts } from "./shared_parts.ts";
 
 type Tables = { [T in TableName]: Map<string, Objects[T]> };
 
+type Listener = (changes: readonly Applied[], index: number) => void;
+
+/** One bit for each table, so that a number stands for a set of tables. */
+const BITS: ReadonlyMap<TableName, number> = new Map(TABLES.map((table, at) => [table, 1 << at]));
+/** Set for every entry, also for one that changes no table. */
+const ANY_ENTRY = 1 << TABLES.length;
+
 /** Tables whose objects have a name that is unique in the cluster. */
 const NAMED: ReadonlySet<TableName> = new Set([
   "service",
@@ -48,7 +55,8 @@ export function namesOfNode({ Spec, Description }: Node): string[] {
 export class MemoryStore implements View {
   #index = 0;
   readonly #tables: Tables;
-  readonly #names = new Map<string, string>();
+  /** For each table, the id of the object with each unique name. */
+  readonly #names = new Map(TABLES.map((table) => [table, new Map<string, string>()]));
   readonly #nodesByName = new Map<string, Map<string, Node>>();
   readonly #tasksByService = new Map<string, Map<string, Task>>();
   readonly #tasksByNode = new Map<string, Map<string, Task>>();
@@ -57,7 +65,8 @@ export class MemoryStore implements View {
   /** Task id of each container. If several tasks name the same container, the first task wins. */
   readonly #tasksByContainer = new Map<string, string>();
   readonly #shared = new SharedParts();
-  readonly #listeners = new Set<(changes: readonly Applied[], index: number) => void>();
+  /** Each listener with the bits of the tables that it follows. */
+  readonly #listeners = new Set<{ readonly listener: Listener; readonly bits: number }>();
 
   constructor() {
     this.#tables = Object.fromEntries(TABLES.map((table) => [table, new Map()])) as Tables;
@@ -80,7 +89,7 @@ export class MemoryStore implements View {
   }
 
   byName<T extends TableName>(table: T, name: string): Objects[T] | undefined {
-    const id = this.#names.get(`${table}/${name.toLowerCase()}`);
+    const id = this.#names.get(table)!.get(name.toLowerCase());
     return id === undefined ? undefined : this.get(table, id);
   }
 
@@ -116,8 +125,15 @@ export class MemoryStore implements View {
   apply(index: number, changes: readonly Change[]): void {
     assert(index > this.#index, `entry ${index} applied after ${this.#index}`);
     this.#index = index;
-    const applied = changes.map((change) => this.#applyOne(change, index));
-    for (const listener of this.#listeners) listener(applied, index);
+    this.#tell(changes.map((change) => this.#applyOne(change, index)));
+  }
+
+  #tell(changes: readonly Applied[]): void {
+    let changed = ANY_ENTRY;
+    for (const { table } of changes) changed |= BITS.get(table)!;
+    for (const { listener, bits } of this.#listeners) {
+      if ((bits & changed) !== 0) listener(changes, this.#index);
+    }
   }
 
   /** Records that an entry without changes was applied. */
@@ -132,7 +148,9 @@ export class MemoryStore implements View {
       this.#unlink(change.table, object);
       return appliedChange("remove", change.table, object);
     }
-    const given = { ...change.object, Version: { Index: index } } as Objects[TableName];
+    const given = change.object.Version?.Index === index
+      ? change.object
+      : { ...change.object, Version: { Index: index } } as Objects[TableName];
     const previous = this.get(change.table, given.ID);
     assert(
       (previous === undefined) === (change.op === "create"),
@@ -147,7 +165,7 @@ export class MemoryStore implements View {
     const object = table === "task" ? this.#shared.share(given as Task) : given;
     (this.#tables[table] as Map<string, unknown>).set(object.ID, object);
     const name = uniqueName(table, object);
-    if (name) this.#names.set(`${table}/${name}`, object.ID);
+    if (name) this.#names.get(table)!.set(name, object.ID);
     if (table === "node") {
       const node = object as Node;
       for (const key of namesOfNode(node)) put(this.#nodesByName, key, node);
@@ -172,9 +190,8 @@ export class MemoryStore implements View {
   #unlink(table: TableName, object: Objects[TableName], successor?: Objects[TableName]): void {
     if (!successor) this.#tables[table].delete(object.ID);
     const name = uniqueName(table, object);
-    if (name && this.#names.get(`${table}/${name}`) === object.ID) {
-      this.#names.delete(`${table}/${name}`);
-    }
+    const names = this.#names.get(table)!;
+    if (name && names.get(name) === object.ID) names.delete(name);
     if (table === "node") {
       const node = object as Node;
       for (const key of namesOfNode(node)) drop(this.#nodesByName, key, node);
@@ -195,12 +212,15 @@ export class MemoryStore implements View {
   }
 
   /**
-   * Calls `listener` after every applied entry and every restore. Returns a function that
+   * Calls `listener` after every applied entry and every restore. With `tables`, calls it only if
+   * one of these tables has changed; it still gets all changes. Returns a function that
    * unsubscribes the listener.
    */
-  onApply(listener: (changes: readonly Applied[], index: number) => void): () => void {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
+  onApply(listener: Listener, tables?: readonly TableName[]): () => void {
+    const bits = tables?.reduce((sum, table) => sum | BITS.get(table)!, 0) ?? ANY_ENTRY;
+    const listening = { listener, bits };
+    this.#listeners.add(listening);
+    return () => this.#listeners.delete(listening);
   }
 
   /** All current objects by table. Cheap, because the objects are shared, not copied. */
@@ -235,7 +255,7 @@ export class MemoryStore implements View {
       }
     }
     this.#index = index;
-    for (const listener of this.#listeners) listener(applied, index);
+    this.#tell(applied);
   }
 }
 
@@ -249,7 +269,7 @@ function appliedChange(
   object: Objects[TableName],
   previous?: Objects[TableName],
 ): Applied {
-  return { op, table, object, ...(previous ? { previous } : {}) } as Applied;
+  return (previous ? { op, table, object, previous } : { op, table, object }) as Applied;
 }
 
 type Index<T> = Map<string, Map<string, T>>;

@@ -7,6 +7,39 @@ import { timeText } from "../../model/meta.ts";
 import type { Change, View } from "../../model/view.ts";
 import { isAttached, isWaiting, namesOfNode, uniqueName } from "./memory_store.ts";
 
+/** The change of one object. A later change of the object keeps the place of the first. */
+interface Slot {
+  change: Change;
+}
+
+/** What a transaction has done to one table. */
+interface Touched {
+  readonly slots: Map<string, Slot>;
+  /** The id of the object that was last given each name. It may have been renamed since. */
+  named?: Map<string, string>;
+  /** The ids of the objects that have had each of the {@link aliasesOf}. */
+  aliased?: Map<string, string[]>;
+}
+
+/** What else an object is looked up by: a node's names, or a task's container. */
+function aliasesOf(change: Change): readonly string[] | undefined {
+  if (change.op === "remove") return undefined;
+  if (change.table === "node") return namesOfNode(change.object);
+  const container = change.table === "task" ? containerKey(change.object) : undefined;
+  return container ? [container] : undefined;
+}
+
+const UNTOUCHED: ReadonlyMap<string, Slot> = new Map();
+
+/** The object after the change; undefined if it was removed. */
+function objectIn<T extends TableName>({ change }: Slot): Objects[T] | undefined {
+  return change.op === "remove" ? undefined : change.object as Objects[T];
+}
+
+function idIn(change: Change): string {
+  return change.op === "remove" ? change.id : change.object.ID;
+}
+
 /**
  * A View with uncommitted changes, which only this transaction sees. Each change is checked: the
  * object must exist, its name must be unique, and an update must be based on the newest version.
@@ -17,14 +50,9 @@ import { isAttached, isWaiting, namesOfNode, uniqueName } from "./memory_store.t
 export class Transaction implements View {
   readonly #base: View;
   readonly #nowMs: number;
-  readonly #changes = new Map<string, Change>();
-  /** The changed objects of each table by id; undefined for removed ones. */
-  readonly #touched = new Map<TableName, Map<string, Objects[TableName] | undefined>>();
-  /**
-   * Maps a table and a name to the id of the object that was last given that name in this
-   * transaction. The object may have been renamed since.
-   */
-  readonly #named = new Map<string, string>();
+  /** In the order in which the objects were first changed. */
+  readonly #slots: Slot[] = [];
+  readonly #touched = new Map<TableName, Touched>();
 
   constructor(base: View, nowMs: number) {
     this.#base = base;
@@ -41,61 +69,78 @@ export class Transaction implements View {
 
   /** The changes, one per object, in the order in which the objects were first changed. */
   changes(): Change[] {
-    return [...this.#changes.values()];
+    return this.#slots.map(({ change }) => change);
   }
 
   get size(): number {
-    return this.#changes.size;
+    return this.#slots.length;
   }
 
-  /** Keys (`table/id`) of all objects that were changed here. */
-  keys(): Iterable<string> {
-    return this.#changes.keys();
+  /** Whether both transactions have changed the same object. */
+  overlaps(other: Transaction): boolean {
+    return other.#slots.some(({ change }) => this.#slotsOf(change.table).has(idIn(change)));
   }
 
   get<T extends TableName>(table: T, id: string): Objects[T] | undefined {
-    const touched = this.#touchedIn(table);
-    return touched.has(id) ? touched.get(id) : this.#base.get(table, id);
+    const slot = this.#slotsOf(table).get(id);
+    return slot ? objectIn<T>(slot) : this.#base.get(table, id);
   }
 
-  #touchedIn<T extends TableName>(table: T): Map<string, Objects[T] | undefined> {
+  #slotsOf(table: TableName): ReadonlyMap<string, Slot> {
+    return this.#touched.get(table)?.slots ?? UNTOUCHED;
+  }
+
+  /** The table's record, made if necessary. Generators use it, so that they see later changes. */
+  #touch(table: TableName): Touched {
     let touched = this.#touched.get(table);
-    if (!touched) this.#touched.set(table, touched = new Map());
-    return touched as Map<string, Objects[T] | undefined>;
+    if (!touched) this.#touched.set(table, touched = { slots: new Map() });
+    return touched;
   }
 
   *all<T extends TableName>(table: T): Iterable<Objects[T]> {
-    const touched = this.#touchedIn(table);
+    const { slots } = this.#touch(table);
     for (const object of this.#base.all(table)) {
-      const current = touched.has(object.ID) ? touched.get(object.ID) : object;
+      const slot = slots.get(object.ID);
+      const current = slot ? objectIn<T>(slot) : object;
       if (current) yield current;
     }
-    for (const [id, object] of touched) if (object && !this.#base.get(table, id)) yield object;
+    for (const { change } of slots.values()) {
+      if (change.op === "create") yield change.object as Objects[T];
+    }
   }
 
   count(table: TableName): number {
     let count = this.#base.count(table);
-    for (const [id, object] of this.#touchedIn(table)) {
-      count += Number(object !== undefined) - Number(this.#base.get(table, id) !== undefined);
+    for (const { change: { op } } of this.#slotsOf(table).values()) {
+      count += Number(op === "create") - Number(op === "remove");
     }
     return count;
   }
 
   byName<T extends TableName>(table: T, name: string): Objects[T] | undefined {
+    const touched = this.#touched.get(table);
+    if (!touched) return this.#base.byName(table, name);
     const folded = name.toLowerCase();
-    const id = this.#named.get(`${table}/${folded}`);
-    const named = id === undefined ? undefined : this.#changes.get(`${table}/${id}`);
-    if (named && named.op !== "remove" && uniqueName(table, named.object) === folded) {
-      return named.object as Objects[T];
-    }
+    const id = touched.named?.get(folded);
+    const slot = id === undefined ? undefined : touched.slots.get(id);
+    const named = slot && objectIn<T>(slot);
+    if (named && uniqueName(table, named) === folded) return named;
     const found = this.#base.byName(table, name);
-    return found && !this.#changes.has(`${table}/${found.ID}`) ? found : undefined;
+    return found && !touched.slots.has(found.ID) ? found : undefined;
   }
 
   *nodesNamed(name: string): Iterable<Node> {
-    const folded = name.toLowerCase();
-    const isNamed = (node: Node) => namesOfNode(node).includes(folded);
-    yield* this.#current("node", this.#base.nodesNamed(name), isNamed);
+    const { slots } = this.#touch("node");
+    for (const node of this.#base.nodesNamed(name)) if (!slots.has(node.ID)) yield node;
+    yield* this.#changedWithAlias("node", name.toLowerCase());
+  }
+
+  #changedWithAlias<T extends "node" | "task">(table: T, alias: string): Objects[T][] {
+    const touched = this.#touched.get(table);
+    return (touched?.aliased?.get(alias) ?? []).flatMap((id) => {
+      const slot = touched!.slots.get(id);
+      return slot && aliasesOf(slot.change)?.includes(alias) ? [objectIn<T>(slot)!] : [];
+    });
   }
 
   *tasksOfService(serviceId: string): Iterable<Task> {
@@ -117,10 +162,10 @@ export class Transaction implements View {
   }
 
   taskOfContainer(key: string): Task | undefined {
-    const touched = this.#touchedIn("task");
-    for (const task of touched.values()) if (task && containerKey(task) === key) return task;
+    const [changed] = this.#changedWithAlias("task", key);
+    if (changed) return changed;
     const found = this.#base.taskOfContainer(key);
-    return found && !touched.has(found.ID) ? found : undefined;
+    return found && !this.#slotsOf("task").has(found.ID) ? found : undefined;
   }
 
   /**
@@ -133,9 +178,12 @@ export class Transaction implements View {
     base: Iterable<Objects[T]>,
     belongs: (object: Objects[T]) => boolean,
   ): Iterable<Objects[T]> {
-    const touched = this.#touchedIn(table);
-    for (const object of base) if (!touched.has(object.ID)) yield object;
-    for (const object of touched.values()) if (object && belongs(object)) yield object;
+    const { slots } = this.#touch(table);
+    for (const object of base) if (!slots.has(object.ID)) yield object;
+    for (const slot of slots.values()) {
+      const object = objectIn<T>(slot);
+      if (object && belongs(object)) yield object;
+    }
   }
 
   /** @throws FleetError conflict when the id or the unique name is taken. */
@@ -147,11 +195,11 @@ export class Transaction implements View {
       throw new FleetError("conflict", `${table} ${object.ID} already exists`);
     }
     const time = timeText(this.#nowMs);
-    const { ID, ...rest } = object as unknown as Objects[TableName];
-    const full = { ID, ...rest, Version: { Index: 0 }, CreatedAt: time, UpdatedAt: time };
-    this.#checkName(table, full as unknown as Objects[T]);
-    this.#record({ op: "create", table, object: full } as unknown as Change);
-    return full as unknown as Objects[T];
+    const stamps = { Version: { Index: 0 }, CreatedAt: time, UpdatedAt: time };
+    const full = Object.assign({ ID: object.ID }, object, stamps) as unknown as Objects[T];
+    this.#checkName(table, full);
+    this.#record({ op: "create", table, object: full } as Change);
+    return full;
   }
 
   /**
@@ -166,19 +214,14 @@ export class Transaction implements View {
     }
     const full = { ...object, CreatedAt: current.CreatedAt, UpdatedAt: timeText(this.#nowMs) };
     this.#checkName(table, full);
-    const earlier = this.#changes.get(`${table}/${object.ID}`);
-    const op = earlier?.op === "create" ? "create" : "update";
-    this.#record({ op, table, object: full } as unknown as Change);
+    this.#record({ op: "update", table, object: full } as unknown as Change);
     return full;
   }
 
   /** @throws FleetError not-found */
   remove(table: TableName, id: string): void {
     if (!this.get(table, id)) throw new FleetError("not-found", `${table} ${id} not found`);
-    const key = `${table}/${id}`;
-    if (this.#changes.get(key)?.op === "create") this.#changes.delete(key);
-    else this.#changes.set(key, { op: "remove", table, id });
-    this.#touchedIn(table).set(id, undefined);
+    this.#record({ op: "remove", table, id });
   }
 
   /** Applies a `Change` by calling `create`, `update` or `remove`. */
@@ -190,29 +233,33 @@ export class Transaction implements View {
 
   /** Adds the changes of a nested transaction that succeeded. */
   absorb(nested: Transaction): void {
-    for (const change of nested.changes()) {
-      const id = change.op === "remove" ? change.id : change.object.ID;
-      const key = `${change.table}/${id}`;
-      const created = this.#changes.get(key)?.op === "create";
-      if (created && change.op === "remove") {
-        this.#changes.delete(key);
-        this.#touchedIn(change.table).set(id, undefined);
-      } else if (created && change.op === "update") {
-        this.#record({ ...change, op: "create" } as Change);
-      } else this.#record(change);
-    }
+    for (const { change } of nested.#slots) this.#record(change);
   }
 
+  /** Records `change`, combined with an earlier change of the same object. */
   #record(change: Change): void {
-    const id = change.op === "remove" ? change.id : change.object.ID;
-    // If the object being created already exists in the base view, this transaction must have
-    // removed it earlier. Record the removal and creation together as an update.
-    const isUpdate = change.op === "create" && this.#base.get(change.table, id) !== undefined;
-    const recorded = isUpdate ? { ...change, op: "update" } as Change : change;
-    this.#changes.set(`${change.table}/${id}`, recorded);
-    this.#touchedIn(change.table).set(id, change.op === "remove" ? undefined : change.object);
+    const id = idIn(change);
+    const touched = this.#touch(change.table);
+    const slot = touched.slots.get(id);
+    const wasCreated = slot?.change.op === "create";
+    if (!slot) {
+      const added = { change };
+      touched.slots.set(id, added);
+      this.#slots.push(added);
+    } else if (change.op !== "remove") {
+      // An object that was removed and is created again is an update for the base view.
+      slot.change = { ...change, op: wasCreated ? "create" : "update" } as Change;
+    } else if (wasCreated) {
+      touched.slots.delete(id);
+      this.#slots.splice(this.#slots.lastIndexOf(slot), 1);
+    } else slot.change = change;
     const name = change.op === "remove" ? undefined : uniqueName(change.table, change.object);
-    if (name !== undefined) this.#named.set(`${change.table}/${name}`, id);
+    if (name !== undefined) (touched.named ??= new Map()).set(name, id);
+    for (const alias of aliasesOf(change) ?? []) {
+      const ids = (touched.aliased ??= new Map<string, string[]>()).get(alias);
+      if (!ids) touched.aliased.set(alias, [id]);
+      else if (!ids.includes(id)) ids.push(id);
+    }
   }
 
   #checkName(table: TableName, object: Objects[TableName]): void {

@@ -262,3 +262,63 @@ Deno.test("after a restored snapshot, watchers see only the differences", () => 
   assert.deepEqual(seen, ["remove gone", "update changed with its previous state", "create new"]);
   assert.equal(late.byName("secret", "gone")?.ID, "new");
 });
+
+Deno.test("a listener for some tables hears only of entries and snapshots that change them", () => {
+  const store = new MemoryStore();
+  const heard: string[] = [];
+  const stop = store.onApply((changes) => heard.push(changes.map(({ table }) => table).join()), [
+    "task",
+    "user",
+  ]);
+  commit(store, (tx) => tx.create("secret", secret("1", "a")));
+  const before = store.capture();
+  commit(store, (tx) => {
+    tx.create("secret", secret("2", "b"));
+    tx.create("task", task("t", "s"));
+  });
+  store.restore(9, before.tables);
+  store.restore(10, before.tables);
+  stop();
+  commit(store, (tx) => tx.create("task", task("u", "s")));
+  assert.deepEqual(heard, ["secret,task", "task,secret"]);
+});
+
+Deno.test("nested transactions read and record what the same changes do to the store one by one", () => {
+  const step = fc.record({
+    id: fc.constantFrom("1", "2", "3"),
+    name: fc.option(fc.constantFrom("a", "b", "c")),
+  });
+  const run = (tx: Transaction, { id, name }: { id: string; name: string | null }) => {
+    const found = tx.get("secret", id);
+    try {
+      if (name === null) tx.remove("secret", id);
+      else if (found) tx.update("secret", { ...found, ...secret(id, name) });
+      else tx.create("secret", secret(id, name));
+    } catch (error) {
+      return (error as Error).message;
+    }
+  };
+  const seen = (view: MemoryStore | Transaction) => ({
+    count: view.count("secret"),
+    all: [...view.all("secret")].map(({ ID, Spec }) => ID + Spec.Name).sort(),
+    named: ["a", "b", "c"].map((name) => view.byName("secret", name)?.ID),
+  });
+  fc.assert(fc.property(fc.array(fc.array(step)), (writers) => {
+    const [batched, single] = [new MemoryStore(), new MemoryStore()];
+    for (const store of [batched, single]) {
+      commit(store, (tx) => tx.create("secret", secret("1", "a")));
+    }
+    const batch = new Transaction(batched, NOW);
+    for (const steps of writers) {
+      const nested = new Transaction(batch, NOW);
+      for (const one of steps) {
+        commit(single, (tx) => assert.equal(run(nested, one), run(tx, one)));
+        assert.deepEqual(seen(nested), seen(single));
+      }
+      batch.absorb(nested);
+      assert.deepEqual(seen(batch), seen(single));
+    }
+    batched.apply(2, batch.changes());
+    assert.deepEqual(seen(batched), seen(single));
+  }));
+});

@@ -72,13 +72,10 @@ class LeaderDomains {
   async run(signal: AbortSignal): Promise<void> {
     const { store, logger } = this.#options;
     let isChanged = false;
-    const unsubscribe = store.onApply((changes) => {
-      if (!changes.some(({ table }) => ["service", "certificate", "cluster"].includes(table))) {
-        return;
-      }
+    const unsubscribe = store.onApply(() => {
       isChanged = true;
       this.#wake();
-    });
+    }, ["service", "certificate", "cluster"]);
     try {
       while (!signal.aborted) {
         isChanged = false;

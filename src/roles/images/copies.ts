@@ -63,9 +63,7 @@ export class ImageCopies {
 
   start(group: Group): void {
     const { store, clock } = this.#options;
-    const unsubscribe = store.onApply((changes) => {
-      if (changes.some(({ table }) => table === "image" || table === "node")) this.#check(group);
-    });
+    const unsubscribe = store.onApply(() => this.#check(group), ["image", "node"]);
     let cancel = () => {};
     const regularly = () => {
       void this.#options.forget();

@@ -16,30 +16,30 @@ let notes = 0;
  * adds an entry to the audit log (`volume.report` is never logged). If the call is refused, the
  * refusal is logged in a separate transaction.
  */
-export async function performAsUser<M extends ControlMethod>(
+export function performAsUser<M extends ControlMethod>(
   write: <T>(run: (context: ControlContext) => T) => Promise<T>,
   { method, args, asker }: { method: M; args: ControlArgs<M>; asker: Asker | undefined },
 ): Promise<ControlResult<M>> {
   if (!asker || method === "volume.report") {
-    return await write((context) => perform(context, method, args));
+    return write((context) => perform(context, method, args));
   }
   if (method === "access.refuse") {
     const { method: asked, about, refusal } = args as ControlArgs<"access.refuse">;
-    return await write((context) => {
+    return write((context) => {
       auditRefusal(context, asked, about, asker, refusal);
       return perform(context, method, args);
     });
   }
-  try {
-    return await write((context) => performAudited(context, method, args, asker));
-  } catch (error) {
-    if (isRefusal(error) && notes < MAX_NOTES) {
-      notes++;
-      const refused = (context: ControlContext) =>
-        auditRefusal(context, method, args, asker, error.message);
-      // The caller gets the refusal at once, whether or not its audit entry can be written.
-      void write(refused).catch(() => {}).finally(() => notes--);
-    }
-    throw error;
-  }
+  return write((context) => performAudited(context, method, args, asker)).catch(
+    (error: unknown) => {
+      if (isRefusal(error) && notes < MAX_NOTES) {
+        notes++;
+        const refused = (context: ControlContext) =>
+          auditRefusal(context, method, args, asker, error.message);
+        // The caller gets the refusal at once, whether or not its audit entry can be written.
+        void write(refused).catch(() => {}).finally(() => notes--);
+      }
+      throw error;
+    },
+  );
 }

@@ -12,6 +12,7 @@ import { prepareRootChange } from "./external_ca.ts";
 import type { ExternalCa } from "./external_ca.ts";
 import { performAsUser } from "./audited_calls.ts";
 import type { RaftRunner } from "./raft_runner.ts";
+import type { ContextExtras } from "./write_context.ts";
 
 /** Identifies the caller of a control method, and the trace that the call belongs to. */
 export interface Caller {
@@ -51,7 +52,11 @@ interface Performer {
     here: () => Promise<T>,
     signal?: AbortSignal,
   ): Promise<T | unknown>;
-  write<T>(run: (context: ControlContext) => T, signal?: AbortSignal): Promise<T>;
+  write<T>(
+    run: (context: ControlContext) => T,
+    signal?: AbortSignal,
+    extras?: ContextExtras,
+  ): Promise<T>;
 }
 
 /** Performs control methods on the leader, forwarding the call if this node is not the leader. */
@@ -65,7 +70,7 @@ export class ControlCalls {
   }
 
   /** Runs a control method here if this node leads, otherwise on the leader. */
-  async call<M extends ControlMethod>(
+  call<M extends ControlMethod>(
     method: M,
     args: ControlArgs<M>,
     signal?: AbortSignal,
@@ -73,48 +78,47 @@ export class ControlCalls {
   ): Promise<ControlResult<M>> {
     const trace = this.#options.tracer?.current();
     const here = () => this.performHere(method, args, signal, { actor, trace });
+    if (this.#manager.runner.leading) return here();
     const body = { method, args, actor, via: this.#manager.nodeId, trace };
-    return await this.#manager.onLeader("control.call", body, here, signal) as ControlResult<M>;
+    return this.#manager.onLeader("control.call", body, here, signal) as Promise<ControlResult<M>>;
   }
 
-  async performHere<M extends ControlMethod>(
+  performHere<M extends ControlMethod>(
     method: M,
     args: ControlArgs<M>,
     signal?: AbortSignal,
     { actor, via = this.#manager.nodeId, trace }: Caller = {},
   ): Promise<ControlResult<M>> {
+    const asker = actor === undefined ? undefined : { actor, via };
+    const { tracer } = this.#options;
     // Record no spans for a request without a trace: each span would become a separate trace.
-    const tracer = trace === undefined ? undefined : this.#options.tracer;
-    return await traced(tracer, `control ${method}`, { parent: trace }, async (span) => {
-      const asker = actor === undefined ? undefined : { actor, via };
-      return await this.#perform(method, args, asker, { signal, trace: span?.context });
-    });
+    if (!tracer || trace === undefined) return this.#perform(method, args, asker, signal);
+    return traced(
+      tracer,
+      `control ${method}`,
+      { parent: trace },
+      (span) => this.#perform(method, args, asker, signal, span?.context),
+    );
   }
 
   async #perform<M extends ControlMethod>(
     method: M,
     args: ControlArgs<M>,
     asker: Asker | undefined,
-    { signal, trace }: { signal: AbortSignal | undefined; trace: string | undefined },
+    signal: AbortSignal | undefined,
+    trace?: string,
   ): Promise<ControlResult<M>> {
     const prepared = method === "cluster.update"
       ? await this.#prepareRootChange(args as ControlArgs<"cluster.update">)
       : undefined;
-    const more = { ...(prepared && { prepared }), ...(trace !== undefined && { trace }) };
-    // Copy the context only when there is something to add. Spreading the context calls its slow
-    // `managers` getter, whose result most control methods do not need.
-    const isPlain = prepared === undefined && trace === undefined;
-    const extended = (context: ControlContext): ControlContext =>
-      isPlain ? context : { ...context, ...more };
+    const extras = prepared || trace !== undefined
+      ? { ...(prepared && { prepared }), ...(trace !== undefined && { trace }) }
+      : undefined;
     const { term } = this.#manager.runner.node;
     try {
       return await performAsUser(
-        (run) => this.#manager.write((context) => run(extended(context)), signal),
-        {
-          method,
-          args,
-          asker,
-        },
+        (run) => this.#manager.write(run, signal, extras),
+        { method, args, asker },
       );
     } catch (error) {
       if (NOTHING_DECIDED.has(kindOf(error))) throw error;

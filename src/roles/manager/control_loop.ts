@@ -3,6 +3,7 @@ import { kindOf, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Meter } from "../../base/meter.ts";
 import type { Tracer } from "../../base/tracer.ts";
+import type { TableName } from "../../model/objects.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
 import { inParts } from "./in_parts.ts";
 import { LoopPace } from "./loop_pace.ts";
@@ -19,7 +20,11 @@ export interface Reconciler {
    * key.
    */
   allKeys(view: View): Iterable<string>;
-  /** The keys that a change affects. Called once for every change, in log order. */
+  /** The tables whose changes can affect a key; all tables if absent. */
+  readonly tables?: readonly TableName[];
+  /**
+   * The keys that a change affects. Called once for every change of `tables`, in log order.
+   */
   keysOf(change: Applied, view: View): Iterable<string>;
   /** Computes the changes for one key. Return `wakeAtMs` to be called again at that time. */
   reconcile(
@@ -31,8 +36,14 @@ export interface Reconciler {
 
 /** A view of the store that reports every change. */
 export interface WatchedView extends View {
-  /** Calls `listener` after every applied entry. The returned function unsubscribes. */
-  onApply(listener: (changes: readonly Applied[]) => void): () => void;
+  /**
+   * Calls `listener` after every applied entry, or only after those that change one of `tables`.
+   * The returned function unsubscribes.
+   */
+  onApply(
+    listener: (changes: readonly Applied[]) => void,
+    tables?: readonly TableName[],
+  ): () => void;
 }
 
 export interface ControlLoopOptions {
@@ -105,9 +116,12 @@ class ControlLoop {
     this.#options = options;
     this.#signal = signal;
     const { reconciler, store } = options;
+    const { tables } = reconciler;
     this.#unsubscribe = store.onApply((changes) => {
-      for (const change of changes) this.#mark(reconciler.keysOf(change, store));
-    });
+      for (const change of changes) {
+        if (tables?.includes(change.table) ?? true) this.#mark(reconciler.keysOf(change, store));
+      }
+    }, tables);
     this.#mark(reconciler.allKeys(store));
     signal.addEventListener("abort", this.#onAbort, { once: true });
   }

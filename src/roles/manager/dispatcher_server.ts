@@ -94,7 +94,10 @@ export class DispatcherServer implements LeaderWork {
   start(group: Group): void {
     this.#group = group;
     group.go("session deadlines", (signal) => this.#watchDeadlines(signal));
-    const unsubscribe = this.#options.store.onApply((changes) => this.#onApply(changes));
+    const unsubscribe = this.#options.store.onApply(
+      (changes) => this.#onApply(changes),
+      ["cluster", "certificate", "network", "service", "task", "node"],
+    );
     group.signal.addEventListener("abort", () => {
       unsubscribe();
       for (const session of this.#connected.values()) {

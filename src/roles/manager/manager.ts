@@ -38,6 +38,8 @@ import { lostAcknowledgedEntries, RaftRunner } from "./raft_runner.ts";
 import type { RaftLog } from "./raft_runner.ts";
 import { runRoleManager } from "./role_manager.ts";
 import { StoreMachine } from "./store_machine.ts";
+import { WriteContext } from "./write_context.ts";
+import type { ContextExtras } from "./write_context.ts";
 import { Writer } from "./writer.ts";
 
 export type RaftInbox = link.RaftInbox<Message>;
@@ -112,6 +114,7 @@ export class Manager {
   #stopped = false;
   /** Resolves once the store of a new leader has all entries of earlier terms. */
   #ready: Promise<void> = Promise.resolve();
+  #isReady = true;
 
   constructor(options: ManagerOptions) {
     this.#options = options;
@@ -192,8 +195,8 @@ export class Manager {
         onFailure: (error) => options.onFailure(error),
       },
     });
-    const { clock, tracer } = options;
-    this.writer = new Writer({ store: this.store, proposer: this.runner, clock, tracer });
+    const { clock, tracer, defer } = options;
+    this.writer = new Writer({ store: this.store, proposer: this.runner, clock, tracer, defer });
     this.#leaderCalls = new LeaderCalls({
       dialer: options.dialer,
       clock: options.clock,
@@ -215,13 +218,11 @@ export class Manager {
       askLeader: (signal) =>
         this.onLeader(MEMBERS_ROUTE, {}, () => Promise.resolve(this.ownView()), signal),
     });
-    this.store.onApply((changes) => {
-      if (changes.some(({ table }) => table === "cluster")) {
-        this.#announceBlocked();
-        this.#takeTiming();
-      }
-      if (changes.some(({ table }) => table === "node")) this.#updatePeers();
-    });
+    this.store.onApply(() => {
+      this.#announceBlocked();
+      this.#takeTiming();
+    }, ["cluster"]);
+    this.store.onApply(() => this.#updatePeers(), ["node"]);
   }
 
   /** Prepares the empty log of a cluster's first manager, so that it can elect itself. */
@@ -403,27 +404,17 @@ export class Manager {
   }
 
   /** Runs one transaction; this manager must be the leader. */
-  async write<T>(run: (context: ControlContext) => T, signal?: AbortSignal): Promise<T> {
-    if (!this.runner.leading) throw new FleetError("unavailable", this.noLeaderSentence());
-    await this.#ready;
-    return await this.writer.write((tx) => run(this.#context(tx)), signal);
-  }
-
-  #context(tx: Transaction): ControlContext {
-    const { random, trust } = this.#options;
-    const members = () => this.members();
-    return {
-      tx,
-      nowMs: tx.nowMs,
-      newId: () => newId(random),
-      randomBytes: (n) => random.bytes(n),
-      roots: trust,
-      // This is a getter so that the list is only built on demand. Few transactions need it, and
-      // building it takes longer than a whole small transaction.
-      get managers() {
-        return members();
-      },
-    };
+  write<T>(
+    run: (context: ControlContext) => T,
+    signal?: AbortSignal,
+    extras?: ContextExtras,
+  ): Promise<T> {
+    if (!this.runner.leading) {
+      return Promise.reject(new FleetError("unavailable", this.noLeaderSentence()));
+    }
+    const write = () =>
+      this.writer.write((tx) => run(new WriteContext(tx, this.#options, this, extras)), signal);
+    return this.#isReady ? write() : this.#ready.then(write);
   }
 
   async #untilLeading(): Promise<void> {
@@ -450,7 +441,11 @@ export class Manager {
     if (this.#stopped) return;
     const ready = this.runner.readBarrier(READ_TIMEOUT_MS);
     this.#ready = ready;
-    ready.then(() => this.#lead.begin(), () => {
+    this.#isReady = false;
+    ready.then(() => {
+      if (this.#ready === ready) this.#isReady = true;
+      this.#lead.begin();
+    }, () => {
       this.#options.clock.after(FIRST_READ_RETRY_MS, () => {
         if (this.runner.leading && this.#ready === ready) this.#catchUp();
       });
@@ -468,10 +463,7 @@ export class Manager {
         clock,
         logger,
         reachable: () => this.members(),
-        onNodeChange: (act) =>
-          this.store.onApply((changes) => {
-            if (changes.some(({ table }) => table === "node")) act();
-          }),
+        onNodeChange: (act) => this.store.onApply(() => act(), ["node"]),
       }, signal));
     return this.#options.startLeaderWork(this, group);
   }

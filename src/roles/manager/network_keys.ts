@@ -10,6 +10,7 @@ const CLUSTER = "cluster";
 export function networkKeysReconciler(random: Random): Reconciler {
   return {
     name: "network keys",
+    tables: ["network", "cluster"],
     allKeys: () => [CLUSTER],
     keysOf: ({ table }) => table === "network" || table === "cluster" ? [CLUSTER] : [],
     reconcile: (view, _key, nowMs) => {

@@ -20,6 +20,7 @@ import { HeldCommits } from "./held_commits.ts";
 import { RaftTicker } from "./raft_ticker.ts";
 import { ReadBarriers } from "./read_barriers.ts";
 import { unknownOutcome } from "./unknown_outcome.ts";
+import { WriteSeries } from "./write_series.ts";
 import type { Proposer } from "./writer.ts";
 
 /**
@@ -86,7 +87,8 @@ export interface RaftRunnerOptions {
   readonly logger: Logger;
   readonly meter?: Meter | undefined;
   /**
-   * Runs `fn` after the current burst of messages and proposals, so that they all share one fsync.
+   * Runs `fn` once the event loop has read its sockets, so that reads which arrive together share
+   * one round of heartbeats.
    */
   readonly defer: (fn: () => void) => void;
   /**
@@ -126,6 +128,7 @@ export class RaftRunner implements Proposer {
   #appliedSinceSnapshot = 0;
   #snapshotting = false;
   #scheduled = false;
+  #hurried = false;
   #stopped = false;
   /** A Ready that could not be written because the disk is full. */
   #unwritten: Ready | undefined;
@@ -133,6 +136,7 @@ export class RaftRunner implements Proposer {
   #leading = false;
   readonly #ticker: RaftTicker;
   readonly #commits: HeldCommits;
+  readonly #series: WriteSeries;
 
   constructor(options: RaftRunnerOptions) {
     this.#options = options;
@@ -142,6 +146,10 @@ export class RaftRunner implements Proposer {
       (messages) => options.transport.send(messages),
       options.expectsEntry,
     );
+    this.#series = new WriteSeries(options.clock, (isOn) => {
+      options.node.setSparing(isOn);
+      this.#hurry();
+    });
     this.#ticker = new RaftTicker({
       ...options,
       onTick: () => {
@@ -180,6 +188,7 @@ export class RaftRunner implements Proposer {
     this.#stopped = true;
     this.#ticker.stop();
     this.#commits.stop();
+    this.#series.stop();
     this.#failAll("this manager stopped while the change was on its way");
   }
 
@@ -190,7 +199,9 @@ export class RaftRunner implements Proposer {
     if (this.#stopped || this.#unwritten) return;
     this.#ticker.catchUp();
     this.#options.node.step(message);
-    this.#schedule();
+    // Reads gather until the event loop has read its sockets; everything else is urgent.
+    if (message.type === "read-index") this.#schedule();
+    else this.#hurry();
   }
 
   /**
@@ -273,7 +284,11 @@ export class RaftRunner implements Proposer {
     return new Promise((resolve, reject) => {
       const { index, term } = propose();
       this.#pending.set(index, { term, resolve, reject });
-      this.#schedule();
+      // A single manager commits without waiting for a message. Its long series of writes would
+      // never let the event loop run.
+      if (this.#options.node.members().voters.length === 1) return this.#schedule();
+      this.#series.proposed();
+      this.#hurry();
     });
   }
 
@@ -302,6 +317,19 @@ export class RaftRunner implements Proposer {
       this.#scheduled = false;
       if (this.#stopped) return;
       this.#work();
+    });
+  }
+
+  /**
+   * Starts a round as soon as the current batch of messages is stepped. A write waits for three
+   * rounds, and a turn of the event loop before each would take as long as the round itself.
+   */
+  #hurry(): void {
+    if (this.#hurried) return;
+    this.#hurried = true;
+    void Promise.resolve().then(() => {
+      this.#hurried = false;
+      if (!this.#unwritten) this.#work();
     });
   }
 
@@ -363,7 +391,7 @@ export class RaftRunner implements Proposer {
     if (!snapshot && entries.length === 0 && !hardState) return true;
     try {
       const { meter, clock } = this.#options;
-      const started = clock.monotonic();
+      const started = meter ? clock.monotonic() : 0;
       this.#options.log.append({ entries, hardState, snapshot, mustSync });
       if (mustSync !== false) {
         meter?.observe("raft_append_seconds", (clock.monotonic() - started) / 1000);

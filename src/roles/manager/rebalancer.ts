@@ -41,6 +41,7 @@ export function rebalanceReconciler(random: Random): Reconciler {
   return {
     name: "rebalancer",
     allKeys: () => [REQUESTS],
+    tables: ["cluster", "node", "task", "service"],
     *keysOf(change, view) {
       if (change.table === "cluster") yield REQUESTS;
       else if (change.table === "node" && joined(change)) {

@@ -22,6 +22,9 @@ import type { Task } from "../../model/task.ts";
 import type { Applied, View } from "../../model/view.ts";
 import type { Reconciler } from "./control_loop.ts";
 
+/** The tables that {@link serviceKeys} looks at. */
+const SERVICE_TABLES = ["service", "task", "node", "cluster"] as const;
+
 /** Ids of the services that a change may affect. */
 function* serviceKeys(change: Applied, view: View): Iterable<string> {
   if (change.table === "service") yield change.object.ID;
@@ -52,6 +55,7 @@ function* allServices(view: View): Iterable<string> {
 export function orchestratorReconciler(random: Random): Reconciler {
   return {
     name: "orchestrator",
+    tables: SERVICE_TABLES,
     allKeys: allServices,
     keysOf: serviceKeys,
     reconcile: (view, key, nowMs) => orchestrate({ view, nowMs, newId: () => newId(random) }, key),
@@ -61,6 +65,7 @@ export function orchestratorReconciler(random: Random): Reconciler {
 export function reaperReconciler(random: Random): Reconciler {
   return {
     name: "task reaper",
+    tables: SERVICE_TABLES,
     allKeys: allServices,
     *keysOf(change, view) {
       // Skip updates of live tasks. Such updates are the most frequent changes, and they never give
@@ -75,6 +80,7 @@ export function reaperReconciler(random: Random): Reconciler {
 export function enforcerReconciler(random: Random): Reconciler {
   return {
     name: "constraint enforcer",
+    tables: ["volume", "task", "node"],
     allKeys: (view) => [...view.all("node")].map(({ ID }) => ID).sort(),
     *keysOf(change, view) {
       if (change.table === "volume" && change.object.Move?.Phase === "switch") {
@@ -107,6 +113,7 @@ export function schedulerReconciler(): Reconciler {
   const scheduler = new Scheduler();
   return {
     name: "scheduler",
+    tables: ["node", "task", "service", "volume", "cluster"],
     allKeys: (view) => {
       scheduler.resync(view);
       return [EVERYTHING];
@@ -133,6 +140,7 @@ export function allocatorReconciler(logger: Logger): Reconciler {
   let begun = false;
   return {
     name: "allocator",
+    tables: ["network", "service", "task", "node"],
     allKeys: (view) => {
       const wrong = begun ? allocator.audit(view) : [];
       begun = true;
@@ -189,6 +197,7 @@ export function supersededReconciler(): Reconciler {
   };
   return {
     name: "old versions",
+    tables: ["secret", "config", "service", "task"],
     allKeys(view) {
       waiting.clear();
       for (const kind of ["secret", "config"] as const) {
@@ -197,19 +206,18 @@ export function supersededReconciler(): Reconciler {
       for (const key of unusedSince.keys()) if (!waiting.has(key)) unusedSince.delete(key);
       return waiting.keys();
     },
-    *keysOf({ op, table, object }) {
+    keysOf({ op, table, object }) {
       if (table === "secret" || table === "config") {
         const key = `${table} ${object.ID}`;
         if (op !== "remove") note(table, object);
         else if (waiting.delete(key)) unusedSince.delete(key);
       }
-      if (waiting.size === 0) return;
-      if (table === "task") {
-        if (op !== "remove" && !isTerminal(object.Status.State)) return;
-        for (const [key, { kind, id }] of waiting) {
-          if (fileIds(object.Spec.ContainerSpec, kind).includes(id)) yield key;
-        }
-      } else if (table !== "node") yield* waiting.keys();
+      if (waiting.size === 0 || table === "node") return [];
+      if (table !== "task") return [...waiting.keys()];
+      if (op !== "remove" && !isTerminal(object.Status.State)) return [];
+      return [...waiting]
+        .filter(([, { kind, id }]) => fileIds(object.Spec.ContainerSpec, kind).includes(id))
+        .map(([key]) => key);
     },
     reconcile(view, key, nowMs) {
       const found = waiting.get(key);
@@ -235,6 +243,7 @@ export function attachmentReconciler(): Reconciler {
   const isAttachment = (task: Task) => task.Spec.NetworkAttachmentSpec !== undefined;
   return {
     name: "attachment reaper",
+    tables: ["task"],
     *allKeys(view) {
       for (const task of view.all("task")) if (isAttachment(task)) yield task.ID;
     },
@@ -257,6 +266,7 @@ export function attachmentReconciler(): Reconciler {
 export function rootRotationReconciler(tools: RotationTools, logger: Logger): Reconciler {
   return {
     name: "root rotation",
+    tables: ["cluster", "node"],
     allKeys: () => [EVERYTHING],
     *keysOf({ op, table, object, previous }) {
       if (table === "cluster") yield EVERYTHING;
@@ -289,13 +299,19 @@ export function auditReconciler(): Reconciler {
   const isTooLong = (view: View) => view.count("audit") >= MAX_AUDIT_ENTRIES + AUDIT_SLACK;
   return {
     name: "audit reaper",
+    tables: ["audit"],
     allKeys: () => [EVERYTHING],
-    keysOf: ({ table }, view) => table === "audit" && isTooLong(view) ? [EVERYTHING] : [],
+    keysOf: ({ op }, view) => op === "create" && isTooLong(view) ? [EVERYTHING] : [],
     reconcile: (view) => {
       if (!isTooLong(view)) return { changes: [] };
-      const oldest = [...view.all("audit")]
+      const entries = [...view.all("audit")];
+      const excess = entries.length - MAX_AUDIT_ENTRIES;
+      // Sorting plain numbers is much faster than sorting all entries.
+      const newest = new Float64Array(entries.map(({ Version }) => Version.Index))
+        .sort()[excess - 1]!;
+      const oldest = entries.filter(({ Version }) => Version.Index <= newest)
         .sort((a, b) => a.Version.Index - b.Version.Index || (a.ID < b.ID ? -1 : 1))
-        .slice(0, view.count("audit") - MAX_AUDIT_ENTRIES);
+        .slice(0, excess);
       return { changes: oldest.map(({ ID }) => ({ op: "remove", table: "audit", id: ID })) };
     },
   };

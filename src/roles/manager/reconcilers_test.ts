@@ -1,11 +1,25 @@
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, fail, strictEqual } from "node:assert/strict";
 import { SeededRandom } from "../../base/random.ts";
+import { silentLogger } from "../../base/log.ts";
 import type { Logger } from "../../base/log.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import type { Task } from "../../model/task.ts";
 import { SUPERSEDED_LABEL } from "../../model/file_versions.ts";
-import { allocatorReconciler, reaperReconciler, supersededReconciler } from "./reconcilers.ts";
+import { TABLES } from "../../model/objects.ts";
+import type { Applied } from "../../model/view.ts";
+import { networkKeysReconciler } from "./network_keys.ts";
+import { rebalanceReconciler } from "./rebalancer.ts";
+import {
+  allocatorReconciler,
+  attachmentReconciler,
+  enforcerReconciler,
+  orchestratorReconciler,
+  reaperReconciler,
+  rootRotationReconciler,
+  schedulerReconciler,
+  supersededReconciler,
+} from "./reconcilers.ts";
 
 Deno.test("one warning is logged when four fifths of a network's addresses are in use", () => {
   const store = new MemoryStore();
@@ -154,4 +168,28 @@ Deno.test("an old version is kept for a while after its last use, in case a clie
   // clock must not be added to the delay.
   strictEqual(look(10_000).wakeAtMs, 30_000);
   deepStrictEqual(look(30_000).changes, [{ op: "remove", table: "config", id: "old" }]);
+});
+
+Deno.test("no reconciler has keys for a change of a table that it does not name", () => {
+  const random = new SeededRandom(1);
+  const store = new MemoryStore();
+  const reconcilers = [
+    allocatorReconciler(silentLogger),
+    attachmentReconciler(),
+    enforcerReconciler(random),
+    networkKeysReconciler(random),
+    orchestratorReconciler(random),
+    reaperReconciler(random),
+    rebalanceReconciler(random),
+    rootRotationReconciler({} as never, silentLogger),
+    schedulerReconciler(),
+  ];
+  // A reconciler that so much as looks at the object is interested in its table.
+  const object = new Proxy({}, { get: (_, key) => fail(`${String(key)} was read`) });
+  for (const { name, tables = TABLES, keysOf } of reconcilers) {
+    for (const table of TABLES.filter((table) => !tables.includes(table))) {
+      const change = { op: "update", table, object, previous: object } as Applied;
+      deepStrictEqual([...keysOf(change, store)], [], `${name}: ${table}`);
+    }
+  }
 });

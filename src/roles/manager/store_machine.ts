@@ -14,8 +14,13 @@ export class StoreMachine implements StateMachine {
   }
 
   apply(index: number, data: Uint8Array): void {
-    if (data.length === 0) this.#store.advance(index);
-    else this.#store.apply(index, decodeChanges(data));
+    if (data.length === 0) return this.#store.advance(index);
+    const changes = decodeChanges(data);
+    // Nobody else has these objects yet. With the right version, the store need not copy them.
+    for (const change of changes) {
+      if (change.op !== "remove") (change.object.Version as { Index: number }).Index = index;
+    }
+    this.#store.apply(index, changes);
   }
 
   restore(snapshot: Snapshot): void {

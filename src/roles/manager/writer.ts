@@ -33,6 +33,11 @@ const MAX_WAITING = 10_000;
  */
 const MAX_TRACES = 16;
 
+/** Turns of the event loop for which a batch may wait for more writers. */
+const MAX_TURNS = 4;
+/** A batch with this many writers waits for no more: the entry's own cost is small by then. */
+const ENOUGH_WRITERS = 64;
+
 interface Waiting {
   readonly run: (tx: Transaction) => unknown;
   readonly resolve: (value: unknown) => void;
@@ -56,7 +61,9 @@ export class Writer {
   readonly #clock: Clock;
   readonly #tracer: Tracer | undefined;
   readonly #waiting: Waiting[] = [];
+  readonly #defer: ((fn: () => void) => void) | undefined;
   #running = false;
+  #lastWriters = 0;
   /**
    * Number of writers at the front of the queue that must each get a separate log entry. These
    * writers were queued again because their combined changes were too large for one entry.
@@ -69,12 +76,15 @@ export class Writer {
       proposer: Proposer;
       clock: Clock;
       tracer?: Tracer | undefined;
+      /** Runs `fn` once the event loop has read its sockets. */
+      defer?: (fn: () => void) => void;
     },
   ) {
     this.#store = options.store;
     this.#proposer = options.proposer;
     this.#clock = options.clock;
     this.#tracer = options.tracer;
+    this.#defer = options.defer;
   }
 
   /**
@@ -98,7 +108,7 @@ export class Writer {
       });
       if (!this.#running) {
         this.#running = true;
-        queueMicrotask(() => void this.#drain());
+        void Promise.resolve().then(() => this.#drain());
       }
     });
   }
@@ -110,16 +120,33 @@ export class Writer {
 
   async #drain(): Promise<void> {
     try {
-      while (this.#waiting.length > 0) await this.#commitBatch();
+      while (this.#waiting.length > 0) {
+        if (this.#lastWriters > 1 || this.#waiting.length > 1) await this.#gather();
+        await this.#commitBatch();
+      }
     } finally {
       this.#running = false;
+    }
+  }
+
+  /**
+   * Lets the event loop answer the last batch's writers and read its sockets, for as long as that
+   * brings more writers. An entry costs each manager as much as ten writes in it do.
+   */
+  async #gather(): Promise<void> {
+    const defer = this.#defer;
+    if (!defer) return;
+    for (let turns = 0, before = 0; turns < MAX_TURNS; turns++) {
+      const { length } = this.#waiting;
+      if (length === before || length >= ENOUGH_WRITERS) return;
+      before = length;
+      await new Promise<void>((resolve) => defer(resolve));
     }
   }
 
   async #commitBatch(): Promise<void> {
     const batch = new Transaction(this.#store, this.#clock.now());
     const done: { waiting: Waiting; value: unknown }[] = [];
-    const touched = new Set<string>();
     while (this.#waiting.length > 0 && batch.size < MAX_CHANGES_PER_ENTRY) {
       if (this.#alone > 0 && done.length > 0) break;
       const waiting = this.#waiting[0]!;
@@ -141,31 +168,32 @@ export class Writer {
         waiting.reject(error);
         continue;
       }
-      if (batch.size > 0 && [...tx.keys()].some((key) => touched.has(key))) break;
+      if (batch.overlaps(tx)) break;
       this.#waiting.shift();
-      for (const key of tx.keys()) touched.add(key);
       batch.absorb(tx);
       done.push({ waiting, value });
     }
+    this.#lastWriters = done.length;
     if (done.length === 0) return;
     this.#alone = Math.max(0, this.#alone - 1);
     try {
       const changes = batch.changes();
       const entry = changes.length > 0 ? this.#encode(changes, done) : undefined;
       if (entry === "too large together") return;
-      if (entry) await this.#propose(entry, done);
+      const tracer = this.#tracer;
+      if (entry && tracer) await this.#proposeTraced(tracer, entry, done);
+      else if (entry) await this.#proposer.propose(entry);
       for (const { waiting, value } of done) waiting.resolve(value);
     } catch (error) {
       for (const { waiting } of done) waiting.reject(error);
     }
   }
 
-  async #propose(
+  async #proposeTraced(
+    tracer: Tracer,
     entry: Uint8Array,
     done: readonly { readonly waiting: Waiting }[],
   ): Promise<void> {
-    const tracer = this.#tracer;
-    if (!tracer) return void await this.#proposer.propose(entry);
     const traces = new Set(done.flatMap(({ waiting }) => waiting.trace ?? []));
     const attributes = { "fleet.entry_bytes": entry.length, "fleet.writers": done.length };
     const spans = [...traces].slice(0, MAX_TRACES)

@@ -121,3 +121,28 @@ Deno.test("writers that are too large for one entry get an entry each", async ()
   assert.equal(await log.commitNext(), 2);
   await Promise.all(small);
 });
+
+Deno.test("writers that arrive together wait for more, but only for a few turns; a single one does not wait", async () => {
+  const store = new MemoryStore();
+  const sizes: number[] = [];
+  const turns: (() => void)[] = [];
+  const writer = new Writer({
+    store,
+    proposer: { propose: (data) => Promise.resolve(sizes.push(decodeChanges(data).length)) },
+    clock: { now: () => 0, monotonic: () => 0, after: () => () => {} },
+    defer: (fn) => void turns.push(fn),
+  });
+  let count = 0;
+  const write = () => writer.write((tx) => tx.create("secret", secret(`s${count++}`)));
+  await write();
+  assert.deepEqual([sizes, turns], [[1], []]);
+  await settle();
+  void write();
+  void write();
+  for (let turn = 0; turn < 100 && sizes.length === 1; turn++) {
+    await settle();
+    if (turns.length > 0) void write();
+    turns.shift()?.();
+  }
+  assert.deepEqual(sizes, [1, 6]);
+});

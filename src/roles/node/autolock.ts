@@ -52,9 +52,7 @@ export function followUnlockKey(
       });
     }
   };
-  manager.store.onApply((changes) => {
-    if (changes.some(({ table }) => table === "cluster")) follow();
-  });
+  manager.store.onApply(() => follow(), ["cluster"]);
   follow();
 }
 

@@ -207,5 +207,5 @@ export function endRetiredConnections(manager: Manager, running: Running): void 
     for (const { table, object } of changes) {
       if (table === "node") running.listener?.closeRefusedOf(object.ID);
     }
-  });
+  }, ["cluster"]);
 }

@@ -34,13 +34,16 @@ export function startRepos(group: Group, options: LeaderReposOptions): void {
       }
     }
   };
-  const unsubscribe = store.onApply((changes) => {
-    if (changes.some(({ table }) => table === "repo")) follow();
-    if (changes.some(({ table }) => ["service", "secret", "config", "network"].includes(table))) {
-      for (const follower of followers.values()) follower.isTouched = true;
-    }
-  });
-  group.signal.addEventListener("abort", unsubscribe, { once: true });
+  const touch = () => {
+    for (const follower of followers.values()) follower.isTouched = true;
+  };
+  const subscriptions = [
+    store.onApply(follow, ["repo"]),
+    store.onApply(touch, ["service", "secret", "config", "network"]),
+  ];
+  for (const unsubscribe of subscriptions) {
+    group.signal.addEventListener("abort", unsubscribe, { once: true });
+  }
   tidy();
   follow();
 }

@@ -127,7 +127,7 @@ export class VolumeBackups {
         change.table === "volume" && (change.object.Job ?? change.previous?.Job) !== undefined
       );
       if (isOurs) this.#next(signal);
-    });
+    }, ["volume"]);
     let cancel = () => {};
     const regularly = () => {
       this.#startDue().catch((error: unknown) =>

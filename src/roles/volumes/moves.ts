@@ -72,7 +72,7 @@ export class VolumeMoves {
         table === "volume" || (table === "node" && this.#isLost(object.ID))
       );
       if (matters) this.#look(signal);
-    });
+    }, ["volume", "node"]);
     signal.addEventListener("abort", () => {
       unsubscribe();
       for (const running of this.#running.values()) running.abort();

@@ -39,7 +39,7 @@ export class VolumeReports {
     const unsubscribe = store.onApply((changes) => {
       for (const change of changes) this.#look(change);
       this.#next(signal);
-    });
+    }, ["node", "task"]);
     let cancel = () => {};
     const regularly = () => {
       const oldest = clock.monotonic() - FRESH_MS;
