@@ -1,16 +1,30 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../support/fleet_lab.ts";
-import { median, percentile, printTable } from "./figures.ts";
+import { percentile, printTable } from "./figures.ts";
 import { EtcdPeer } from "./etcd_peer.ts";
 
 const CLIENTS = [1, 16, 64, 256];
-const ROUNDS = 3;
-const SECONDS = 5;
-const VALUE_BYTES = 255;
+/** fleet and etcd take turns this often, because the machine's speed changes within seconds. */
+const ROUNDS = 10;
+const ROUND_MS = 1_000;
+/** Rounds that are reported in a row of their own. V8 compiles the code for writes in this time. */
+const FIRST_ROUNDS = 15;
+const VALUE = btoa("x".repeat(255));
+
+interface Store {
+  connect(): Deno.HttpClient;
+  write(client: Deno.HttpClient, name: string): Promise<Response>;
+}
+
+interface Load {
+  elapsedMs: number;
+  /** The duration of each write. */
+  readonly ms: number[];
+}
 
 /**
  * Measures writes through the HTTP API of a three-manager cluster on this machine. Measures etcd
- * the same way for comparison.
+ * the same way for comparison. Both run all the time, and keep what was written.
  */
 export async function run(): Promise<void> {
   const rows = [[
@@ -18,114 +32,98 @@ export async function run(): Promise<void> {
     "fleet writes/s",
     "p50",
     "p99",
-    ...["etcd with TLS between members: writes/s", "p50", "p99", "ratio"],
-    ...["etcd without TLS: writes/s", "p50", "p99", "ratio"],
+    "etcd writes/s",
+    "p50",
+    "p99",
+    "ratio",
   ]];
   const lab = await FleetLab.up("bench", 3);
+  let etcd: EtcdPeer | undefined;
   try {
-    await lab.form({ managers: 3 });
-    await until(
-      "three managers",
-      async () => /3 managers, 3 reachable/.test(await lab.fleet("h1", "info")),
-    );
-    const names = await lab.fleet(
-      "h1",
-      "node",
-      "ls",
-      "--format",
-      "{{.Hostname}} {{.ManagerStatus}}",
-    );
-    const leader = /^(\S+) Leader$/m.exec(names)![1]!;
-    const socket = lab.host(leader).layout.fleetSocket;
-    const data = btoa("x".repeat(VALUE_BYTES));
-    let count = 0;
-    const write = async (client: Deno.HttpClient) => {
-      const response = await fetch("http://127.0.0.1/configs/create", {
-        method: "POST",
-        client,
-        headers: { "content-type": "application/json" },
-        body: JSON.stringify({ Name: `b${count++}`, Data: data }),
-      } as RequestInit);
-      await response.text();
-      return response.status === 201;
-    };
-    const connect = () =>
-      Deno.createHttpClient({ proxy: { transport: "unix", path: socket }, poolMaxIdlePerHost: 1 });
+    const fleet = await formFleet(lab);
+    etcd = await EtcdPeer.start({ tls: true });
+    const stores = [fleet, etcdStore(etcd.url)];
+    rows.push(["1, just started", ...await compare(stores, 1, FIRST_ROUNDS)]);
     for (const clients of CLIENTS) {
-      const [ours, withTls, plain]: [Load[], Load[], Load[]] = [[], [], []];
-      for (let round = 0; round < ROUNDS; round++) {
-        ours.push(await load(clients, write, connect));
-        withTls.push(await etcdLoad(clients, data, true));
-        plain.push(await etcdLoad(clients, data, false));
-      }
-      const row = [String(clients), ...cells(ours)];
-      for (const theirs of [withTls, plain]) {
-        row.push(...cells(theirs), (rate(ours) / rate(theirs)).toFixed(2));
-      }
-      rows.push(row);
-      console.log(row.join("  "));
+      rows.push([String(clients), ...await compare(stores, clients, ROUNDS)]);
     }
   } finally {
+    await etcd?.stop();
     await lab.down();
   }
   printTable(rows);
 }
 
-/**
- * Measures etcd. The etcd cluster runs only during this measurement, because even idle, its three
- * members would take processor time from fleet.
- */
-async function etcdLoad(clients: number, value: string, tls: boolean): Promise<Load> {
-  const etcd = await EtcdPeer.start({ tls });
-  let count = 0;
+async function formFleet(lab: FleetLab): Promise<Store> {
+  await lab.form({ managers: 3 });
+  await until(
+    "three managers",
+    async () => /3 managers, 3 reachable/.test(await lab.fleet("h1", "info")),
+  );
+  const names = await lab.fleet("h1", "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}");
+  const path = lab.host(/^(\S+) Leader$/m.exec(names)![1]!).layout.fleetSocket;
+  return {
+    connect: () =>
+      Deno.createHttpClient({ proxy: { transport: "unix", path }, poolMaxIdlePerHost: 1 }),
+    write: (client, name) =>
+      post("http://127.0.0.1/configs/create", client, { Name: name, Data: VALUE }),
+  };
+}
+
+function etcdStore(url: string): Store {
+  return {
+    connect: () => Deno.createHttpClient({ poolMaxIdlePerHost: 1 }),
+    write: (client, name) => post(`${url}/v3/kv/put`, client, { key: btoa(name), value: VALUE }),
+  };
+}
+
+function post(url: string, client: Deno.HttpClient, body: unknown): Promise<Response> {
+  const headers = { "content-type": "application/json" };
+  return fetch(url, { method: "POST", client, headers, body: JSON.stringify(body) } as RequestInit);
+}
+
+/** Returns the cells of one row: the figures of both stores, and the ratio of their rates. */
+async function compare(stores: readonly Store[], count: number, rounds: number): Promise<string[]> {
+  const sides = stores.map((store) => {
+    const load: Load = { elapsedMs: 0, ms: [] };
+    return { store, load, clients: Array.from({ length: count }, store.connect) };
+  });
   try {
-    return await load(clients, async (client) => {
-      const response = await fetch(`${etcd.url}/v3/kv/put`, {
-        method: "POST",
-        client,
-        body: JSON.stringify({ key: btoa(`b${count++}`), value }),
-      } as RequestInit);
-      await response.text();
-      return response.ok;
-    }, () => Deno.createHttpClient({ poolMaxIdlePerHost: 1 }));
+    for (let round = 0; round < rounds; round++) {
+      for (const { store, clients, load } of sides) await writeForARound(store, clients, load);
+    }
   } finally {
-    await etcd.stop();
+    for (const client of sides.flatMap(({ clients }) => clients)) client.close();
   }
+  const [ours, theirs] = sides.map(({ load }) => load) as [Load, Load];
+  return [...cells(ours), ...cells(theirs), (rate(ours) / rate(theirs)).toFixed(2)];
 }
 
-const rate = (rounds: readonly Load[]): number => median(rounds.map(({ perSecond }) => perSecond));
+let written = 0;
 
-function cells(rounds: readonly Load[]): string[] {
-  const ms = rounds.flatMap((round) => round.ms);
-  return [
-    rate(rounds).toFixed(0),
-    `${percentile(ms, 0.5).toFixed(1)} ms`,
-    `${percentile(ms, 0.99).toFixed(1)} ms`,
-  ];
-}
-
-interface Load {
-  readonly perSecond: number;
-  readonly ms: readonly number[];
-}
-
-async function load(
-  clients: number,
-  write: (client: Deno.HttpClient) => Promise<boolean>,
-  connect: () => Deno.HttpClient,
-): Promise<Load> {
-  const ms: number[] = [];
-  const end = performance.now() + SECONDS * 1000;
-  await Promise.all(Array.from({ length: clients }, async () => {
-    const client = connect();
-    try {
-      while (performance.now() < end) {
-        const at = performance.now();
-        if (await write(client)) ms.push(performance.now() - at);
-      }
-    } finally {
-      client.close();
+async function writeForARound(
+  store: Store,
+  clients: readonly Deno.HttpClient[],
+  load: Load,
+): Promise<void> {
+  const began = performance.now();
+  await Promise.all(clients.map(async (client) => {
+    for (let at = began; at < began + ROUND_MS; at = performance.now()) {
+      const response = await store.write(client, `b${written++}`);
+      const text = await response.text();
+      if (!response.ok) throw new Error(`a write failed with status ${response.status}: ${text}`);
+      load.ms.push(performance.now() - at);
     }
   }));
-  return { perSecond: ms.length / SECONDS, ms };
+  load.elapsedMs += performance.now() - began;
+}
+
+const rate = ({ ms, elapsedMs }: Load): number => ms.length / elapsedMs * 1000;
+
+function cells(load: Load): string[] {
+  return [
+    rate(load).toFixed(0),
+    `${percentile(load.ms, 0.5).toFixed(1)} ms`,
+    `${percentile(load.ms, 0.99).toFixed(1)} ms`,
+  ];
 }
