@@ -1,11 +1,12 @@
 import { realClock } from "../../src/adapters/host/real_clock.ts";
 import { until } from "../../src/adapters/lab_hosts/process.ts";
+import { assert } from "../../src/base/assert.ts";
+import type { Clock } from "../../src/base/clock.ts";
 import { SeededRandom } from "../../src/base/random.ts";
-import { initialClusterSpec } from "../../src/core/control/cluster.ts";
 import type { Task } from "../../src/model/task.ts";
 import type { Applied } from "../../src/model/view.ts";
-import { Managers } from "../sim/control/managers.ts";
 import { SimNode } from "../sim/control/node.ts";
+import { RaftManagers } from "./converge_managers.ts";
 import { cpuSeconds } from "./figures.ts";
 
 const MANAGERS = 5;
@@ -18,6 +19,8 @@ const UPDATED_SERVICES = SERVICES / 4;
 const UPDATE_STEPS = 10;
 /** Maximum number of nodes created per log entry; more would not fit. */
 const NODES_PER_ENTRY = 1_000;
+/** The agents have started at random times within this period. */
+const STARTS_WITHIN_MS = 60_000;
 const LIMIT_MS = 250_000;
 const LOOK_MS = 20;
 /** How long the idle cluster is measured: enough for two heartbeats of each agent. */
@@ -46,6 +49,8 @@ export interface ClusterCost {
   readonly peakMiB: number;
 }
 
+type Act = (cluster: Cluster) => Promise<unknown>;
+
 /**
  * Runs the benchmark on several separate clusters at the same time. `copies` is the number of
  * clusters, and `nodeCount` is the number of nodes in each.
@@ -54,14 +59,15 @@ async function measure(nodeCount: number, copies: number): Promise<ClusterCost> 
   const clusters = Array.from({ length: copies }, (_, i) => new Cluster(nodeCount, i + 1));
   const sum = (of: (cluster: Cluster) => number) =>
     clusters.reduce((total, cluster) => total + of(cluster), 0);
-  const counts = () => [sum(({ managers }) => managers.entries), sum(({ changes }) => changes)];
+  const counts = () => [sum(({ managers }) => managers.truth.index), sum(({ changes }) => changes)];
   const costs: Cost[] = [];
   /** Idle baseline: CPU seconds per second while the clusters are connected but have no work. */
   let idleShare = 0;
-  const part = async (name: string, act: (cluster: Cluster) => Promise<unknown>) => {
+  const part = async (name: string, act: Act, tidyUp?: Act) => {
     const [at, cpu, before] = [performance.now(), cpuSeconds(), counts()];
     await Promise.all(clusters.map(act));
     const [wallSeconds, cost] = [(performance.now() - at) / 1000, cpuSeconds() - cpu];
+    if (tidyUp) await Promise.all(clusters.map(tidyUp));
     (globalThis as { gc?: () => void }).gc?.();
     const [entries = 0, changes = 0] = counts().map((count, i) => count - before[i]!);
     costs.push({
@@ -82,8 +88,7 @@ async function measure(nodeCount: number, copies: number): Promise<ClusterCost> 
     await part("idle", () => new Promise((resolve) => setTimeout(resolve, IDLE_MS)));
     idleShare = costs.at(-1)!.cpuSeconds / costs.at(-1)!.wallSeconds;
     await part("create services", (cluster) => cluster.createServices());
-    await part("lose a rack", (cluster) => cluster.loseRack());
-    for (const { rack } of clusters) for (const node of rack) node.stop(true);
+    await part("lose a rack", (cluster) => cluster.loseRack(), (cluster) => cluster.stopRack());
     await part("change the leader", (cluster) => cluster.changeLeader());
     await part("update a quarter of the tasks", (cluster) => cluster.update());
     return { parts: costs, peakMiB: peakRssMiB() };
@@ -93,37 +98,42 @@ async function measure(nodeCount: number, copies: number): Promise<ClusterCost> 
 }
 
 /**
- * Runs only a cluster's control plane, all in this process: five replicas of the store, the
- * leader's real loops and dispatcher, and real agents with stub engines.
+ * Runs only a cluster's control plane, all in this process: five real managers, and real agents
+ * with stub engines.
  */
 class Cluster {
-  readonly managers: Managers;
-  /** The nodes that fail when the loss of a rack is simulated. */
-  readonly rack: readonly SimNode[];
+  readonly managers = new RaftManagers();
   changes = 0;
   readonly #nodes: readonly SimNode[];
   readonly #replicas: number;
   readonly #lost = new Set<string>();
-  readonly #working: Tally;
+  /** The nodes that fail when the loss of a rack is simulated. */
+  readonly #rack: readonly SimNode[];
+  readonly #random: SeededRandom;
+  #working!: Tally;
+  /** The Raft term after the last intended election. */
+  #term = 0;
 
   constructor(nodeCount: number, seed: number) {
-    const [clock, random] = [realClock, new SeededRandom(seed)];
-    const managers = new Managers(clock, random, MANAGERS, { followersApply: true });
-    const weather = { calm: true, instant: true };
-    this.managers = managers;
+    const random = this.#random = new SeededRandom(seed);
+    const shared = { random, managers: this.managers, weather: { calm: true, instant: true } };
     this.#nodes = Array.from(
       { length: nodeCount },
-      (_, i) => new SimNode(`n${String(i).padStart(6, "0")}`, { clock, random, managers, weather }),
+      (_, i) =>
+        new SimNode(`n${String(i).padStart(6, "0")}`, { ...shared, clock: ownClock(random) }),
     );
-    this.rack = this.#nodes.slice(0, Math.ceil(nodeCount / NODES_PER_LOST_NODE));
+    this.#rack = this.#nodes.slice(0, Math.ceil(nodeCount / NODES_PER_LOST_NODE));
     this.#replicas = nodeCount * TASKS_PER_NODE / SERVICES;
-    this.#working = new Tally(managers, (task) => runs(task) && !this.#lost.has(task.NodeID ?? ""));
-    managers.truth.onApply((applied) => this.changes += applied.length);
   }
 
   async found(): Promise<void> {
-    this.managers.start();
-    await found(this.managers, this.#nodes.map(({ id }) => id));
+    const { managers } = this;
+    const ids = this.#nodes.map(({ id }) => id);
+    await managers.start(ids.slice(-MANAGERS), this.#random);
+    this.#term = managers.term;
+    await addWorkers(managers, ids.slice(0, -MANAGERS));
+    this.#working = new Tally(managers, (task) => runs(task) && !this.#lost.has(task.NodeID ?? ""));
+    managers.truth.onApply((applied) => this.changes += applied.length);
   }
 
   async connect(): Promise<void> {
@@ -133,13 +143,14 @@ class Cluster {
 
   async createServices(): Promise<void> {
     for (let i = 0; i < SERVICES; i++) {
-      await this.managers.call("service.create", { spec: specOf(i, this.#replicas, "good:1") });
+      const spec = specOf(i, this.#replicas, "good:1");
+ await this.managers.leader.control.performHere("service.create", { spec });
     }
     await this.#reaches("all tasks running", this.#working, SERVICES);
   }
 
   async loseRack(): Promise<void> {
-    for (const node of this.rack) {
+    for (const node of this.#rack) {
       this.#lost.add(node.id);
       node.connected = false;
     }
@@ -147,9 +158,15 @@ class Cluster {
     await this.#reaches("the rack's tasks run elsewhere", this.#working, SERVICES);
   }
 
+  async stopRack(): Promise<void> {
+    for (const node of this.#rack) node.stop(true);
+    await Promise.all(this.#rack.map((node) => node.settled()));
+  }
+
   async changeLeader(): Promise<void> {
-    await this.managers.elect(false);
-    await this.#ready(this.#nodes.length - this.rack.length);
+    await this.managers.elect();
+    this.#term = this.managers.term;
+    await this.#ready(this.#nodes.length - this.#rack.length);
   }
 
   async update(): Promise<void> {
@@ -159,9 +176,10 @@ class Cluster {
       (task) => runs(task) && task.Spec.ContainerSpec?.Image === "good:2",
     );
     for (let i = 0; i < UPDATED_SERVICES; i++) {
-      const { ID: id, Version } = managers.truth.byName("service", `s${i}`)!;
+      const { ID: id, Version } = managers.leader.store.byName("service", `s${i}`)!;
       const spec = specOf(i, this.#replicas, "good:2");
-      await managers.call("service.update", { id, version: Version.Index, spec });
+      const args = { id, version: Version.Index, spec };
+await managers.leader.control.performHere("service.update", args);
     }
     await this.#reaches("all tasks updated", updated, UPDATED_SERVICES);
   }
@@ -175,16 +193,31 @@ class Cluster {
   /** Waits until `tally` has counted all replicas of `services` services. */
   async #reaches(what: string, tally: Tally, services: number): Promise<void> {
     await until(what, () => tally.count === services * this.#replicas, LIMIT_MS, LOOK_MS);
+    this.#assertUndisturbed();
   }
 
   async #ready(count: number): Promise<void> {
     const { managers } = this;
     const isReady = () =>
-      managers.leader?.work?.sessions === count &&
+      managers.work?.sessions === count &&
       [...managers.truth.all("node")].filter(({ Status }) => Status.State === "ready").length ===
         count;
     await until("all agents have sessions", isReady, LIMIT_MS, LOOK_MS);
+    this.#assertUndisturbed();
   }
+
+  #assertUndisturbed(): void {
+    assert(this.managers.term === this.#term, "the managers held an unintended election");
+  }
+}
+
+/**
+ * A clock with its own monotonic time. An agent counts its beats from its start, so agents that
+ * shared one monotonic time would all send their heartbeats at once.
+ */
+function ownClock(random: SeededRandom): Clock {
+  const aheadMs = random.float() * STARTS_WITHIN_MS;
+  return { ...realClock, monotonic: () => realClock.monotonic() + aheadMs };
 }
 
 function runs({ Status, DesiredState }: Task): boolean {
@@ -194,10 +227,10 @@ function runs({ Status, DesiredState }: Task): boolean {
 /** Keeps a running count of the tasks that meet a condition, because recounting them is slow. */
 class Tally {
   count = 0;
-  readonly #managers: Managers;
+  readonly #managers: RaftManagers;
   readonly #has: (task: Task) => boolean;
 
-  constructor(managers: Managers, has: (task: Task) => boolean) {
+  constructor(managers: RaftManagers, has: (task: Task) => boolean) {
     this.#managers = managers;
     this.#has = has;
     this.countAgain();
@@ -228,16 +261,9 @@ function specOf(i: number, replicas: number, image: string) {
   };
 }
 
-async function found(managers: Managers, ids: readonly string[]): Promise<void> {
-  await managers.write((tx) =>
-    tx.create("cluster", {
-      ID: "cluster",
-      Spec: initialClusterSpec(undefined),
-      RootCA: { CACert: "", JoinTokens: { Worker: "", Manager: "" } },
-    })
-  );
+async function addWorkers(managers: RaftManagers, ids: readonly string[]): Promise<void> {
   for (let i = 0; i < ids.length; i += NODES_PER_ENTRY) {
-    await managers.write((tx) => {
+    await managers.leader.write(({ tx }) => {
       for (const id of ids.slice(i, i + NODES_PER_ENTRY)) {
         tx.create("node", {
           ID: id,

@@ -41,22 +41,14 @@ export class Managers {
   failure: string | undefined;
   elections = 0;
 
-  readonly #followersApply: boolean;
   readonly newStore: () => MemoryStore;
 
   constructor(
     clock: Clock,
     random: SeededRandom,
     count: number,
-    /**
-     * By default, a follower applies entries only when it becomes the leader. With
-     * `followersApply`, which benchmarks need, followers apply every entry immediately, and applied
-     * entries are dropped from the log to save memory. No manager may crash in that mode, because
-     * it could not replay the log.
-     */
-    options: { readonly followersApply?: boolean; readonly newStore?: () => MemoryStore } = {},
+    options: { readonly newStore?: () => MemoryStore } = {},
   ) {
-    this.#followersApply = options.followersApply ?? false;
     this.newStore = options.newStore ?? (() => new MemoryStore());
     this.#clock = clock;
     this.#random = random;
@@ -77,6 +69,10 @@ export class Managers {
 
   get leader(): Member | undefined {
     return this.#members.find((member) => member.leading);
+  }
+
+  get work(): DispatcherServer | undefined {
+    return this.leader?.work;
   }
 
   addresses() {
@@ -105,10 +101,6 @@ export class Managers {
     const changes = decodeChanges(data);
     this.#log.push(changes);
     this.truth.apply(this.#log.length, changes);
-    if (this.#followersApply) {
-      for (const member of this.#members) member.catchUp();
-      this.#log[this.#log.length - 1] = [];
-    }
     return this.#log.length;
   }
 

@@ -6,12 +6,13 @@ import { SeededRandom } from "../../../src/base/random.ts";
 import { modeOf } from "../../../src/model/service.ts";
 import type { FromAgent, FromDispatcher } from "../../../src/model/session.ts";
 import type { Task } from "../../../src/model/task.ts";
+import type { View } from "../../../src/model/view.ts";
 import { Agent } from "../../../src/roles/agent/agent.ts";
 import type { OpenSession } from "../../../src/roles/agent/agent.ts";
 import { MemoryTaskStore } from "../../../src/roles/agent/task_store.ts";
+import type { LeaderWork } from "../../../src/roles/manager/leader_work.ts";
 import { FakeExecutor } from "../../support/fake_executor.ts";
 import { link } from "./link.ts";
-import type { Managers } from "./managers.ts";
 
 /** The longest time to fetch an image, or to start or stop a program. */
 const MAX_PREPARE_MS = 2_000;
@@ -28,6 +29,14 @@ export interface Weather {
   calm: boolean;
   /** For benchmarks: preparing, starting and stopping programs takes no time. */
   readonly instant?: boolean;
+}
+
+/** What a node needs from the managers. */
+interface Managers {
+  /** The state after the committed entries. */
+  readonly truth: View;
+  /** The leader's work; undefined while no manager leads. */
+  readonly work: LeaderWork | undefined;
 }
 
 /**
@@ -119,9 +128,8 @@ export class SimNode {
 
   async #open(signal: AbortSignal): Promise<OpenSession> {
     await sleep(this.#clock, 1 + this.#random.float() * 20, signal);
-    const { leader } = this.#managers;
-    const work = leader?.work;
-    if (!this.connected || !leader || !work) {
+    const { work } = this.#managers;
+    if (!this.connected || !work) {
       throw new FleetError("unavailable", "no leader can be reached");
     }
     const ends = link(this.#clock, this.#random, this.id, () => this.connected);
