@@ -1,4 +1,5 @@
 import { realClock } from "../../src/adapters/host/real_clock.ts";
+import { SharedTimers } from "../../src/adapters/host/shared_timers.ts";
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { assert } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
@@ -25,6 +26,10 @@ const LIMIT_MS = 250_000;
 const LOOK_MS = 20;
 /** How long the idle cluster is measured: enough for two heartbeats of each agent. */
 const IDLE_MS = 10_000;
+
+const linkTimers = new SharedTimers(realClock);
+/** The simulated connections share timers, because a real network needs no timer per message. */
+const linkClock: Clock = { ...realClock, after: (ms, fn) => linkTimers.after(ms, fn) };
 
 /** The cost of one benchmark phase, for all managers, agents and stub engines together. */
 export interface Cost {
@@ -116,7 +121,8 @@ class Cluster {
 
   constructor(nodeCount: number, seed: number) {
     const random = this.#random = new SeededRandom(seed);
-    const shared = { random, managers: this.managers, weather: { calm: true, instant: true } };
+    const weather = { calm: true, instant: true };
+    const shared = { random, managers: this.managers, weather, linkClock };
     this.#nodes = Array.from(
       { length: nodeCount },
       (_, i) =>
@@ -138,13 +144,13 @@ class Cluster {
 
   async connect(): Promise<void> {
     for (const node of this.#nodes) node.start();
-    await this.#ready(this.#nodes.length);
+    await this.#ready(this.#nodes);
   }
 
   async createServices(): Promise<void> {
     for (let i = 0; i < SERVICES; i++) {
       const spec = specOf(i, this.#replicas, "good:1");
- await this.managers.leader.control.performHere("service.create", { spec });
+      await this.managers.leader.control.performHere("service.create", { spec });
     }
     await this.#reaches("all tasks running", this.#working, SERVICES);
   }
@@ -166,7 +172,7 @@ class Cluster {
   async changeLeader(): Promise<void> {
     await this.managers.elect();
     this.#term = this.managers.term;
-    await this.#ready(this.#nodes.length - this.#rack.length);
+    await this.#ready(this.#nodes.slice(this.#rack.length));
   }
 
   async update(): Promise<void> {
@@ -179,7 +185,7 @@ class Cluster {
       const { ID: id, Version } = managers.leader.store.byName("service", `s${i}`)!;
       const spec = specOf(i, this.#replicas, "good:2");
       const args = { id, version: Version.Index, spec };
-await managers.leader.control.performHere("service.update", args);
+      await managers.leader.control.performHere("service.update", args);
     }
     await this.#reaches("all tasks updated", updated, UPDATED_SERVICES);
   }
@@ -196,12 +202,14 @@ await managers.leader.control.performHere("service.update", args);
     this.#assertUndisturbed();
   }
 
-  async #ready(count: number): Promise<void> {
+  /** Waits until all `nodes` are ready and have their assignments from the current leader. */
+  async #ready(nodes: readonly SimNode[]): Promise<void> {
     const { managers } = this;
-    const isReady = () =>
-      managers.work?.sessions === count &&
-      [...managers.truth.all("node")].filter(({ Status }) => Status.State === "ready").length ===
-        count;
+    const isReady = () => {
+      const { work, truth } = managers;
+      return work !== undefined && nodes.every(({ assignedBy }) => assignedBy === work) &&
+        nodes.every(({ id }) => truth.get("node", id)?.Status.State === "ready");
+    };
     await until("all agents have sessions", isReady, LIMIT_MS, LOOK_MS);
     this.#assertUndisturbed();
   }

@@ -7,6 +7,7 @@ import type { Peer, RpcStream } from "../../../src/model/rpc.ts";
 const SILENCE_MS = 10_000;
 /** The longest delay of a message while the machines can reach each other. */
 const MAX_DELAY_MS = 20;
+const CLOSED = new FleetError("unavailable", "the stream is closed");
 
 /** Whether two machines can reach each other now. */
 export type Reachable = () => boolean;
@@ -16,6 +17,8 @@ class End implements RpcStream {
   readonly meta = undefined;
   readonly peer: Peer;
   other: End | undefined;
+  /** Sees each message that arrives. */
+  onMessage: (message: unknown) => void = () => {};
   readonly #queue: unknown[] = [];
   readonly #abort = new AbortController();
   #wake: () => void = () => {};
@@ -30,7 +33,7 @@ class End implements RpcStream {
   }
 
   send(message: unknown): Promise<void> {
-    if (this.#closed) return Promise.reject(new FleetError("unavailable", "the stream is closed"));
+    if (this.#closed) return Promise.reject(CLOSED);
     // Copy the message, because the ends of a real connection share no objects.
     const text = JSON.stringify(message);
     this.carry(() => this.other?.receive(JSON.parse(text)));
@@ -39,6 +42,7 @@ class End implements RpcStream {
 
   receive(message: unknown): void {
     if (this.#closed) return;
+    this.onMessage(message);
     this.#queue.push(message);
     this.#wake();
   }
@@ -61,7 +65,7 @@ class End implements RpcStream {
   closeHere(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#abort.abort(new FleetError("unavailable", "the stream is closed"));
+    this.#abort.abort(CLOSED);
     this.#wake();
   }
 
@@ -83,8 +87,9 @@ export function link(
   random: Random,
   nodeId: string,
   reachable: Reachable,
-): { agent: RpcStream & { closeHere(): void }; manager: RpcStream & { closeHere(): void } } {
+): { agent: End; manager: End } {
   let lastAt = 0;
+  const underWay: (() => void)[] = [];
   const held: (() => void)[] = [];
   let watching = false;
   const watch = () => {
@@ -102,13 +107,17 @@ export function link(
     };
     clock.after(500, look);
   };
+  // Each timer delivers the oldest message, because late timers of a real clock can swap places.
+  const arrive = () => {
+    const deliver = underWay.shift()!;
+    if (reachable() && held.length === 0) return deliver();
+    held.push(deliver);
+    watch();
+  };
   const carry = (deliver: () => void) => {
     lastAt = Math.max(lastAt, clock.monotonic() + random.float() * MAX_DELAY_MS);
-    clock.after(Math.max(0, lastAt - clock.monotonic()), () => {
-      if (reachable() && held.length === 0) return deliver();
-      held.push(deliver);
-      watch();
-    });
+    underWay.push(deliver);
+    clock.after(Math.max(0, lastAt - clock.monotonic()), arrive);
   };
   const clusterId = "cluster";
   const agent: End = new End({ role: "manager", nodeId: "leader", clusterId }, carry);

@@ -48,8 +48,11 @@ export class SimNode {
   readonly executor = new FakeExecutor();
   /** Whether the machine can reach the managers. */
   connected = true;
+  /** The leader's work from which the agent last got assignments. */
+  assignedBy: LeaderWork | undefined;
   readonly #store = new MemoryTaskStore();
   readonly #clock: Clock;
+  readonly #linkClock: Clock;
   readonly #random: SeededRandom;
   readonly #managers: Managers;
   #agent: Agent | undefined;
@@ -57,11 +60,19 @@ export class SimNode {
 
   constructor(
     id: string,
-    options: { clock: Clock; random: SeededRandom; managers: Managers; weather: Weather },
+    options: {
+      clock: Clock;
+      /** Times the messages of the connection; the default is `clock`. */
+      linkClock?: Clock;
+      random: SeededRandom;
+      managers: Managers;
+      weather: Weather;
+    },
   ) {
     const { clock, random, managers, weather } = options;
     this.id = id;
     this.#clock = clock;
+    this.#linkClock = options.linkClock ?? clock;
     this.#random = random;
     this.#managers = managers;
     const { executor } = this;
@@ -132,7 +143,10 @@ export class SimNode {
     if (!this.connected || !work) {
       throw new FleetError("unavailable", "no leader can be reached");
     }
-    const ends = link(this.#clock, this.#random, this.id, () => this.connected);
+    const ends = link(this.#linkClock, this.#random, this.id, () => this.connected);
+    ends.agent.onMessage = (message) => {
+      if ((message as FromDispatcher).type === "assignments") this.assignedBy = work;
+    };
     const context = {
       route: "dispatcher.session",
       peer: ends.manager.peer,
