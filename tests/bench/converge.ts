@@ -7,10 +7,12 @@
  * A size is a number of nodes, or COPIESxNODES for several clusters in one process. For example,
  * `10x1000` and `10000` have the same work and the same heap, so any difference between them is
  * caused by cluster size alone. The last size is compared with all others.
+ *
+ * Small sizes are measured three times, and each figure is the median.
  */
 import { messageOf } from "../../src/base/errors.ts";
 import type { ClusterCost, Cost } from "./converge_cluster.ts";
-import { printTable } from "./figures.ts";
+import { median, printTable } from "./figures.ts";
 
 const DEFAULT_SIZES = ["1000"];
 /** Heap limit that is enough for 10,000 nodes. V8's default limit is too low for them. */
@@ -20,6 +22,11 @@ const HEAP_MIB = 18_000;
  * generation. Here all agents share one process, so the size is scaled with the number of nodes.
  */
 const YOUNG_MIB_PER_NODE = 0.016;
+/** Sizes of up to this many nodes are repeated, because short runs vary most. */
+const MAX_SMALL_NODES = 1_000;
+const SMALL_ROUNDS = 3;
+
+type Figure = Exclude<keyof Cost, "name">;
 
 interface Measured {
   readonly size: string;
@@ -27,13 +34,38 @@ interface Measured {
 }
 
 export async function run(): Promise<void> {
-  const measured: Measured[] = [];
-  for (const size of Deno.args.length > 1 ? Deno.args.slice(1) : DEFAULT_SIZES) {
-    const cost = await measureApart(size);
-    measured.push({ size, cost });
-    print(size, cost);
+  const sizes = Deno.args.length > 1 ? Deno.args.slice(1) : DEFAULT_SIZES;
+  const runs = sizes.map((): ClusterCost[] => []);
+  for (let round = 0; round < SMALL_ROUNDS; round++) {
+    for (const [i, size] of sizes.entries()) {
+      const { nodes, copies } = parseSize(size);
+      if (round === 0 || nodes * copies <= MAX_SMALL_NODES) runs[i]!.push(await measureApart(size));
+    }
   }
+  const measured = sizes.map((size, i): Measured => ({ size, cost: medianCost(runs[i]!) }));
+  for (const { size, cost } of measured) print(size, cost);
   for (const other of measured.slice(0, -1)) printGrowth(other, measured.at(-1)!);
+}
+
+function parseSize(size: string): { nodes: number; copies: number } {
+  const [nodes = 0, copies = 1] = size.split("x").map(Number).reverse();
+  return { nodes, copies };
+}
+
+function medianCost(runs: readonly ClusterCost[]): ClusterCost {
+  const parts = runs[0]!.parts.map(({ name }, i): Cost => {
+    const of = (key: Figure) => median(runs.map((run) => run.parts[i]![key]));
+    return {
+      name,
+      wallSeconds: of("wallSeconds"),
+      cpuSeconds: of("cpuSeconds"),
+      workSeconds: of("workSeconds"),
+      entries: of("entries"),
+      changes: of("changes"),
+      heapMiB: of("heapMiB"),
+    };
+  });
+  return { parts, peakMiB: median(runs.map(({ peakMiB }) => peakMiB)) };
 }
 
 /**
@@ -41,7 +73,7 @@ export async function run(): Promise<void> {
  * measurement.
  */
 async function measureApart(size: string): Promise<ClusterCost> {
-  const [nodes = 0, copies = 1] = size.split("x").map(Number).reverse();
+  const { nodes, copies } = parseSize(size);
   const script = new URL("converge_cluster.ts", import.meta.url).pathname;
   const young = `--max-semi-space-size=${Math.ceil(copies * nodes * YOUNG_MIB_PER_NODE)}`;
   const flags = `--v8-flags=--expose-gc,--max-old-space-size=${HEAP_MIB},${young}`;
@@ -76,7 +108,7 @@ function print(size: string, { parts, peakMiB }: ClusterCost): void {
 
 function printGrowth(small: Measured, large: Measured): void {
   console.log(`\nfrom ${small.size} to ${large.size} nodes:`);
-  const growth = (part: number, key: Exclude<keyof Cost, "name">) => {
+  const growth = (part: number, key: Figure) => {
     const [a, b]: Cost[] = [small.cost.parts[part]!, large.cost.parts[part]!];
     return a![key] === 0 ? "" : `× ${(b![key] / a![key]).toFixed(2)}`;
   };

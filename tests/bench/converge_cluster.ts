@@ -2,6 +2,7 @@ import { realClock } from "../../src/adapters/host/real_clock.ts";
 import { SharedTimers } from "../../src/adapters/host/shared_timers.ts";
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { assert } from "../../src/base/assert.ts";
+import { sleep } from "../../src/base/clock.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import type { Task } from "../../src/model/task.ts";
@@ -26,6 +27,8 @@ const LIMIT_MS = 250_000;
 const LOOK_MS = 20;
 /** How long the idle cluster is measured: enough for two heartbeats of each agent. */
 const IDLE_MS = 10_000;
+/** The pause after a forced garbage collection, in which the timers that it delayed catch up. */
+const CATCH_UP_MS = 500;
 
 const linkTimers = new SharedTimers(realClock);
 /** The simulated connections share timers, because a real network needs no timer per message. */
@@ -86,11 +89,12 @@ async function measure(nodeCount: number, copies: number): Promise<ClusterCost> 
     });
     // Show each result at once, because a large cluster takes minutes.
     console.error(JSON.stringify(costs.at(-1)));
+    await sleep(realClock, CATCH_UP_MS);
   };
   try {
     await Promise.all(clusters.map((cluster) => cluster.found()));
     await part("agents connect", (cluster) => cluster.connect());
-    await part("idle", () => new Promise((resolve) => setTimeout(resolve, IDLE_MS)));
+    await part("idle", () => sleep(realClock, IDLE_MS));
     idleShare = costs.at(-1)!.cpuSeconds / costs.at(-1)!.wallSeconds;
     await part("create services", (cluster) => cluster.createServices());
     await part("lose a rack", (cluster) => cluster.loseRack(), (cluster) => cluster.stopRack());

@@ -22,6 +22,8 @@ const TICK_MS = 100;
  * wait for this timeout.
  */
 const ELECTION_TICKS = 600;
+/** After a split vote, a manager campaigns again as soon as it would with the usual timeout. */
+const SPLIT_VOTE_MS = 1_500;
 const ELECTION_LIMIT_MS = 60_000;
 const LOOK_MS = 5;
 
@@ -81,7 +83,17 @@ export class RaftManagers {
     const { nodeId } = this.leader;
     this.#isolated = nodeId;
     for (const [id, inbox] of this.#inboxes) if (id !== nodeId) inbox.peerClosed(nodeId);
-    await until("another leader", () => this.#leading() !== undefined, ELECTION_LIMIT_MS, LOOK_MS);
+    const others = this.#managers.filter((manager) => manager.nodeId !== nodeId);
+    let dueMs = realClock.monotonic() + SPLIT_VOTE_MS;
+    let splits = 0;
+    const isElected = () => {
+      if (this.#leading()) return true;
+      if (realClock.monotonic() < dueMs) return false;
+      others[splits++ % others.length]!.runner.campaign();
+      dueMs = realClock.monotonic() + SPLIT_VOTE_MS;
+      return false;
+    };
+    await until("another leader", isElected, ELECTION_LIMIT_MS, LOOK_MS);
     this.#isolated = undefined;
     const old = this.#managers.find((manager) => manager.nodeId === nodeId)!;
     await until("the old leader follows", () => !old.runner.leading, ELECTION_LIMIT_MS, LOOK_MS);
@@ -110,7 +122,7 @@ export class RaftManagers {
       openTransport: (inbox) => {
         this.#inboxes.set(nodeId, inbox);
         return {
-          send: (messages) => queueMicrotask(() => this.#deliver(messages)),
+          send: (messages) => void setImmediate(() => this.#deliver(messages)),
           setPeers: () => {},
           connected: (id) => id !== this.#isolated && nodeId !== this.#isolated,
           close: () => this.#inboxes.delete(nodeId),

@@ -15,7 +15,8 @@ export interface FakeProgram {
   state: "created" | "running" | "ended";
   exit: Exit;
   starts: number;
-  readonly ended: PromiseWithResolvers<Exit>;
+  /** Tells the controller that waits for the program's end. */
+  onEnd?: (exit: Exit) => void;
 }
 
 /**
@@ -52,7 +53,7 @@ export class FakeExecutor implements AgentExecutor {
     if (program?.state !== "running") return;
     program.state = "ended";
     program.exit = exit;
-    program.ended.resolve(exit);
+    program.onEnd?.(exit);
   }
 
   running(): string[] {
@@ -112,7 +113,6 @@ class FakeController implements Controller {
       state: "created",
       exit: { code: 0 },
       starts: 0,
-      ended: Promise.withResolvers(),
     });
   }
 
@@ -131,9 +131,9 @@ class FakeController implements Controller {
     const program = this.#program;
     if (!program) return { code: 137, reason: "container was removed" };
     if (program.state === "ended") return program.exit;
-    return await new Promise((resolve, reject) => {
+    return new Promise((resolve, reject) => {
       signal.addEventListener("abort", () => reject(signal.reason), { once: true });
-      program.ended.promise.then(resolve);
+      program.onEnd = resolve;
     });
   }
 

@@ -21,7 +21,8 @@ class End implements RpcStream {
   onMessage: (message: unknown) => void = () => {};
   readonly #queue: unknown[] = [];
   readonly #abort = new AbortController();
-  #wake: () => void = () => {};
+  /** The reader, while it waits for a message. */
+  #reader: ((result: IteratorResult<unknown>) => void) | undefined;
   #closed = false;
 
   constructor(peer: Peer, private readonly carry: (deliver: () => void) => void) {
@@ -43,8 +44,8 @@ class End implements RpcStream {
   receive(message: unknown): void {
     if (this.#closed) return;
     this.onMessage(message);
-    this.#queue.push(message);
-    this.#wake();
+    if (this.#reader) this.#handOver({ done: false, value: message });
+    else this.#queue.push(message);
   }
 
   flush(): boolean {
@@ -66,15 +67,23 @@ class End implements RpcStream {
     if (this.#closed) return;
     this.#closed = true;
     this.#abort.abort(CLOSED);
-    this.#wake();
+    this.#handOver({ done: true, value: undefined });
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<unknown> {
-    for (;;) {
-      while (this.#queue.length > 0) yield this.#queue.shift();
-      if (this.#closed) return;
-      await new Promise<void>((resolve) => this.#wake = resolve);
-    }
+  #handOver(result: IteratorResult<unknown>): void {
+    this.#reader?.(result);
+    this.#reader = undefined;
+  }
+
+  [Symbol.asyncIterator](): AsyncIterator<unknown> {
+    return {
+      next: () =>
+        new Promise((resolve) => {
+          if (this.#queue.length > 0) resolve({ done: false, value: this.#queue.shift() });
+          else if (this.#closed) resolve({ done: true, value: undefined });
+          else this.#reader = resolve;
+        }),
+    };
   }
 }
 
@@ -115,9 +124,10 @@ export function link(
     watch();
   };
   const carry = (deliver: () => void) => {
-    lastAt = Math.max(lastAt, clock.monotonic() + random.float() * MAX_DELAY_MS);
+    const now = clock.monotonic();
+    lastAt = Math.max(lastAt, now + random.float() * MAX_DELAY_MS);
     underWay.push(deliver);
-    clock.after(Math.max(0, lastAt - clock.monotonic()), arrive);
+    clock.after(lastAt - now, arrive);
   };
   const clusterId = "cluster";
   const agent: End = new End({ role: "manager", nodeId: "leader", clusterId }, carry);
