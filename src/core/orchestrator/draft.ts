@@ -22,7 +22,7 @@ const MAX_TOUCHED = 2_000;
  */
 export class Draft {
   readonly situation: Situation;
-  readonly #stored = new Map<string, Task>();
+  readonly #serviceId: string;
   /** Tasks that differ from the store. */
   readonly #planned = new Map<string, Task>();
   /**
@@ -37,9 +37,7 @@ export class Draft {
   constructor(situation: Situation, serviceId: string) {
     this.situation = situation;
     this.#service = situation.view.get("service", serviceId);
-    for (const task of situation.view.tasksOfService(serviceId)) {
-      this.#stored.set(task.ID, task);
-    }
+    this.#serviceId = serviceId;
   }
 
   get nowMs(): number {
@@ -58,18 +56,27 @@ export class Draft {
     return this.#touched.size >= MAX_TOUCHED;
   }
 
-  *tasks(): Iterable<Task> {
-    for (const [id, task] of this.#stored) yield this.#planned.get(id) ?? task;
-    for (const [id, task] of this.#planned) if (!this.#stored.has(id)) yield task;
+  tasks(): Iterable<Task> {
+    const stored = this.situation.view.tasksOfService(this.#serviceId);
+    return this.#planned.size === 0 ? stored : this.#withPlanned(stored);
+  }
+
+  *#withPlanned(stored: Iterable<Task>): Iterable<Task> {
+    for (const task of stored) yield this.#planned.get(task.ID) ?? task;
+    for (const task of this.#planned.values()) if (!this.isStored(task)) yield task;
+  }
+
+  #stored(id: string): Task | undefined {
+    return this.situation.view.get("task", id);
   }
 
   /** The task, including the changes that this pass has planned so far. */
   current(task: Task): Task {
-    return this.#planned.get(task.ID) ?? this.#stored.get(task.ID) ?? task;
+    return this.#planned.get(task.ID) ?? this.#stored(task.ID) ?? task;
   }
 
   isStored(task: Task): boolean {
-    return this.#stored.has(task.ID);
+    return this.#stored(task.ID) !== undefined;
   }
 
   create(task: Task): Task {
@@ -85,7 +92,7 @@ export class Draft {
    */
   raise(task: Task, desired: TaskState): Task {
     const current = must(
-      this.#planned.get(task.ID) ?? this.#stored.get(task.ID),
+      this.#planned.get(task.ID) ?? this.#stored(task.ID),
       `task ${task.ID} in the draft`,
     );
     if (compareStates(current.DesiredState, desired) >= 0) return current;
@@ -95,7 +102,7 @@ export class Draft {
       return { ...current, DesiredState: desired };
     }
     const next: Task = { ...current, DesiredState: desired, UpdatedAt: timeText(this.nowMs) };
-    const stored = this.#stored.get(task.ID);
+    const stored = this.#stored(task.ID);
     if (stored) assertTransition("orchestrator", stored, next);
     this.#planned.set(task.ID, next);
     this.#touched.add(task.ID);
@@ -132,7 +139,7 @@ export class Draft {
     }
     for (const id of this.#touched) {
       const object = must(this.#planned.get(id), `task ${id} in the draft`);
-      changes.push({ op: this.#stored.has(id) ? "update" : "create", table: "task", object });
+      changes.push({ op: this.isStored(object) ? "update" : "create", table: "task", object });
     }
     return outcomeOf(changes, this.#wakeAtMs);
   }

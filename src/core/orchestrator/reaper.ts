@@ -9,7 +9,7 @@ import { outcomeOf } from "./outcome.ts";
 import type { Outcome, Situation } from "./outcome.ts";
 import { iterationOf } from "./runs.ts";
 import { lastBeforeRestart } from "./scheduled_restart.ts";
-import { isGone, isWanted, slotsOf } from "./slots.ts";
+import { isGone, isLive, isWanted, slotsOf } from "./slots.ts";
 import { countsAsFailure } from "./update.ts";
 
 /**
@@ -32,9 +32,9 @@ export function reap(situation: Situation, serviceId: string): Outcome {
       changes.push({ op: "remove", table: "task", id: task.ID });
     } else kept.push(task);
   }
-  if (limit < 0) return outcomeOf(changes);
+  if (limit < 0 || kept.every(isLive)) return outcomeOf(changes);
   const runs = keptRuns(service);
-  for (const { tasks } of slotsOf(kept, runs ? runKey : placeKey)) {
+  for (const { tasks } of runs ? slotsOf(kept, runKey) : slotsOf(crowded(kept, limit), placeKey)) {
     if (runs && !runs.has(tasks[0]!.JobIteration?.Index ?? 0)) {
       const ended = tasks.filter(({ Status }) => isTerminal(Status.State));
       for (const { ID } of ended) changes.push({ op: "remove", table: "task", id: ID });
@@ -57,6 +57,14 @@ export function reap(situation: Situation, serviceId: string): Outcome {
 function historyLimit({ view }: Situation): number {
   return clusterOf(view)?.Spec.Orchestration?.TaskHistoryRetentionLimit ??
     CLUSTER_DEFAULTS.taskHistoryRetentionLimit;
+}
+
+/** The tasks of the slots that have more than `limit` tasks. */
+function crowded(tasks: readonly Task[], limit: number): Task[] {
+  const placeOf = (task: Task): number | string => task.Slot ?? task.NodeID ?? "";
+  const counts = new Map<number | string, number>();
+  for (const task of tasks) counts.set(placeOf(task), (counts.get(placeOf(task)) ?? 0) + 1);
+  return tasks.filter((task) => counts.get(placeOf(task))! > limit);
 }
 
 function placeKey(task: Task): string {

@@ -22,6 +22,7 @@ export interface Placed {
  */
 export class PlacementGroup {
   readonly #view: View;
+  /** Sorted by id. */
   readonly #infos: readonly NodeInfo[];
   readonly #byId: ReadonlyMap<string, NodeInfo>;
   readonly #lasting: readonly Filter[];
@@ -30,10 +31,10 @@ export class PlacementGroup {
   readonly #nowMs: number;
   #tree: SpreadTree | undefined;
   /**
-   * The nodes that pass all static filters, by id. These filters ignore a node's current load, so a
-   * candidate may have no room at the moment.
+   * For each of `#infos`, its candidate if the node passes all static filters. These filters ignore
+   * a node's current load, so a candidate may have no room at the moment.
    */
-  readonly #candidates = new Map<string, Candidate>();
+  readonly #candidates: (Candidate | undefined)[] = [];
   /** Cached reason why no node fits, for tasks without a predecessor. Cleared on each placement. */
   #reason: string | undefined;
 
@@ -63,7 +64,7 @@ export class PlacementGroup {
     if (task.NodeID !== undefined) return this.#confirm(task, task.NodeID);
     const tree = this.#tree ??= this.#plant();
     const old = this.#predecessor(task);
-    const beside = old && this.#candidates.get(old.NodeID ?? "");
+    const beside = old && this.#candidateOf(old.NodeID);
     if (old && beside) this.#discount(tree, beside, task, old, -1);
     const banned = old && relocatesUntilMs(old, this.#nowMs) > 0 ? old.NodeID : undefined;
     const chosen = only === undefined
@@ -110,10 +111,24 @@ export class PlacementGroup {
         position: -1,
       };
       const fits = this.#lasting.every((filter) => filter.passes(info));
-      if (fits) this.#candidates.set(info.node.ID, candidate);
+      this.#candidates.push(fits ? candidate : undefined);
       tree.add(candidate, fits && this.#hasRoom(info));
     }
     return tree;
+  }
+
+  /** Uses a binary search, because filling a map of all nodes would slow down every group. */
+  #candidateOf(nodeId: string | undefined): Candidate | undefined {
+    if (nodeId === undefined) return undefined;
+    let [low, high] = [0, this.#infos.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      const { ID } = this.#infos[middle]!.node;
+      if (ID === nodeId) return this.#candidates[middle];
+      if (ID < nodeId) low = middle + 1;
+      else high = middle;
+    }
+    return undefined;
   }
 
   #hasRoom(info: NodeInfo): boolean {
@@ -146,7 +161,7 @@ export class PlacementGroup {
   }
 
   #preferred(nodeId: string | undefined): Candidate | undefined {
-    const candidate = this.#candidates.get(nodeId ?? "");
+    const candidate = this.#candidateOf(nodeId);
     return candidate && candidate.position >= 0 ? candidate : undefined;
   }
 
@@ -155,7 +170,7 @@ export class PlacementGroup {
    * that node is never returned.
    */
   #best(tree: SpreadTree, banned: string | undefined): Candidate | undefined {
-    const left = banned === undefined ? undefined : this.#candidates.get(banned);
+    const left = this.#candidateOf(banned);
     if (!left || left.position < 0) return tree.best();
     tree.changed(left, 0, false);
     const best = tree.best();

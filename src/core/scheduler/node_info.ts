@@ -46,14 +46,14 @@ export class NodeInfo {
    */
   readonly #generic = new Map<string, number>();
   /** Times of failures by service and spec version, oldest first. */
-  readonly #failures = new Map<string, number[]>();
+  #failures: Map<string, number[]> | undefined;
 
   /**
    * The host paths and image variants that this node lacks. A key is either a host path or `image
    * NAME`. The second form means that the image has no variant for this node's platform. Each value
    * is the time, in milliseconds, at which the entry expires.
    */
-  readonly #missing = new Map<string, number>();
+  #missing: Map<string, number> | undefined;
 
   constructor(node: Node) {
     this.node = node;
@@ -93,9 +93,10 @@ export class NodeInfo {
 
   /** Books a task: records it on this node and adds its load. Replaces an earlier booking. */
   book(task: Task): void {
-    this.unbook(task.ID);
+    const before = this.#tasks.get(task.ID);
     this.#tasks.set(task.ID, task);
     this.count(task, 1);
+    if (before) this.count(before, -1);
   }
 
   unbook(taskId: string): void {
@@ -184,11 +185,13 @@ export class NodeInfo {
   noteFailure(task: Task): void {
     const atMs = timeMs(task.Status.AppliedAt ?? task.Status.Timestamp);
     for (const missing of [...missingPaths(task), ...missingVariants(task)]) {
+      this.#missing ??= new Map();
       if (this.#missing.size >= MAX_MISSING) this.#missing.clear();
       const before = this.#missing.get(missing) ?? 0;
       this.#missing.set(missing, Math.max(before, atMs + FAILURE_WINDOW_MS));
     }
     const key = versionKey(task);
+    this.#failures ??= new Map();
     const times = this.#failures.get(key) ?? [];
     // If only this node is at fault, record the failure `MANY_FAILURES` times, so that the
     // scheduler prefers other nodes at once.
@@ -199,17 +202,17 @@ export class NodeInfo {
 
   /** Whether a task failed recently because the node lacks this host path. */
   lacksPath(path: string, nowMs: number): boolean {
-    return (this.#missing.get(path) ?? 0) > nowMs;
+    return (this.#missing?.get(path) ?? 0) > nowMs;
   }
 
   /** Whether a task failed recently because its image has no variant for the node's platform. */
   lacksVariant(image: string, nowMs: number): boolean {
-    return (this.#missing.get(`image ${image}`) ?? 0) > nowMs;
+    return (this.#missing?.get(`image ${image}`) ?? 0) > nowMs;
   }
 
   /** The number of failures of a service's spec version within {@link FAILURE_WINDOW_MS}. */
   failuresOf(version: string, nowMs: number): number {
-    if (this.#failures.size === 0) return 0;
+    if (!this.#failures) return 0;
     if (this.#failures.size > MAX_FAILING_SERVICES) this.#forgetFailures(nowMs);
     const times = this.#failures.get(version);
     if (!times) return 0;
@@ -217,8 +220,8 @@ export class NodeInfo {
   }
 
   #forgetFailures(nowMs: number): void {
-    for (const [key, times] of this.#failures) {
-      if (times.every((at) => at <= nowMs - FAILURE_WINDOW_MS)) this.#failures.delete(key);
+    for (const [key, times] of this.#failures ?? []) {
+      if (times.every((at) => at <= nowMs - FAILURE_WINDOW_MS)) this.#failures?.delete(key);
     }
   }
 }

@@ -36,6 +36,8 @@ const MAX_CHANGES = 5_000;
  */
 export class Scheduler {
   readonly #nodes = new Map<string, NodeInfo>();
+  /** The values of `#nodes`, sorted by id; undefined after a node was added or removed. */
+  #sorted: NodeInfo[] | undefined;
   readonly #pending = new Map<string, Task>();
   /**
    * Whether any pending task is waiting for a dependency of its service. If so, every change to a
@@ -46,6 +48,7 @@ export class Scheduler {
   /** Rebuilds the set of pending tasks and each node's load from `view`. */
   resync(view: View): void {
     this.#nodes.clear();
+    this.#sorted = undefined;
     this.#pending.clear();
     for (const node of view.all("node")) this.#setNode(node);
     for (const task of view.all("task")) this.#setTask(task, undefined);
@@ -59,7 +62,7 @@ export class Scheduler {
     let look = false;
     for (const change of changes) {
       if (change.table === "node") {
-        if (change.op === "remove") this.#nodes.delete(change.object.ID);
+        if (change.op === "remove") this.#removeNode(change.object);
         else this.#setNode(change.object);
         look = true;
       } else if (change.table === "task") {
@@ -80,7 +83,15 @@ export class Scheduler {
   #setNode(node: Node): void {
     const info = this.#nodes.get(node.ID);
     if (info) info.node = node;
-    else this.#nodes.set(node.ID, new NodeInfo(node));
+    else {
+      this.#nodes.set(node.ID, new NodeInfo(node));
+      this.#sorted = undefined;
+    }
+  }
+
+  #removeNode(node: Node): void {
+    this.#nodes.delete(node.ID);
+    this.#sorted = undefined;
   }
 
   #setTask(task: Task, previous: Task | undefined): void {
@@ -121,7 +132,9 @@ export class Scheduler {
       if (group) group.push(task);
       else groups.set(key, [task]);
     }
-    const infos = [...this.#nodes.values()].sort((a, b) => a.node.ID < b.node.ID ? -1 : 1);
+    const infos = this.#sorted ??= [...this.#nodes.values()].sort((a, b) =>
+      a.node.ID < b.node.ID ? -1 : 1
+    );
     const queue = [...groups].map(([key, tasks]) => ({ key, tasks, since: oldest(tasks) }))
       .sort((a, b) => a.since < b.since ? -1 : a.since > b.since ? 1 : a.key < b.key ? -1 : 1);
     const isEarly = infos.some(({ node }) =>

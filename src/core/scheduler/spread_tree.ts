@@ -28,7 +28,8 @@ interface Branch {
 export class SpreadTree {
   readonly #descriptors: readonly string[];
   readonly #root = branch("", undefined);
-  readonly #leaves = new Map<Candidate, Branch>();
+  /** The branch of each candidate, by its `order`. */
+  readonly #leaves: Branch[] = [];
 
   constructor(preferences: Placement["Preferences"] = []) {
     this.#descriptors = preferences.map(({ Spread }) => Spread?.SpreadDescriptor ?? "");
@@ -45,7 +46,7 @@ export class SpreadTree {
       next.tasks += candidate.ofService;
       at = next;
     }
-    this.#leaves.set(candidate, at);
+    this.#leaves[candidate.order] = at;
     if (open) this.#open(candidate, at);
   }
 
@@ -67,7 +68,7 @@ export class SpreadTree {
    * says whether the candidate can take another task.
    */
   changed(candidate: Candidate, tasks: number, open: boolean): void {
-    const leaf = this.#leaves.get(candidate);
+    const leaf = this.#leaves[candidate.order];
     if (!leaf) return;
     candidate.ofService += tasks;
     candidate.total += tasks;
