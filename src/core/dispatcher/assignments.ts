@@ -1,6 +1,7 @@
 import type { Assignment, Assignments } from "../../model/session.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
+import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { addNetworks } from "./network_assignments.ts";
 import { addWeb } from "./web_assignments.ts";
@@ -10,10 +11,9 @@ type Kind = Assignment["kind"];
 /** The assignments of one node: its tasks, and what they need, such as secrets and networks. */
 export function assignmentsOf(view: View, nodeId: string): Map<string, Assignment> {
   const set = new Map<string, Assignment>();
-  const tasks = [...view.tasksOfNode(nodeId)].filter((task) =>
-    compareStates(task.Status.State, "assigned") >= 0
-  )
-    .sort((a, b) => a.ID < b.ID ? -1 : 1);
+  const tasks = [...view.tasksOfNode(nodeId)].filter(isAssigned).sort((a, b) =>
+    a.ID < b.ID ? -1 : 1
+  );
   for (const task of tasks) {
     set.set(`task/${task.ID}`, { kind: "task", id: task.ID, task });
     if (isTerminal(task.Status.State) || compareStates(task.DesiredState, "complete") > 0) continue;
@@ -24,6 +24,42 @@ export function assignmentsOf(view: View, nodeId: string): Map<string, Assignmen
   addNetworks(set, view, nodeId, tasks);
   addWeb(set, view, tasks);
   return set;
+}
+
+function isAssigned({ Status }: Task): boolean {
+  return compareStates(Status.State, "assigned") >= 0;
+}
+
+/** Whether the node needs nothing else for this task: no file, network or proxy configuration. */
+export function standsAlone(view: View, { Spec, NetworksAttachments, ServiceID }: Task): boolean {
+  return NetworksAttachments === undefined && !Spec.ContainerSpec?.Secrets?.length &&
+    !Spec.ContainerSpec?.Configs?.length && ServiceID !== clusterOf(view)?.Web?.ServiceID;
+}
+
+/**
+ * Brings a node's `set` up to date in place, and returns the difference as {@link diffAssignments}
+ * does. Only the tasks `taskIds` may have changed, and {@link standsAlone} must hold for each. The
+ * work does not depend on the size of the set.
+ */
+export function refreshTasks(
+  set: Map<string, Assignment>,
+  view: View,
+  changed: { readonly nodeId: string; readonly taskIds: Iterable<string> },
+  appliesTo: number,
+): Assignments | undefined {
+  const update: Assignment[] = [];
+  const remove: { kind: Kind; id: string }[] = [];
+  for (const id of [...changed.taskIds].sort()) {
+    const key = `task/${id}`;
+    const task = view.get("task", id);
+    if (task?.NodeID === changed.nodeId && isAssigned(task)) {
+      const item: Assignment = { kind: "task", id, task };
+      const old = set.get(key);
+      if (!old || !sameForNode(old, item)) update.push(item);
+      set.set(key, item);
+    } else if (set.delete(key)) remove.push({ kind: "task", id });
+  }
+  return incremental(update, remove, appliesTo);
 }
 
 /**
@@ -78,6 +114,14 @@ export function diffAssignments(
   }
   const remove: { kind: Kind; id: string }[] = [];
   for (const [key, { kind, id }] of before) if (!after.has(key)) remove.push({ kind, id });
+  return incremental(update, remove, appliesTo);
+}
+
+function incremental(
+  update: Assignments["update"],
+  remove: Assignments["remove"],
+  appliesTo: number,
+): Assignments | undefined {
   if (update.length === 0 && remove.length === 0) return undefined;
   return { kind: "incremental", appliesTo, resultsIn: appliesTo + 1, update, remove };
 }

@@ -8,6 +8,8 @@ import {
   changesAssignments,
   completeAssignments,
   diffAssignments,
+  refreshTasks,
+  standsAlone,
 } from "./assignments.ts";
 
 function task(ID: string, state: TaskState, desired: TaskState, secrets: string[] = []): Task {
@@ -99,4 +101,42 @@ Deno.test("an update is only skipped if it leaves the node's assignments as they
     }
   }
   assert.ok(skipped > 100);
+});
+
+Deno.test("refreshing one task gives the same set and difference as computing all again", () => {
+  const other = task("t0", "running", "running", ["s1"]);
+  const versions: Task[][] = [
+    [],
+    [task("t1", "pending", "running")],
+    [task("t1", "assigned", "running")],
+    [task("t1", "running", "running")],
+    [task("t1", "running", "shutdown")],
+    [task("t1", "shutdown", "shutdown")],
+    [{ ...task("t1", "assigned", "running"), NodeID: "b" }],
+  ];
+  const whole = (tasks: Task[]) => setOf(other, ...tasks.filter(({ NodeID }) => NodeID === "a"));
+  for (const before of versions) {
+    for (const after of versions) {
+      const set = whole(before);
+      const view = { get: () => after[0] } as unknown as View;
+      assert.deepEqual(
+        refreshTasks(set, view, { nodeId: "a", taskIds: ["t1"] }, 3),
+        diffAssignments(whole(before), whole(after), 3),
+      );
+      assert.deepEqual(set, whole(after));
+    }
+  }
+});
+
+Deno.test("a task with files or networks, or of the proxy, does not stand alone", () => {
+  const view = { all: () => [{ Web: { ServiceID: "proxy" } }] } as unknown as View;
+  const plain: Task = { ...task("t1", "running", "running"), ServiceID: "web" };
+  assert.ok(standsAlone(view, plain));
+  const needs: Partial<Task>[] = [
+    { Spec: { ContainerSpec: { Secrets: [{ SecretID: "s1" }] } } },
+    { Spec: { ContainerSpec: { Configs: [{ ConfigID: "c1" }] } } },
+    { NetworksAttachments: [] },
+    { ServiceID: "proxy" },
+  ];
+  for (const more of needs) assert.ok(!standsAlone(view, { ...plain, ...more }));
 });

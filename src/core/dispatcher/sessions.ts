@@ -303,7 +303,7 @@ export class Sessions {
       if (left > 0) wakeInMs = Math.min(wakeInMs, left);
       return left <= 0;
     };
-    for (const [nodeId, { deadlineMs }] of [...this.#sessions]) {
+    for (const [nodeId, { deadlineMs }] of this.#sessions) {
       if (!isOver(deadlineMs)) continue;
       this.#sessions.delete(nodeId);
       this.#waiting.set(nodeId, { deadlineMs, message: "heartbeat failure" });
@@ -399,7 +399,7 @@ function inOrder<T>(map: ReadonlyMap<string, T>): [string, T][] {
 
 /** The nodes that satisfy the predicate `counts`, sorted by id. */
 function sorted(nodes: Iterable<Node>, counts: (node: Node) => boolean): Node[] {
-  return [...nodes].filter(counts).sort((a, b) => a.ID < b.ID ? -1 : 1);
+  return Iterator.from(nodes).filter(counts).toArray().sort((a, b) => a.ID < b.ID ? -1 : 1);
 }
 
 /**

@@ -52,7 +52,7 @@ export function applyStatusUpdates(
     if (isTaken) refused({ taskId, owner, containerId: said.ContainerStatus!.ContainerID! });
     const status = isTaken ? withoutClaim(said, task.Status) : said;
     if (!mayMove("agent", task.Status.State, status.State)) continue;
-    if (task.Status.State === status.State && sameFacts(status, task.Status)) continue;
+    if (isKnown(status, task.Status)) continue;
     changed.set(taskId, {
       ...task,
       Status: { ...trimmed(status), AppliedAt: now },
@@ -81,10 +81,12 @@ function trimmed(status: TaskStatus): TaskStatus {
   };
 }
 
-function sameFacts(a: TaskStatus, b: TaskStatus): boolean {
+/** Whether the reported status `a` adds nothing to the stored status `b`. */
+export function isKnown(a: TaskStatus, b: TaskStatus): boolean {
   const isSameMessage = a.Message === b.Message || !a.Message?.startsWith(PULLING);
-  return isSameMessage && a.Err === b.Err &&
+  return a.State === b.State && isSameMessage && a.Err === b.Err &&
     a.ContainerStatus?.ContainerID === b.ContainerStatus?.ContainerID &&
     a.ContainerStatus?.PID === b.ContainerStatus?.PID &&
-    JSON.stringify(a.PortStatus ?? {}) === JSON.stringify(b.PortStatus ?? {});
+    (a.PortStatus === b.PortStatus ||
+      JSON.stringify(a.PortStatus ?? {}) === JSON.stringify(b.PortStatus ?? {}));
 }

@@ -6,6 +6,7 @@ import {
   assignmentsOf,
   completeAssignments,
   diffAssignments,
+  refreshTasks,
 } from "../../core/dispatcher/assignments.ts";
 import { trustBundle } from "../../core/pki/roots.ts";
 import { Sessions } from "../../core/dispatcher/sessions.ts";
@@ -13,7 +14,7 @@ import type { RefusedClaim } from "../../core/dispatcher/status_updates.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 import type { ExchangeMessage } from "../../model/exchange.ts";
 import type { RpcStream } from "../../model/rpc.ts";
-import type { FromDispatcher } from "../../model/session.ts";
+import type { Assignments, FromDispatcher } from "../../model/session.ts";
 import { clusterOf } from "../../model/view.ts";
 import { traceAssignments } from "./traced_changes.ts";
 
@@ -26,8 +27,6 @@ export interface SessionOptions {
   readonly managers: () => readonly { readonly nodeId: string; readonly addr: string }[];
 }
 
-/** How long changes to assignments are batched before they are sent to a node. */
-const ASSIGNMENT_DELAY_MS = 5;
 /**
  * A warning is logged when a node reports a container that belongs to another task. This is the
  * maximum number of such warnings per session, so that a dishonest node cannot flood the log.
@@ -57,7 +56,8 @@ export class AgentSession {
   #statuses = 0;
   #refusals = 0;
   #told = "";
-  #planned = false;
+  /** What has changed since the last assignments: some tasks of this node, or anything. */
+  #changed: Set<string> | "anything" | undefined;
   #ended = false;
   readonly #onTold: (sequence: number) => void;
 
@@ -78,6 +78,7 @@ export class AgentSession {
   /** Sends the session's settings and the complete set of assignments. */
   begin(): void {
     this.nodeChanged();
+    this.#changed = undefined;
     this.#assign(assignmentsOf(this.#options.store, this.nodeId));
     this.#send({
       type: "assignments",
@@ -137,27 +138,44 @@ export class AgentSession {
     );
   }
 
-  assignmentsChanged(): void {
-    if (this.#planned || this.#ended) return;
-    this.#planned = true;
-    const plannedMs = this.#options.clock.now();
-    this.#options.clock.after(ASSIGNMENT_DELAY_MS, () => {
-      this.#planned = false;
-      if (this.#ended || !this.open) return;
-      const next = assignmentsOf(this.#options.store, this.nodeId);
-      const difference = diffAssignments(this.#sent, next, this.#sequence);
-      this.#assign(next);
-      if (difference) {
-        this.#sequence = difference.resultsIn;
-        this.#send({ type: "assignments", assignments: difference });
-        const { tracer } = this.#options;
-        if (tracer) {
-          const tasks = difference.update.flatMap((i) => i.kind === "task" ? [i.task] : []);
-          traceAssignments(tracer, this.nodeId, plannedMs, tasks);
-        }
+  /**
+   * Notes that the assignments may have changed. With `taskId`, only this task has changed, and it
+   * needs nothing else on the node (`standsAlone`).
+   */
+  noteChange(taskId?: string): void {
+    if (taskId === undefined) this.#changed = "anything";
+    else if (this.#changed === undefined) this.#changed = new Set([taskId]);
+    else if (this.#changed !== "anything") this.#changed.add(taskId);
+  }
+
+  /** Sends the noted changes. `plannedMs` is the time at which their batch began, for traces. */
+  sendChanges(plannedMs: number): void {
+    const changed = this.#changed;
+    this.#changed = undefined;
+    // A difference must not come before the complete set, which will include these changes.
+    if (this.#ended || this.#sequence === 0 || changed === undefined) return;
+    const difference = this.#refresh(changed);
+    if (difference) {
+      this.#sequence = difference.resultsIn;
+      this.#send({ type: "assignments", assignments: difference });
+      const { tracer } = this.#options;
+      if (tracer) {
+        const tasks = difference.update.flatMap((i) => i.kind === "task" ? [i.task] : []);
+        traceAssignments(tracer, this.nodeId, plannedMs, tasks);
       }
-      this.#onTold(this.#sequence);
-    });
+    }
+    this.#onTold(this.#sequence);
+  }
+
+  #refresh(changed: ReadonlySet<string> | "anything"): Assignments | undefined {
+    const { nodeId } = this;
+    const { store } = this.#options;
+    if (changed !== "anything") {
+      return refreshTasks(this.#sent, store, { nodeId, taskIds: changed }, this.#sequence);
+    }
+    const before = this.#sent;
+    this.#assign(assignmentsOf(store, nodeId));
+    return diffAssignments(before, this.#sent, this.#sequence);
   }
 
   /** Logs that the node claims another task's container, which an honest node never does. */

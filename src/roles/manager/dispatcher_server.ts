@@ -5,7 +5,7 @@ import { newId } from "../../base/ids.ts";
 import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
-import { changesAssignments } from "../../core/dispatcher/assignments.ts";
+import { changesAssignments, standsAlone } from "../../core/dispatcher/assignments.ts";
 import { networksOf } from "../../core/dispatcher/network_assignments.ts";
 import { Sessions } from "../../core/dispatcher/sessions.ts";
 import type { Now } from "../../core/dispatcher/sessions.ts";
@@ -31,10 +31,15 @@ import type { MachineAnswers } from "./lost_agents.ts";
 import type { LeaderWork } from "./leader_work.ts";
 import { isLostRace } from "./control_loop.ts";
 import { inParts } from "./in_parts.ts";
+import { WriteTurns } from "./write_turns.ts";
 import type { Writer } from "./writer.ts";
 
 /** Maximum number of changes in one transaction; the same as in SwarmKit. */
 const MAX_CHANGES = 200;
+/** Maximum number of the dispatcher's writes in the writer's queue. They fill two log entries. */
+const MAX_WRITES = 800;
+/** How long changes to assignments are batched before they are sent to the nodes. */
+const ASSIGNMENT_DELAY_MS = 5;
 /**
  * After checking all session deadlines, the loop sleeps four times as long as the check took.
  * A check runs whenever a session ends or a machine is probed. With 10,000 nodes, each check takes
@@ -71,6 +76,9 @@ export class DispatcherServer implements LeaderWork {
   readonly #options: DispatcherOptions;
   readonly #sessions = new Sessions();
   readonly #connected = new Map<string, AgentSession>();
+  /** The sessions with changed assignments. One timer serves them all. */
+  readonly #outdated = new Set<AgentSession>();
+  readonly #turns = new WriteTurns(MAX_WRITES);
   readonly #drains = new Drains((taskId, owner) => this.#connected.get(owner)?.drained(taskId));
   readonly #lost: LostAgents;
   #lookAtDeadlines: () => void = () => {};
@@ -141,8 +149,10 @@ export class DispatcherServer implements LeaderWork {
       (sequence) => this.#drains.told(nodeId, sequence),
     );
     try {
-      for await (const message of stream) {
-        await this.#receive(session, decodeFromAgent(message), addr);
+      for await (const raw of stream) {
+        const message = decodeFromAgent(raw);
+        if (message.type === "heartbeat") this.#heartbeat(session, message.volumes);
+        else await this.#receive(session, message, addr);
       }
     } catch (error) {
       // Send the reason, or the node would only see the end of the stream.
@@ -156,6 +166,13 @@ export class DispatcherServer implements LeaderWork {
         this.#group?.go("lost agent", (signal) => this.#lost.ask(nodeId, addr, signal));
       }
     }
+  }
+
+  #heartbeat({ nodeId, id }: AgentSession, volumes: number | undefined): void {
+    if (!this.#sessions.heartbeat(this.#options.store, nodeId, id, this.#now())) {
+      throw new FleetError("invalid", "session invalid");
+    }
+    if (volumes !== undefined) this.onVolumes(nodeId, volumes);
   }
 
   async #receive(session: AgentSession, message: FromAgent, addr: string): Promise<void> {
@@ -194,12 +211,6 @@ export class DispatcherServer implements LeaderWork {
         for (const task of store.tasksOfNode(session.nodeId)) this.#maybeDrain(task);
         return;
       }
-      case "heartbeat":
-        if (!this.#sessions.heartbeat(store, session.nodeId, session.id, this.#now())) {
-          throw new FleetError("invalid", "session invalid");
-        }
-        if (message.volumes !== undefined) this.onVolumes(session.nodeId, message.volumes);
-        return;
       case "restarting":
         this.#sessions.restarting(session.nodeId, session.id);
         return;
@@ -249,10 +260,29 @@ export class DispatcherServer implements LeaderWork {
    * that are not committed yet. If it saw only committed writes, it could miss a change that an
    * uncommitted write makes necessary.
    */
-  async #commit(decide: (view: View) => readonly Change[]): Promise<void> {
-    await this.#options.writer.write((tx) => {
-      for (const change of decide(tx)) tx.perform(change);
-    }, this.#group?.signal);
+  #commit(decide: (view: View) => readonly Change[]): Promise<void> {
+    return this.#turns.run(() =>
+      this.#options.writer.write((tx) => {
+        for (const change of decide(tx)) tx.perform(change);
+      }, this.#group?.signal)
+    );
+  }
+
+  /** Plans to send changed assignments to a node. `taskId` is as in `AgentSession.noteChange`. */
+  #reassign(nodeId: string, taskId?: string): void {
+    const session = this.#connected.get(nodeId);
+    if (!session) return;
+    session.noteChange(taskId);
+    if (this.#outdated.size === 0) {
+      const { clock } = this.#options;
+      const plannedMs = clock.now();
+      clock.after(ASSIGNMENT_DELAY_MS, () => {
+        const sessions = [...this.#outdated];
+        this.#outdated.clear();
+        for (const outdated of sessions) outdated.sendChanges(plannedMs);
+      });
+    }
+    this.#outdated.add(session);
   }
 
   async #watchDeadlines(signal: AbortSignal): Promise<void> {
@@ -322,7 +352,7 @@ export class DispatcherServer implements LeaderWork {
       }
     }
     this.#drains.begin(task.ID, task.NodeID ?? "", nodes);
-    for (const nodeId of nodes) this.#connected.get(nodeId)?.assignmentsChanged();
+    for (const nodeId of nodes) this.#reassign(nodeId);
   }
 
   #followDrain(op: Applied["op"], object: Task, previous: Task | undefined): void {
@@ -331,7 +361,7 @@ export class DispatcherServer implements LeaderWork {
   }
 
   #onApply(changes: readonly Applied[]): void {
-    const touched = new Set<string>();
+    const { store } = this.#options;
     const networks = new Set<string>();
     const nodes = new Set<string>();
     let members = false;
@@ -364,7 +394,8 @@ export class DispatcherServer implements LeaderWork {
         if (previous && !changesAssignments(previous, object)) continue;
         for (const task of [object, previous]) {
           for (const id of networksOf(task)) networks.add(id);
-          if (task?.NodeID) touched.add(task.NodeID);
+          if (!task?.NodeID) continue;
+          this.#reassign(task.NodeID, standsAlone(store, task) ? task.ID : undefined);
         }
       } else if (table === "node") {
         members = true;
@@ -380,10 +411,9 @@ export class DispatcherServer implements LeaderWork {
     }
     if (networks.size > 0 || everyNetwork || everybody) {
       for (const session of this.#connected.values()) {
-        if (everybody || session.isOn(networks, everyNetwork)) session.assignmentsChanged();
+        if (everybody || session.isOn(networks, everyNetwork)) this.#reassign(session.nodeId);
       }
     }
-    for (const nodeId of touched) this.#connected.get(nodeId)?.assignmentsChanged();
     if (members) this.#tellSettings(nodes);
   }
 
