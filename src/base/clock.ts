@@ -37,3 +37,32 @@ export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<v
     signal?.addEventListener("abort", onAbort, { once: true });
   });
 }
+
+/**
+ * Does the same as {@link sleep} for a loop that sleeps again and again, but adds only one listener
+ * to the signal. The listener stays, so the signal must not outlive the loop for long.
+ */
+export class Sleeper {
+  readonly #clock: Clock;
+  readonly #signal: AbortSignal;
+  #cancel: () => void = () => {};
+  #reject: (reason: unknown) => void = () => {};
+
+  constructor(clock: Clock, signal: AbortSignal) {
+    this.#clock = clock;
+    this.#signal = signal;
+    signal.addEventListener("abort", () => {
+      this.#cancel();
+      this.#reject(signal.reason);
+    }, { once: true });
+  }
+
+  /** Waits `ms`, or rejects with the signal's reason. Only one call may wait at a time. */
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (this.#signal.aborted) return reject(this.#signal.reason);
+      this.#reject = reject;
+      this.#cancel = this.#clock.after(ms, resolve);
+    });
+  }
+}

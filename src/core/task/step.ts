@@ -72,15 +72,18 @@ export async function step(
         failed: async (sentence) =>
           next("failed", "starting", { ...await factsOf(controller), Err: sentence }),
       });
-    case "running": {
-      const exit = await controller.wait(signal, runs);
-      const facts = await factsOf(controller);
-      if (exit.interrupted) {
-        return next("failed", INTERRUPTED, { ...facts, Err: exitSentence(exit) });
-      }
-      if (exit.code === 0 && exit.reason === undefined) return next("complete", "finished", facts);
-      return next("failed", "started", { ...facts, Err: exitSentence(exit) });
-    }
+    case "running":
+      // No `await`: a task runs for long, and the memory of this call is freed meanwhile.
+      return controller.wait(signal, runs).then(async (exit) => {
+        const facts = await factsOf(controller);
+        if (exit.interrupted) {
+          return next("failed", INTERRUPTED, { ...facts, Err: exitSentence(exit) });
+        }
+        if (exit.code === 0 && exit.reason === undefined) {
+          return next("complete", "finished", facts);
+        }
+        return next("failed", "started", { ...facts, Err: exitSentence(exit) });
+      });
     default:
       return undefined;
   }

@@ -1,9 +1,10 @@
 import type { Clock } from "../../base/clock.ts";
-import { sleep, untilBeat } from "../../base/clock.ts";
+import { sleep, Sleeper, untilBeat } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { Group } from "../../base/group.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
+import { isKnown } from "../../core/dispatcher/status_updates.ts";
 import type { Executor } from "../../core/task/controller.ts";
 import type { Assignments, FromAgent, FromDispatcher } from "../../model/session.ts";
 import type { BulkStream } from "../bulk_streams.ts";
@@ -270,8 +271,6 @@ export class Agent {
         } finally {
           cancel();
         }
-        // Send all statuses again, because messages of the previous session may have been lost.
-        for (const { task, status } of this.worker.tasks()) this.#reporter.put(task.ID, status);
         group.go(
           "statuses",
           (last) => this.#reporter.run((message) => session.send(message), last),
@@ -330,6 +329,7 @@ export class Agent {
           void this.#exchanges?.serve(message, () => session.openExchange(message.requestId));
           break;
         case "assignments":
+          if (message.assignments.kind === "complete") this.#reportMissed(message.assignments);
           if (!this.worker.apply(message.assignments)) {
             throw new FleetError("invalid", "an assignment does not follow the last one");
           }
@@ -351,11 +351,24 @@ export class Agent {
     throw new FleetError("unavailable", "the manager ended the session");
   }
 
+  /**
+   * Reports each status that the managers lack according to their complete set of assignments.
+   * Messages of the previous session may have been lost.
+   */
+  #reportMissed({ update }: Assignments): void {
+    for (const item of update) {
+      if (item.kind !== "task") continue;
+      const status = this.worker.statusOf(item.id);
+      if (status && !isKnown(status, item.task.Status)) this.#reporter.put(item.id, status);
+    }
+  }
+
   async #beat(session: OpenSession, periodMs: () => number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
+    const sleeper = new Sleeper(clock, signal);
     for (;;) {
       // Nodes do not all send at once, because each counts its beats from its own start.
-      await sleep(clock, untilBeat(clock, periodMs()), signal);
+      await sleeper.sleep(untilBeat(clock, periodMs()));
       await session.send({ type: "heartbeat" });
     }
   }

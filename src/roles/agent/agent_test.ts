@@ -70,16 +70,20 @@ Deno.test("an agent sends its description, heartbeats and the statuses of its ta
   assert.equal(clock.timers, 0, "no timer is left");
 });
 
-Deno.test("a broken session does not affect tasks, and the next one gets all statuses again", async () => {
+Deno.test("a broken session does not affect tasks, and the next one gets the missed statuses", async () => {
   const bench = await new Bench().start();
   const { clock, dispatcher, executor } = bench;
-  bench.session.assign([makeTask("t1"), makeTask("t2")]);
+  bench.session.assign([makeTask("t1"), makeTask("t2"), makeTask("t3")]);
   await clock.advance(100);
   bench.session.close();
   executor.end("t2", { code: 1 });
   await clock.advance(1_000);
   assert.equal(dispatcher.sessions.length, 2);
-  assert.deepEqual(bench.session.told().sort(), ["t1 running", "t2 failed"]);
+  const stored = (id: string) => makeTask(id, { Status: dispatcher.statuses.get(id)! });
+  const lost = makeTask("t3");
+  bench.session.assign([stored("t1"), stored("t2"), lost]);
+  await clock.advance(100);
+  assert.deepEqual(bench.session.told().sort(), ["t2 failed", "t3 running"]);
   assert.equal(executor.programs.get("t1")?.starts, 1);
   await bench.agent.stop();
 });
@@ -249,7 +253,6 @@ Deno.test("containers without a task are removed only after the managers have se
     state: "running",
     exit: { code: 0 },
     starts: 1,
-    ended: Promise.withResolvers(),
   });
   bench.dispatcher.refusal = "no manager answers";
   await bench.start();

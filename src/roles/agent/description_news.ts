@@ -49,19 +49,18 @@ export class DescriptionNews {
   ): Promise<void> {
     const { clock } = this.#options;
     let known = told;
+    let toldText = JSON.stringify(told);
     for (;;) {
-      const current = this.#withTls(known);
-      if (JSON.stringify(current) !== JSON.stringify(known)) {
-        known = current;
-        await session.send({ type: "hello", description: known });
-      }
-      if (await this.#untilTlsChange(untilBeat(clock, DESCRIBE_EVERY_MS), signal)) continue;
-      const description = await this.#options.executor.describe(signal).catch(() => undefined);
-      if (!description || JSON.stringify(this.#withTls(description)) === JSON.stringify(known)) {
+      const description = this.#withTls(known);
+      const text = JSON.stringify(description);
+      if (text !== toldText) {
+        toldText = text;
+        await session.send({ type: "hello", description });
+        // The certificate may have changed meanwhile.
         continue;
       }
-      known = this.#withTls(description);
-      await session.send({ type: "hello", description: known });
+      if (await this.#untilTlsChange(untilBeat(clock, DESCRIBE_EVERY_MS), signal)) continue;
+      known = await this.#options.executor.describe(signal).catch(() => known);
     }
   }
 

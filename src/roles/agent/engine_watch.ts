@@ -1,5 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
-import { sleep, untilBeat } from "../../base/clock.ts";
+import { Sleeper, untilBeat } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 
 const PING_EVERY_MS = 5_000;
@@ -15,6 +15,8 @@ const MAX_ABSENCE_MS = 15_000;
 export class EngineWatch {
   readonly #engine: { ping(signal: AbortSignal): Promise<void> };
   readonly #clock: Clock;
+  /** Aborts the ping that is under way. */
+  #limit: AbortController | undefined;
 
   constructor(engine: { ping(signal: AbortSignal): Promise<void> }, clock: Clock) {
     this.#engine = engine;
@@ -27,8 +29,10 @@ export class EngineWatch {
    */
   async untilGone(signal: AbortSignal): Promise<never> {
     let seenAt = this.#clock.monotonic();
+    const sleeper = new Sleeper(this.#clock, signal);
+    signal.addEventListener("abort", () => this.#limit?.abort(signal.reason), { once: true });
     for (;;) {
-      await sleep(this.#clock, untilBeat(this.#clock, PING_EVERY_MS), signal);
+      await sleeper.sleep(untilBeat(this.#clock, PING_EVERY_MS));
       try {
         await this.#ping(signal);
         seenAt = this.#clock.monotonic();
@@ -41,18 +45,16 @@ export class EngineWatch {
   }
 
   async #ping(signal: AbortSignal): Promise<void> {
-    const limit = new AbortController();
+    const limit = this.#limit = new AbortController();
     const cancel = this.#clock.after(
       PING_TIMEOUT_MS,
       () => limit.abort(new FleetError("unavailable", "the Docker Engine hangs")),
     );
-    const onAbort = () => limit.abort(signal.reason);
-    signal.addEventListener("abort", onAbort, { once: true });
     try {
       signal.throwIfAborted();
       await this.#engine.ping(limit.signal);
     } finally {
-      signal.removeEventListener("abort", onAbort);
+      this.#limit = undefined;
       cancel();
     }
   }

@@ -1,5 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
-import { sleep } from "../../base/clock.ts";
+import { Sleeper } from "../../base/clock.ts";
 import { MAX_STATUS_BATCH } from "../../model/session.ts";
 import type { FromAgent, TaskStatusUpdate } from "../../model/session.ts";
 import { compareStates } from "../../model/task_state.ts";
@@ -37,7 +37,7 @@ export class StatusReporter {
   /** Records that the managers have stored the first `count` messages of the session. */
   acknowledged(count: number): void {
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.count <= count) this.#inFlight.shift();
-    this.#wake();
+    if (this.#unsent.size > 0) this.#wake();
   }
 
   /** Sends statuses in one session. Rejects with the signal's reason, or when `send` fails. */
@@ -45,8 +45,9 @@ export class StatusReporter {
     this.#takeBack();
     const onAbort = () => this.#wake();
     signal.addEventListener("abort", onAbort, { once: true });
+    const sleeper = new Sleeper(this.#clock, signal);
     try {
-      for (let count = 1;; count++) await this.#sendNext(count, send, signal);
+      for (let count = 1;; count++) await this.#sendNext(count, send, sleeper, signal);
     } finally {
       signal.removeEventListener("abort", onAbort);
     }
@@ -55,6 +56,7 @@ export class StatusReporter {
   async #sendNext(
     count: number,
     send: (message: FromAgent) => Promise<void>,
+    sleeper: Sleeper,
     signal: AbortSignal,
   ): Promise<void> {
     for (;;) {
@@ -62,7 +64,7 @@ export class StatusReporter {
       if (this.#unsent.size > 0 && this.#inFlight.length < MAX_IN_FLIGHT) break;
       await new Promise<void>((resolve) => this.#wake = resolve);
     }
-    await sleep(this.#clock, GATHER_MS, signal);
+    await sleeper.sleep(GATHER_MS);
     const updates: TaskStatusUpdate[] = [];
     for (const [taskId, status] of this.#unsent) {
       if (updates.length === MAX_STATUS_BATCH) break;

@@ -15,6 +15,9 @@ const RETRY_MS = 1_000;
  * doubles each time.
  */
 const LAST_REMOVAL_RETRY_MS = 30_000;
+/** The reasons for aborting a step. All tasks share them, because a new stack trace is costly. */
+const MUST_STOP = new DOMException("the task must stop", "AbortError");
+const AGENT_STOPS = new DOMException("the agent stops", "AbortError");
 
 export interface TaskManagerOptions {
   readonly controller: Controller;
@@ -30,8 +33,8 @@ export class TaskManager {
   #task: Task;
   #status: TaskStatus;
   readonly #options: TaskManagerOptions;
-  readonly #stop = new AbortController();
-  /** Aborts the current step. */
+  #closed = false;
+  /** Aborts the current step. Steps share it until one is aborted or fails. */
   #interrupt = new AbortController();
   /** Whether the task has changed since the current step began. */
   #changed = false;
@@ -62,14 +65,14 @@ export class TaskManager {
     const mustStop = shallStop(task) && !shallStop(this.#task);
     this.#task = task;
     this.#changed = true;
-    if (mustStop) this.#interrupt.abort(new DOMException("the task must stop", "AbortError"));
+    if (mustStop) this.#interrupt.abort(MUST_STOP);
     this.#wake();
   }
 
   /** Stops managing the task; its container keeps running. */
   async close(): Promise<void> {
-    this.#stop.abort(new DOMException("the agent stops", "AbortError"));
-    this.#interrupt.abort(this.#stop.signal.reason);
+    this.#closed = true;
+    this.#interrupt.abort(AGENT_STOPS);
     this.#wake();
     await this.#done;
   }
@@ -101,9 +104,8 @@ export class TaskManager {
 
   async #run(): Promise<void> {
     const { controller, clock, logger, drain } = this.#options;
-    const stop = this.#stop.signal;
-    while (!stop.aborted) {
-      this.#interrupt = new AbortController();
+    while (!this.#closed) {
+      if (this.#interrupt.signal.aborted) this.#interrupt = new AbortController();
       this.#changed = false;
       const { signal } = this.#interrupt;
       try {
@@ -117,7 +119,7 @@ export class TaskManager {
         if (next !== undefined) this.#report(next);
         else await this.#idle();
       } catch (error) {
-        if (stop.aborted) return;
+        if (this.#closed) return;
         if (signal.aborted) continue;
         const level = error instanceof TemporaryError ? "debug" : "warn";
         logger.log(level, "a step of the task did not succeed; trying again", {
@@ -125,13 +127,15 @@ export class TaskManager {
           error: messageOf(error),
         });
         await sleep(clock, RETRY_MS, signal).catch(() => {});
+        // Retries have no limit, so they must not leave listeners on one signal.
+        this.#interrupt = new AbortController();
       }
     }
   }
 
   /** Waits for an update or for `close`. */
   #idle(): Promise<void> {
-    if (this.#changed || this.#stop.signal.aborted) return Promise.resolve();
+    if (this.#changed || this.#closed) return Promise.resolve();
     return new Promise((resolve) => this.#wake = resolve);
   }
 

@@ -80,6 +80,10 @@ export class Worker {
     return [...this.#managers.values()].map(({ task, status }) => ({ task, status }));
   }
 
+  statusOf(taskId: string): TaskStatus | undefined {
+    return this.#managers.get(taskId)?.status;
+  }
+
   localTasks(): LocalTask[] {
     return this.tasks().map(({ task, status }) => ({
       taskId: task.ID,
