@@ -284,7 +284,8 @@ export class RaftNode {
   /**
    * While on, the leader sends new entries only to the followers whose answers made the last
    * commit, and announces commits only with entries and heartbeats. The other voters get what they
-   * lack when this is turned off, or after the next heartbeat.
+   * lack when this is turned off, or after the next heartbeat. Learners, members that are catching
+   * up and the member that is about to take over get their entries at once.
    */
   setSparing(isOn: boolean): void {
     const s = this.#s;

@@ -487,6 +487,32 @@ Deno.test("if the faster follower is lost, a sparing leader goes on with the oth
   assert.deepEqual(cluster.texts("1"), ["first", "a", "b"]);
 });
 
+Deno.test("a spared follower gets all that it lacks, even if that is more than its window holds", () => {
+  const cluster = sparing();
+  const leader = cluster.node("1");
+  for (let i = 0; i < 5; i++) {
+    leader.propose(bytes(200 * 1024));
+    cluster.settle();
+  }
+  // In a series, sparing begins again with the next entry, before the follower has answered.
+  leader.setSparing(false);
+  cluster.pump("1");
+  leader.setSparing(true);
+  cluster.settle();
+  const { lastIndex } = leader.status();
+  assert.equal(cluster.node("3").status().lastIndex, lastIndex);
+  cluster.propose("1", "a");
+  assert.equal(cluster.node("3").status().lastIndex, lastIndex, "it is spared again");
+});
+
+Deno.test("a sparing leader hands over to a spared follower without delay", () => {
+  const cluster = sparing();
+  cluster.propose("1", "a");
+  cluster.node("1").transferLeadership("3");
+  cluster.settle();
+  assert.equal(cluster.node("3").role, "leader");
+});
+
 Deno.test("the entries for a follower that does not answer yet gather, and share one append", () => {
   const cluster = new TestCluster(["1", "2"]);
   cluster.elect("1");

@@ -42,6 +42,8 @@ export class Progress {
   commit = 0;
   /** Whether the last commit was made without this member's answer. */
   missedCommit = false;
+  /** Whether entries were left over when the leader last sent this member all that it could. */
+  hasBacklog = false;
   /** The commit index that the last append carried. */
   sentCommit = 0;
   /** Whether the leader has heard from the member since the last quorum check. */

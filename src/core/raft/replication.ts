@@ -38,14 +38,27 @@ export function flush(s: RaftState): void {
   for (const progress of s.progress.values()) {
     if (progress.id === s.id) continue;
     const spares = s.isSparing && !progress.forced && progress.state === "replicate";
-    if (spares && progress.missedCommit && !progress.learner) continue;
-    const news = progress.forced || (!spares && progress.sentCommit < s.log.committed);
-    if (!maybeAppend(s, progress, news)) continue;
-    for (let n = 1; maybeAppend(s, progress, false); n++) {
-      if (n < MAX_APPENDS_PER_FLUSH) continue;
-      s.flushNeeded = true;
-      break;
-    }
+    if (spares && canWait(s, progress)) continue;
+    sendAppends(s, progress, progress.forced || (!spares && progress.sentCommit < s.log.committed));
+    progress.hasBacklog = progress.next <= s.log.lastIndex();
+  }
+}
+
+/**
+ * Whether a sparing leader may hold back a member's entries. A member with a backlog cannot wait:
+ * it would get one window of entries at a time, and could fall further and further behind.
+ */
+function canWait(s: RaftState, progress: Progress): boolean {
+  return progress.missedCommit && !progress.hasBacklog && !progress.learner &&
+    progress.id !== s.transferee;
+}
+
+function sendAppends(s: RaftState, progress: Progress, allowEmpty: boolean): void {
+  if (!maybeAppend(s, progress, allowEmpty)) return;
+  for (let n = 1; maybeAppend(s, progress, false); n++) {
+    if (n < MAX_APPENDS_PER_FLUSH) continue;
+    s.flushNeeded = true;
+    return;
   }
 }
 
