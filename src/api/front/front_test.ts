@@ -1,11 +1,14 @@
 /** Malformed and hostile requests, slow clients, and streamed answers. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { Hono } from "hono";
 import { silentLogger } from "../../base/log.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import type { Duplex } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
+import { answer } from "../routes/answer.ts";
 import { serveConnection, STREAM_HEADER } from "./front.ts";
+import type { FrontOptions } from "./front.ts";
 import { FrontResponse } from "./front_response.ts";
 import { engineHead, parseHead } from "./request_head.ts";
 
@@ -62,7 +65,7 @@ class FakeClient implements Duplex {
  */
 async function serve(
   pieces: readonly (string | Uint8Array)[],
-  options: { clock?: ManualClock; stays?: boolean; app?: () => Response } = {},
+  options: { clock?: ManualClock; stays?: boolean; app?: FrontOptions["app"] } = {},
 ) {
   const seen: string[] = [];
   let engine = "";
@@ -71,7 +74,7 @@ async function serve(
     app: async (request) => {
       const url = new URL(request.url);
       seen.push(`${request.method} ${url.pathname} ${(await request.text()).length}`);
-      if (options.app) return options.app();
+      if (options.app) return options.app(request);
       return Response.json({ ok: true });
     },
     dialEngine: () => {
@@ -356,7 +359,8 @@ Deno.test("a TLS handshake is refused at once, so that the client can try plain 
 
 Deno.test("every byte of a header's value reaches the engine unchanged", () => {
   const value = Array.from({ length: 128 }, (_, i) => String.fromCharCode(128 + i)).join("");
-  const head = `GET /version HTTP/1.1\r\nx-a: <${value}>\r\nconnection: close\r\n\r\n`;
+  const head =
+    `GET /version HTTP/1.1\r\nx-a: <${value}>\r\nx-b: \xc3\xa0\r\nconnection: close\r\n\r\n`;
   const bytes = Uint8Array.from(head, (char) => char.charCodeAt(0));
   assert.deepEqual(engineHead(parseHead(bytes)), bytes);
 });
@@ -379,4 +383,21 @@ Deno.test("a request that begins in the same read as the one before keeps its by
     second.slice(20) + post("/configs/create"),
   ]);
   assert.deepEqual(seen, ["POST /nodes/a 3", "POST /secrets/create 3", "POST /configs/create 3"]);
+});
+
+Deno.test("a light response passes Hono's middleware, and keeps its headers for HEAD", async () => {
+  const hono = new Hono();
+  hono.use("*", (_, next) => next());
+  hono.get("/nodes", (c) => {
+    const response = answer(c, 200, []);
+    response.headers.set("fleet-stale", "true");
+    return response;
+  });
+  for (const [method, body] of [["GET", "[]"], ["HEAD", ""]]) {
+    const { client } = await serve([`${method} /nodes HTTP/1.1\r\n${HOST}\r\n`], {
+      app: (request) => hono.fetch(request),
+    });
+    assert.match(client.said, /^HTTP\/1\.1 200 [^]*application\/json\r\nFleet-Stale: true\r\n/);
+    assert.equal(client.said.split("\r\n\r\n")[1], body);
+  }
 });

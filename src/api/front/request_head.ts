@@ -56,7 +56,7 @@ export function parseHead(bytes: Uint8Array): RequestHead {
     if (!HEADER_LINE.test(text)) bad("malformed header");
     const colon = text.indexOf(":", at);
     const name = text.slice(at, colon).toLowerCase();
-    const value = text.slice(colon + 1, HEADER_LINE.lastIndex).trim();
+    const value = withoutBlanks(text, colon + 1, HEADER_LINE.lastIndex - 2);
     headers.push([name, value]);
     if (name === "content-length") {
       if (hasLength || !/^\d{1,15}$/.test(value)) bad("malformed Content-Length");
@@ -75,6 +75,16 @@ export function parseHead(bytes: Uint8Array): RequestHead {
     headers,
     length: bytes.length,
   };
+}
+
+/**
+ * A part of `text` without the spaces and tabs around it. `trim` would also remove the byte 0xa0,
+ * with which letters such as "à" end in UTF-8.
+ */
+function withoutBlanks(text: string, from: number, to: number): string {
+  while (from < to && (text[from] === " " || text[from] === "\t")) from++;
+  while (to > from && (text[to - 1] === " " || text[to - 1] === "\t")) to--;
+  return text.slice(from, to);
 }
 
 /**
