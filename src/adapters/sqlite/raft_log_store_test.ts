@@ -413,9 +413,7 @@ Deno.test("a log that is closed during a burst has a complete state row, as olde
   withFolder((folder) => {
     const { path, clock, log } = inBurst(folder);
     log.close();
-    const raw = new DatabaseSync(path);
-    assert.equal(raw.prepare("SELECT last_index FROM raft_state").get()?.["last_index"], 5);
-    raw.close();
+    assert.equal(lastCounted(path), 5);
     assert.equal(clock.timers, 0);
   }));
 
@@ -446,6 +444,52 @@ Deno.test("entries of a burst that are removed, or put back after they were drop
     assert.throws(() => afterCrash("DELETE FROM raft_entry WHERE idx = 3"), /entry 3 is missing/);
     const old = image(path, folder, "old.db");
     append(log, [entry(4, 2)], 3);
+    assert.throws(
+      () =>
+        afterCrash(
+          `ATTACH '${old}' AS old; INSERT INTO raft_entry SELECT * FROM old.raft_entry WHERE idx = 5`,
+        ),
+      /entry 5 does not belong there/,
+    );
+    log.close();
+  }));
+
+/** The last entry that the state row of a closed log counts. */
+function lastCounted(path: string): unknown {
+  const raw = new DatabaseSync(path);
+  const last = raw.prepare("SELECT last_index FROM raft_state").get()?.["last_index"];
+  raw.close();
+  return last;
+}
+
+Deno.test("opening and closing a log that crashed during a burst completes its state row", () =>
+  withFolder((folder) => {
+    const { path, log } = inBurst(folder);
+    const copy = image(path, folder, "crashed.db");
+    log.close();
+    assert.equal(lastCounted(copy), 1);
+    RaftLogStore.open(copy, KEY).close();
+    assert.equal(lastCounted(copy), 5);
+  }));
+
+Deno.test("the record of the other members is saved with the next entry of a burst", () =>
+  withFolder((folder) => {
+    const { path, log } = inBurst(folder);
+    log.keepMemory({ b: 4 }, false);
+    append(log, [entry(6, 1)], 5);
+    const found = RaftLogStore.open(image(path, folder, "crashed.db"), KEY);
+    const memory = found.memory();
+    found.close();
+    log.close();
+    assert.deepEqual(memory, { b: 4 });
+  }));
+
+Deno.test("an entry of a burst that a later leader's snapshot dropped cannot be put back", () =>
+  withFolder((folder) => {
+    const { path, log, afterCrash } = inBurst(folder);
+    const old = image(path, folder, "old.db");
+    const hardState = { term: 2, vote: "", commit: 4 };
+    log.append({ entries: [], hardState, snapshot: snapshotAt(4) });
     assert.throws(
       () =>
         afterCrash(

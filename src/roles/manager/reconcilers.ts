@@ -212,7 +212,7 @@ export function supersededReconciler(): Reconciler {
         if (op !== "remove") note(table, object);
         else if (waiting.delete(key)) unusedSince.delete(key);
       }
-      if (waiting.size === 0 || table === "node") return [];
+      if (waiting.size === 0) return [];
       if (table !== "task") return [...waiting.keys()];
       if (op !== "remove" && !isTerminal(object.Status.State)) return [];
       return [...waiting]
