@@ -524,3 +524,14 @@ Deno.test("the entries for a follower that does not answer yet gather, and share
   cluster.settle();
   assert.equal(cluster.node("2").status().commit, cluster.node("1").status().lastIndex);
 });
+
+Deno.test("a learner is never spared, because it must keep up to be promoted", () => {
+  const cluster = sparing();
+  cluster.add("4");
+  cluster.node("1").proposeConfChange({ type: "add-learner", id: "4" });
+  cluster.settle();
+  cluster.tick();
+  cluster.propose("1", "a");
+  cluster.propose("1", "b");
+  assert.equal(cluster.node("4").status().lastIndex, cluster.node("1").status().lastIndex);
+});
