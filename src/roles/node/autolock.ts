@@ -9,21 +9,25 @@ import { NOT_A_MANAGER } from "./sentences.ts";
 
 /** Delay before retrying after the keys could not be encrypted, for example on a full disk. */
 const RETRY_MS = 30_000;
+/** How often a manager that replays its log checks whether it has finished. */
+const REPLAY_LOOK_MS = 1_000;
 
 /**
  * Keeps this manager's key files encrypted (sealed) with the cluster's unlock key, or unencrypted
- * if the cluster has no unlock key.
+ * if the cluster has no unlock key. While the manager replays its log after a start, the files stay
+ * as they are: the store passes through earlier states then, with an old unlock key or with none.
  *
  * `onSealed` is called after the files are encrypted with a new unlock key. The callback must
  * replace the manager's own keys, because an old copy of the data directory may contain these keys
  * unencrypted, or encrypted with the old unlock key.
  */
 export function followUnlockKey(
-  manager: Manager,
+  manager: Pick<Manager, "store">,
   lock: KeyLock,
   onSealed: () => Promise<void>,
-  { clock, logger, isRunning }: {
+  { clock, log, logger, isRunning }: {
     readonly clock: Clock;
+    readonly log: { lastIndex(): number };
     readonly logger: Logger;
     /**
      * Returns false once the manager has stopped. The node may then be a worker, and a worker's
@@ -34,8 +38,16 @@ export function followUnlockKey(
 ): void {
   let hasFailed = false;
   let cancel = () => {};
+  const lastAtStart = log.lastIndex();
+  const followAfter = (ms: number) => {
+    cancel = clock.after(ms, () => {
+      if (isRunning()) follow();
+    });
+  };
   const follow = () => {
     cancel();
+    const isReplaying = manager.store.index < Math.min(lastAtStart, log.lastIndex());
+    if (isReplaying) return followAfter(REPLAY_LOOK_MS);
     const cluster = clusterOf(manager.store);
     if (!cluster) return;
     try {
@@ -47,9 +59,7 @@ export function followUnlockKey(
         logger.log("error", `the keys could not be sealed again yet: ${messageOf(error)}`);
       }
       hasFailed = true;
-      cancel = clock.after(RETRY_MS, () => {
-        if (isRunning()) follow();
-      });
+      followAfter(RETRY_MS);
     }
   };
   manager.store.onApply(() => follow(), ["cluster"]);

@@ -242,7 +242,7 @@ export class MemberLife {
       }
       await rotateDataKey();
     };
-    followUnlockKey(manager, lock, onSealed, { clock, logger, isRunning });
+    followUnlockKey(manager, lock, onSealed, { clock, log, logger, isRunning });
   };
 
   /**
