@@ -31,8 +31,8 @@ export const RUN_FLAGS: readonly string[] = [
 ];
 /**
  * Extra flags for every command except `fleet agent`. Without them, Deno reads all dynamically
- * imported files at start-up, which takes half of a short command's time. The agent does need to
- * read those files at start-up, because its cache folder may be deleted while it runs.
+ * imported files at start-up, which takes half of a short command's time. The agent has its own
+ * loader (`script_pack.ts`).
  */
 export const COMMAND_FLAGS: readonly string[] = ["--unstable-lazy-dynamic-imports"];
 
@@ -54,8 +54,7 @@ export async function bundle(
     run([Deno.execPath(), "run", "--frozen", "--quiet", "-A", AGENT_BUNDLER, folder]),
     bundleUi(`${folder}/ui`),
   ]);
-  // Both bundles may have a chunk with the same name. Either chunk will do, because the name
-  // contains a hash of the code.
+  // The agent's files have placeholders, too.
   for await (const { name, isFile } of Deno.readDir(folder)) {
     if (isFile) scripts.set(name, await Deno.readTextFile(`${folder}/${name}`));
   }

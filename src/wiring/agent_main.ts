@@ -7,4 +7,7 @@ import { runCommands } from "../../cli/run_commands.ts";
 import { buildInfo } from "./build_info.ts";
 import { cliEnvironment } from "./cli_environment.ts";
 
-Deno.exit(await runCommands({ agent: AGENT }, Deno.args, cliEnvironment(buildInfo())));
+/** Resolves to the exit code. */
+export default function main(): Promise<number> {
+  return runCommands({ agent: AGENT }, Deno.args, cliEnvironment(buildInfo()));
+}
