@@ -4,7 +4,6 @@ import type { Logger } from "../base/log.ts";
 import { domainTools } from "./domains.ts";
 import { issuerOf } from "../core/pki/roots.ts";
 import { probe, signExternally } from "../adapters/cfssl/external_ca.ts";
-import { openBackup, sealBackup } from "../adapters/crypto/backup_file.ts";
 import * as certificates from "../adapters/crypto/certificates.ts";
 import { checkEngine } from "../adapters/docker/executor.ts";
 import { stateFiles } from "../adapters/host/data_directory.ts";
@@ -57,7 +56,12 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
       probe: (ca, trustPem) => probe(ca, trustPem, credentials()),
     }),
     answers,
-    archive: { seal: sealBackup, open: openBackup },
+    archive: {
+      seal: async (...args) =>
+        (await import("../adapters/crypto/backup_file.ts")).sealBackup(...args),
+      open: async (...args) =>
+        (await import("../adapters/crypto/backup_file.ts")).openBackup(...args),
+    },
     network: nodeNetwork(logger),
     interfaces: realInterfaces,
     clock: realClock,

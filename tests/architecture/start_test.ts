@@ -8,19 +8,37 @@ async function loadedWith(file: string): Promise<string[]> {
   return [...code.matchAll(imports)].map(([, specifier]) => specifier!);
 }
 
-Deno.test("short commands start without Node's modules, which take longer to load than all else", async () => {
-  const files = ["main.ts", "cli/program.ts", "cli/node/ls.ts", "cli/service/ls.ts"];
-  const found: string[] = [];
+/** The files that load together with `entries`, and their imports of packages and built-ins. */
+async function closureOf(entries: string[]): Promise<{ files: string[]; packages: string[] }> {
+  const files = [...entries];
+  const packages: string[] = [];
   for (const file of files) {
     for (const specifier of await loadedWith(file)) {
-      if (specifier.startsWith("node:")) found.push(`${file} imports ${specifier}`);
-      if (!specifier.startsWith(".")) continue;
+      if (!specifier.startsWith(".")) {
+        packages.push(`${file} imports ${specifier}`);
+        continue;
+      }
       const next = new URL(specifier, `file:///${file}`).pathname.slice(1);
       if (!files.includes(next)) files.push(next);
     }
   }
+  return { files, packages };
+}
+
+Deno.test("short commands start without Node's modules, which take longer to load than all else", async () => {
+  const entries = ["main.ts", "cli/program.ts", "cli/node/ls.ts", "cli/service/ls.ts"];
+  const { files, packages } = await closureOf(entries);
   assert(files.length > 20 && files.includes("src/wiring/cli_environment.ts"));
-  assert.deepEqual(found, []);
+  assert.deepEqual(packages.filter((line) => line.includes(" node:")), []);
+});
+
+Deno.test("an agent starts without the large modules that it rarely needs", async () => {
+  const { files, packages } = await closureOf(["src/wiring/agent_main.ts", "src/wiring/agent.ts"]);
+  assert(files.includes("src/api/routes/services/stacks.ts"));
+  assert.deepEqual(
+    packages.filter((line) => / (yaml|node:zlib|node:fs\/promises)$/.test(line)),
+    [],
+  );
 });
 
 Deno.test("the agent's bundle leaves out the table of commands, which imports every verb", async () => {

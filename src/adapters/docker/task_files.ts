@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
-import { statfs } from "node:fs/promises";
+import { statfs } from "node:fs";
+import { promisify } from "node:util";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Task } from "../../model/task.ts";
 import { expandPayload } from "../../model/task_template.ts";
@@ -252,5 +253,6 @@ async function mountTool(command: "mount" | "umount", args: string[]): Promise<s
 }
 
 async function isInMemory(folder: string): Promise<boolean> {
-  return MEMORY_FILE_SYSTEMS.has((await statfs(folder)).type);
+  // Loading `node:fs/promises` would take half a megabyte of memory.
+  return MEMORY_FILE_SYSTEMS.has((await promisify(statfs)(folder)).type);
 }

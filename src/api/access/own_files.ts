@@ -4,7 +4,7 @@ import { AUTHOR_LABEL, VERSION_LABEL } from "../../model/stack_version.ts";
 import type { Person } from "../../model/user.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import { keptName } from "../stacks/versions.ts";
+import { keptName } from "../stacks/kept_name.ts";
 import { hostAccessOf } from "./host_access.ts";
 import { stackOf } from "./uses.ts";
 

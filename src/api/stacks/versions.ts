@@ -1,5 +1,4 @@
 import { FleetError, kindOf } from "../../base/errors.ts";
-import { fnv32 } from "../../base/fnv.ts";
 import { configText } from "../../core/stack/config_text.ts";
 import { STACK_LABEL } from "../../core/stack/naming.ts";
 import { withoutSecretValues } from "../../core/stack/pasted.ts";
@@ -19,13 +18,9 @@ import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { networkResource } from "../projection/network.ts";
 import { serviceSpecJson } from "../projection/service.ts";
+import { keptName } from "./kept_name.ts";
 import { encoded } from "./planned_file.ts";
 
-/**
- * Compose files are stored as configs whose names include the stack name. A config name has at most
- * 64 characters, so the stack name is shortened to this length to leave room for the suffix.
- */
-const MAX_NAME = 44;
 /**
  * Maximum number of attempts to store a file. An attempt fails if a concurrent deployment takes the
  * same version number.
@@ -88,17 +83,6 @@ function writtenFile(view: View, stack: string): string | undefined {
 
 function shown(network: Network): ShownNetwork {
   return networkResource(network) as unknown as ShownNetwork;
-}
-
-/**
- * The config name for a stack's stored compose files, without the version. A long stack name is
- * truncated, and a hash is appended.
- */
-export function keptName(stack: string): string {
-  const short = stack.length <= MAX_NAME
-    ? stack
-    : `${stack.slice(0, MAX_NAME - 9)}.${fnv32(stack).toString(16)}`;
-  return `${short}.compose`;
 }
 
 /**

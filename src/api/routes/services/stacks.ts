@@ -5,11 +5,8 @@ import { checkStackName } from "../../../core/stack/naming.ts";
 import { bool, int, obj, opt, str } from "../../../model/json.ts";
 import type { Person } from "../../../model/user.ts";
 import type { Backend } from "../../backend.ts";
-import { deployStack } from "../../stacks/deploy.ts";
 import type { Ask } from "../../stacks/deploy.ts";
-import { stackPlan } from "../../stacks/plan.ts";
 import { removeStack } from "../../stacks/remove.ts";
-import { fileOf, keepFile, versionsOf } from "../../stacks/versions.ts";
 import { bodyOf } from "../query.ts";
 import { read } from "../read.ts";
 
@@ -25,6 +22,7 @@ const KINDS: Readonly<Record<number, ErrorKind>> = {
 
 /**
  * Routes under /fleet/stacks/, which plan, deploy and remove stacks, and store their compose files.
+ * The code for compose files and YAML loads with the first request that needs it, to save memory.
  */
 export function stackRoutes(
   app: Hono,
@@ -57,6 +55,7 @@ export function stackRoutes(
 
   app.post(`${base}/plan`, async (c) => {
     const { File, Prune = false } = await bodyOf(c, FileBody, "compose file");
+    const { stackPlan } = await import("../../stacks/plan.ts");
     const { lines, notes, missing } = await stackPlan(backend, stackIn(c), File, {
       prune: Prune,
       person,
@@ -71,6 +70,7 @@ export function stackRoutes(
     );
     const { signal } = c.req.raw;
     const deployment = { stack: stackIn(c), text, prune, author, person, after };
+    const { deployStack } = await import("../../stacks/deploy.ts");
     return c.json(await deployStack(backend, ask(signal), deployment, signal));
   });
   app.delete(base, async (c) => {
@@ -79,16 +79,22 @@ export function stackRoutes(
     if (removed === 0) throw new FleetError("not-found", `nothing found in stack: ${stack}`);
     return c.body(null, 204);
   });
-  app.get(`${base}/versions`, (c) => read(c, backend, (view) => versionsOf(view, stackIn(c))));
+  app.get(`${base}/versions`, async (c) => {
+    const { versionsOf } = await import("../../stacks/versions.ts");
+    return await read(c, backend, (view) => versionsOf(view, stackIn(c)));
+  });
   // Stores a compose file without deploying it, for clients that deploy the stack themselves.
   app.post(`${base}/versions`, async (c) => {
     const { File: text } = await bodyOf(c, FileBody, "compose file");
     const kept = { stack: stackIn(c), text, author };
+    const { keepFile } = await import("../../stacks/versions.ts");
     return c.json({ Version: await keepFile(backend, kept, c.req.raw.signal) }, 201);
   });
-  app.get(`${base}/versions/:version{latest|[1-9][0-9]{0,8}}`, (c) =>
-    read(c, backend, (view) => {
+  app.get(`${base}/versions/:version{latest|[1-9][0-9]{0,8}}`, async (c) => {
+    const { fileOf } = await import("../../stacks/versions.ts");
+    return await read(c, backend, (view) => {
       const version = c.req.param("version");
       return { File: fileOf(view, stackIn(c), version === "latest" ? undefined : Number(version)) };
-    }));
+    });
+  });
 }
