@@ -1,15 +1,21 @@
 import { type Clock, untilBeat } from "../../base/clock.ts";
+import { textOrEmpty } from "./maybe_file.ts";
 
 /**
  * Delay between {@link SpareMemory.releaseSoon} and the release of memory. It is long enough for
  * the agent to finish starting, joining a cluster or changing its role.
  */
 const CALM_MS = 10_000;
+/**
+ * An agent that uses more than this share of a core is busy. It releases no memory, because the
+ * pause would delay its requests.
+ */
+const BUSY_SHARE = 0.1;
 /** How often an agent checks whether a burst of work has left unused memory. */
 const LOOK_EVERY_MS = 60_000;
 /**
- * An agent counts as idle if its heap has changed by less than `IDLE_BYTES` between two checks, or
- * if it has used less than `IDLE_CPU_MS` of processor time.
+ * An agent that is not busy counts as idle if its heap has changed by less than `IDLE_BYTES`
+ * between two checks, or if it has used less than `IDLE_CPU_MS` of processor time.
  */
 const IDLE_BYTES = 4 * 1024 * 1024;
 const IDLE_CPU_MS = LOOK_EVERY_MS / 100;
@@ -21,6 +27,18 @@ const IDLE_CPU_MS = LOOK_EVERY_MS / 100;
 const WORTH_BYTES = 8 * 1024 * 1024;
 const MUCH_BYTES = 24 * 1024 * 1024;
 const RECENT_MS = 5 * 60_000;
+/**
+ * An idle agent should need at most 60 MiB, and mapped files can take half of that. So above
+ * `TIGHT_BYTES` of other memory, a growth of `LITTLE_BYTES` is already worth a release.
+ */
+const TIGHT_BYTES = 30 * 1024 * 1024;
+const LITTLE_BYTES = 4 * 1024 * 1024;
+/**
+ * An idle agent unmaps its files if they have more than this in its resident memory. Its heartbeats
+ * need about 20 MiB of the runtime's code. Rare jobs and V8's compilers add up to 16 MiB, which
+ * would otherwise stay mapped for good. Mapping the needed pages again takes a few milliseconds.
+ */
+const MAX_MAPPED_BYTES = 24 * 1024 * 1024;
 /**
  * Garbage collection is forced only for heaps up to this size. Below this size, V8 lets garbage
  * pile up (see `scripts/bundle.ts`). V8 collects a larger heap by itself, in small steps. A forced
@@ -41,12 +59,15 @@ export interface ProcessMemory {
    * Returns the memory usage in bytes. `heapUsed` is the size of all objects, including garbage.
    * `anonymousRss` is the process's resident memory without mapped files. That figure includes the
    * runtime's buffers, such as those that hold the output of child processes. These buffers pile
-   * up, because V8 does not know their size.
+   * up, because V8 does not know their size. `mappedRss` is the rest of the resident memory.
    */
-  usage(): { readonly heapUsed: number; readonly anonymousRss: number };
+  usage(): { readonly heapUsed: number; readonly anonymousRss: number; readonly mappedRss: number };
   /** The processor time that the process has used so far. */
   cpuMs?(): number;
+  /** Collects all garbage, and then does the same as {@link trim}. */
   release(): void;
+  /** Returns free memory to the system and unmaps unchanged files, without a noticeable pause. */
+  trim(): void;
 }
 
 /**
@@ -62,6 +83,8 @@ export class SpareMemory {
   #usedBytes = 0;
   #cpuMs = 0;
   #isSlow = false;
+  /** True if the agent was too busy for the release that {@link releaseSoon} had planned. */
+  #isPostponed = false;
   /** `anonymousRss` after the last release. */
   #keptBytes = Infinity;
   #releasedAt = -Infinity;
@@ -72,10 +95,21 @@ export class SpareMemory {
     this.#planLook();
   }
 
-  /** Schedules a release of memory after {@link CALM_MS}. Another call restarts the delay. */
+  /**
+   * Schedules a release of memory after {@link CALM_MS}, or later if the agent is busy then.
+   * Another call restarts the delay.
+   */
   releaseSoon(): void {
     this.#cancel();
-    this.#cancel = this.#clock.after(CALM_MS, () => this.#release());
+    // The first half of the delay does not count, because it has the work of starting or joining.
+    const halfMs = CALM_MS / 2;
+    this.#cancel = this.#clock.after(halfMs, () => {
+      const cpuBefore = this.#memory.cpuMs?.() ?? 0;
+      this.#cancel = this.#clock.after(halfMs, () => {
+        this.#isPostponed = (this.#memory.cpuMs?.() ?? 0) - cpuBefore > halfMs * BUSY_SHARE;
+        if (!this.#isPostponed) this.#release();
+      });
+    });
   }
 
   close(): void {
@@ -85,15 +119,18 @@ export class SpareMemory {
 
   #planLook(): void {
     this.#cancelLook = this.#clock.after(untilBeat(this.#clock, LOOK_EVERY_MS), () => {
-      const { heapUsed, anonymousRss } = this.#memory.usage();
+      const { heapUsed, anonymousRss, mappedRss } = this.#memory.usage();
       const cpuMs = this.#memory.cpuMs?.() ?? NaN;
-      const isIdle = Math.abs(heapUsed - this.#usedBytes) < IDLE_BYTES ||
-        cpuMs - this.#cpuMs < IDLE_CPU_MS;
+      const isBusy = cpuMs - this.#cpuMs > LOOK_EVERY_MS * BUSY_SHARE;
+      const isIdle = !isBusy &&
+        (Math.abs(heapUsed - this.#usedBytes) < IDLE_BYTES || cpuMs - this.#cpuMs < IDLE_CPU_MS);
       this.#cpuMs = cpuMs;
       this.#usedBytes = heapUsed;
       const isRecent = this.#clock.monotonic() - this.#releasedAt < RECENT_MS;
-      const isWorth = anonymousRss - this.#keptBytes >= (isRecent ? MUCH_BYTES : WORTH_BYTES);
-      if (isIdle && isWorth && !this.#isSlow) this.#release();
+      const worthBytes = anonymousRss > TIGHT_BYTES ? LITTLE_BYTES : WORTH_BYTES;
+      const isWorth = anonymousRss - this.#keptBytes >= (isRecent ? MUCH_BYTES : worthBytes);
+      if (isIdle && (this.#isPostponed || (isWorth && !this.#isSlow))) this.#release();
+      else if (isIdle && mappedRss > MAX_MAPPED_BYTES) this.#memory.trim();
       this.#planLook();
     });
   }
@@ -101,6 +138,7 @@ export class SpareMemory {
   #release(): void {
     const [began, cpuBefore] = [this.#clock.monotonic(), this.#memory.cpuMs?.() ?? 0];
     this.#memory.release();
+    this.#isPostponed = false;
     this.#releasedAt = this.#clock.monotonic();
     // Time in which other programs had the processor does not show that this machine is slow.
     const cpuMs = (this.#memory.cpuMs?.() ?? Infinity) - cpuBefore;
@@ -117,7 +155,12 @@ declare const gc: ((options: { type: "major"; flavor: "last-resort" }) => void) 
 const ownMemory: ProcessMemory = {
   usage: () => {
     const { heapUsed, heapTotal, external } = Deno.memoryUsage();
-    return { heapUsed, anonymousRss: anonymousBytes() ?? heapTotal + external };
+    const status = textOrEmpty("/proc/self/status");
+    return {
+      heapUsed,
+      anonymousRss: bytesIn(status, "RssAnon") ?? heapTotal + external,
+      mappedRss: bytesIn(status, "RssFile") ?? 0,
+    };
   },
   cpuMs() {
     const { user, system } = process.cpuUsage();
@@ -128,6 +171,9 @@ const ownMemory: ProcessMemory = {
       // Only a `last-resort` collection also releases V8's own pool of free pages.
       gc({ type: "major", flavor: "last-resort" });
     }
+    this.trim();
+  },
+  trim() {
     try {
       const libc = Deno.dlopen("libc.so.6", {
         malloc_trim: { parameters: ["usize"], result: "i32" },
@@ -144,14 +190,10 @@ const ownMemory: ProcessMemory = {
   },
 };
 
-/** Undefined on systems without `/proc`. */
-function anonymousBytes(): number | undefined {
-  try {
-    const kibibytes = /^RssAnon:\s+(\d+)/m.exec(Deno.readTextFileSync("/proc/self/status"))?.[1];
-    return kibibytes === undefined ? undefined : Number(kibibytes) * 1024;
-  } catch {
-    return undefined;
-  }
+/** Reads a size from the text of `/proc/PID/status`. */
+function bytesIn(status: string, field: string): number | undefined {
+  const kibibytes = new RegExp(`^${field}:\\s+(\\d+)`, "m").exec(status)?.[1];
+  return kibibytes === undefined ? undefined : Number(kibibytes) * 1024;
 }
 
 /**

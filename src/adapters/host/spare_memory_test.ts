@@ -5,13 +5,23 @@ import { SpareMemory, untouchedFiles } from "./spare_memory.ts";
 const MIB = 1024 * 1024;
 
 function fakeMemory() {
-  const state = { heapUsed: 20 * MIB, anonymousRss: 25 * MIB, released: 0 };
+  const state = {
+    heapUsed: 20 * MIB,
+    anonymousRss: 25 * MIB,
+    mappedRss: 20 * MIB,
+    released: 0,
+    trimmed: 0,
+  };
   return {
     state,
     usage: () => state,
     release: () => {
       state.released++;
       state.anonymousRss = state.heapUsed + 5 * MIB;
+    },
+    trim: () => {
+      state.trimmed++;
+      state.mappedRss = 20 * MIB;
     },
   };
 }
@@ -79,6 +89,65 @@ Deno.test("a little garbage is released only every five minutes", async () => {
   assert.equal(state.released, 1);
   await clock.advance(120_000);
   assert.equal(state.released, 2);
+  spare.close();
+});
+
+Deno.test("an agent near its memory target releases less garbage than a small one", async () => {
+  for (const [heapMiB, released] of [[17, 1], [23, 2]] as const) {
+    const clock = new ManualClock();
+    const { state, ...memory } = fakeMemory();
+    state.heapUsed = heapMiB * MIB;
+    const spare = new SpareMemory(clock, memory);
+    spare.releaseSoon();
+    await clock.advance(20_000);
+    state.anonymousRss += 5 * MIB;
+    await clock.advance(600_000);
+    assert.equal(state.released, released);
+    spare.close();
+  }
+});
+
+Deno.test("the release after a join waits while the agent is busy", async () => {
+  const clock = new ManualClock();
+  const { state, ...memory } = fakeMemory();
+  const busyMs = 180_000;
+  const began = clock.monotonic();
+  const cpuMs = () => Math.min(clock.monotonic() - began, busyMs) / 2;
+  const spare = new SpareMemory(clock, { ...memory, cpuMs });
+  spare.releaseSoon();
+  await clock.advance(busyMs);
+  assert.equal(state.released, 0);
+  await clock.advance(120_000);
+  assert.equal(state.released, 1);
+  await clock.advance(600_000);
+  assert.equal(state.released, 1);
+  spare.close();
+});
+
+Deno.test("the work of joining does not postpone the release", async () => {
+  const clock = new ManualClock();
+  const { state, ...memory } = fakeMemory();
+  const began = clock.monotonic();
+  const cpuMs = () => Math.min(clock.monotonic() - began, 3_000);
+  const spare = new SpareMemory(clock, { ...memory, cpuMs });
+  spare.releaseSoon();
+  await clock.advance(11_000);
+  assert.equal(state.released, 1);
+  spare.close();
+});
+
+Deno.test("code that a rare job has mapped is unmapped, unless the agent is busy", async () => {
+  const clock = new ManualClock();
+  const { state, ...memory } = fakeMemory();
+  let cpuMs = 0;
+  const spare = new SpareMemory(clock, { ...memory, cpuMs: () => cpuMs });
+  for (const [usedMs, mapped, trimmed] of [[100, 22, 0], [30_000, 30, 0], [100, 30, 1]] as const) {
+    cpuMs += usedMs;
+    state.mappedRss = mapped * MIB;
+    await clock.advance(60_000);
+    assert.equal(state.trimmed, trimmed);
+  }
+  assert.equal(state.released, 0);
   spare.close();
 });
 
