@@ -12,7 +12,7 @@ const SECONDS = 120;
 
 /**
  * Measures the memory and CPU time of idle agents in each role, all at the same time. The CPU time
- * includes the programs that an agent starts.
+ * includes the programs that an agent starts. Memory rises and falls, so the table has its peak.
  */
 export async function run(): Promise<void> {
   const labs: FleetLab[] = [];
@@ -29,13 +29,21 @@ export async function run(): Promise<void> {
     await wait(CALM_SECONDS);
     const used = (pid: number) => cpuSeconds(pid, { withChildren: true });
     const before = roles.map(([, pid]) => used(pid));
-    await wait(SECONDS);
+    const peaks = roles.map(() => ({ rss: 0, anonymous: 0 }));
+    for (let second = 0; second < SECONDS; second++) {
+      await wait(1);
+      for (const [i, [, pid]] of roles.entries()) {
+        const peak = peaks[i]!;
+        peak.rss = Math.max(peak.rss, mebibytes(pid, "VmRSS"));
+        peak.anonymous = Math.max(peak.anonymous, mebibytes(pid, "RssAnon"));
+      }
+    }
     printTable([
       ["agent", "RSS", "without mapped files", "CPU of one core"],
       ...roles.map(([role, pid], i) => [
         role,
-        memory(pid, "VmRSS"),
-        memory(pid, "RssAnon"),
+        `${peaks[i]!.rss.toFixed(0)} MiB`,
+        `${peaks[i]!.anonymous.toFixed(0)} MiB`,
         `${((used(pid) - before[i]!) / SECONDS * 100).toFixed(2)} %`,
       ]),
     ]);
@@ -83,7 +91,7 @@ async function withTasks(lab: FleetLab): Promise<Role[]> {
 
 const wait = (seconds: number) => new Promise((resolve) => setTimeout(resolve, seconds * 1000));
 
-function memory(pid: number, field: string): string {
+function mebibytes(pid: number, field: string): number {
   const status = Deno.readTextFileSync(`/proc/${pid}/status`);
-  return `${(Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]) / 1024).toFixed(0)} MiB`;
+  return Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]) / 1024;
 }
