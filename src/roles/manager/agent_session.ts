@@ -52,6 +52,7 @@ export class AgentSession {
   readonly #options: SessionOptions;
   #sent: ReturnType<typeof assignmentsOf> = new Map();
   #networks: ReadonlySet<string> = new Set();
+  #hasProxy = false;
   #sequence = 0;
   #statuses = 0;
   #refusals = 0;
@@ -123,10 +124,11 @@ export class AgentSession {
 
   /**
    * True if the node's assignments include at least one of `networks`. If the parameter `any` is
-   * true, `networks` is ignored and every assigned network counts as a match.
+   * true, `networks` is ignored, and every assigned network counts as a match. So do the proxy's
+   * settings, because a node can run the proxy without being on a network.
    */
   isOn(networks: ReadonlySet<string>, any: boolean): boolean {
-    if (any) return this.#networks.size > 0;
+    if (any) return this.#networks.size > 0 || this.#hasProxy;
     for (const id of networks) if (this.#networks.has(id)) return true;
     return false;
   }
@@ -136,6 +138,7 @@ export class AgentSession {
     this.#networks = new Set(
       [...set.values()].flatMap(({ kind, id }) => kind === "network" ? [id] : []),
     );
+    this.#hasProxy = set.values().some(({ kind }) => kind === "web");
   }
 
   /**

@@ -38,6 +38,11 @@ import type { Writer } from "./writer.ts";
 const MAX_CHANGES = 200;
 /** Maximum number of the dispatcher's writes in the writer's queue. They fill two log entries. */
 const MAX_WRITES = 800;
+/**
+ * New sessions are refused while this many further writes wait for their turn. An agent repeats an
+ * unanswered hello in a new session, so a slow leader would otherwise collect hellos without limit.
+ */
+const MAX_WAITING_WRITES = 10_000;
 /** How long changes to assignments are batched before they are sent to the nodes. */
 const ASSIGNMENT_DELAY_MS = 5;
 /**
@@ -63,6 +68,8 @@ export interface DispatcherOptions extends SessionOptions {
    * lost.
    */
   readonly machineAnswers?: MachineAnswers;
+  /** The default is {@link MAX_WAITING_WRITES}. */
+  readonly maxWaitingWrites?: number;
 }
 
 /**
@@ -191,6 +198,9 @@ export class DispatcherServer implements LeaderWork {
             this.#sessions.describe(view, session.nodeId, description, addr)
           );
           return;
+        }
+        if (this.#turns.waiting >= (this.#options.maxWaitingWrites ?? MAX_WAITING_WRITES)) {
+          throw new FleetError("unavailable", "the leader is busy; try again later");
         }
         if (!this.#sessions.admit(session.nodeId, this.#now())) {
           throw new FleetError("unavailable", "too many sessions in a short time; try again later");

@@ -3,10 +3,14 @@ import { link } from "../../../tests/sim/control/link.ts";
 import { makeTask } from "../../../tests/support/make_task.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { TestCluster } from "../../../tests/support/test_cluster.ts";
+import { messageOf } from "../../base/errors.ts";
 import { Group } from "../../base/group.ts";
 import { silentLogger } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
-import type { FromDispatcher } from "../../model/session.ts";
+import { initialClusterSpec } from "../../core/control/cluster.ts";
+import { makeRoom } from "../../core/control/domains.ts";
+import type { Certificate } from "../../model/certificate.ts";
+import type { Assignments, FromDispatcher } from "../../model/session.ts";
 import { DispatcherServer } from "./dispatcher_server.ts";
 import type { Writer } from "./writer.ts";
 
@@ -18,31 +22,39 @@ class Bench {
   readonly #random = new SeededRandom(1);
   /** Each function commits one waiting write. */
   readonly writes: (() => void)[] = [];
-  readonly server = new DispatcherServer({
-    store: this.cluster.store,
-    writer: {
-      write: (run: Parameters<TestCluster["write"]>[0]) =>
-        new Promise<void>((resolve) => this.writes.push(() => resolve(this.cluster.write(run)))),
-    } as Writer,
-    clock: this.clock,
-    random: this.#random,
-    logger: silentLogger,
-    managers: () => [],
-  });
+  /** The errors with which sessions have ended. */
+  readonly refusals: string[] = [];
+  readonly server: DispatcherServer;
 
-  /** Adds a node and sends its hello. Returns the kinds of the assignments that it gets. */
-  connect(nodeId: string): string[] {
-    this.cluster.addNode(nodeId);
+  constructor(limits: { maxWaitingWrites?: number } = {}) {
+    this.server = new DispatcherServer({
+      ...limits,
+      store: this.cluster.store,
+      writer: {
+        write: (run: Parameters<TestCluster["write"]>[0]) =>
+          new Promise<void>((resolve) => this.writes.push(() => resolve(this.cluster.write(run)))),
+      } as Writer,
+      clock: this.clock,
+      random: this.#random,
+      logger: silentLogger,
+      managers: () => [],
+    });
+  }
+
+  /** Adds a node if it is new, and sends its hello. Returns the assignments that it gets. */
+  connect(nodeId: string): Assignments[] {
+    if (!this.cluster.store.get("node", nodeId)) this.cluster.addNode(nodeId);
     const { agent, manager } = link(this.clock, this.#random, nodeId, () => true);
-    const kinds: string[] = [];
+    const told: Assignments[] = [];
     agent.onMessage = (raw) => {
       const message = raw as FromDispatcher;
-      if (message.type === "assignments") kinds.push(message.assignments.kind);
+      if (message.type === "assignments") told.push(message.assignments);
     };
     const { peer, signal } = manager;
-    void this.server.serveSession(manager, { route: "", peer, remoteAddress: "", signal });
+    this.server.serveSession(manager, { route: "", peer, remoteAddress: "", signal })
+      .catch((error: unknown) => this.refusals.push(messageOf(error)));
     void agent.send({ type: "hello", description: { Hostname: nodeId } });
-    return kinds;
+    return told;
   }
 
   async commitAll(): Promise<void> {
@@ -61,12 +73,12 @@ Deno.test("a task that is assigned while the hello is being stored comes with th
     await bench.clock.advance(50);
   };
   bench.server.start(bench.group);
-  const kinds = bench.connect("a");
+  const told = bench.connect("a");
   await bench.clock.advance(50);
   await assign("t1");
   await bench.commitAll();
   await assign("t2");
-  assert.deepEqual(kinds, ["complete", "incremental"]);
+  assert.deepEqual(told.map(({ kind }) => kind), ["complete", "incremental"]);
   await bench.group.stop();
 });
 
@@ -76,5 +88,45 @@ Deno.test("many hellos at once do not fill the writer's queue, and all are answe
   await bench.clock.advance(50);
   assert.equal(bench.writes.length, 800);
   await bench.commitAll();
-  assert.ok(nodes.every((kinds) => kinds.length === 1));
+  assert.ok(nodes.every((told) => told.length === 1));
+});
+
+Deno.test("hellos are refused while too many writes wait, and accepted again afterwards", async () => {
+  const bench = new Bench({ maxWaitingWrites: 3 });
+  for (let i = 0; i < 805; i++) bench.connect(`n${i}`);
+  await bench.clock.advance(50);
+  assert.deepEqual(bench.refusals, Array(2).fill("the leader is busy; try again later"));
+  await bench.commitAll();
+  const told = bench.connect("late");
+  await bench.clock.advance(50);
+  await bench.commitAll();
+  assert.equal(told.length, 1);
+});
+
+Deno.test("a node without networks loses the certificates when the proxy makes room for a service", async () => {
+  const bench = new Bench();
+  const { cluster, clock } = bench;
+  cluster.write((tx) => {
+    tx.create("cluster", {
+      ID: "cluster",
+      Spec: initialClusterSpec(undefined),
+      RootCA: { CACert: "", JoinTokens: { Worker: "", Manager: "" } },
+      Web: { ServiceID: "proxy" },
+    });
+    const certificate = { ID: "c1", Spec: { Name: "a.example" }, Chain: "chain", Key: "key" };
+    tx.create("certificate", certificate as Certificate);
+    tx.create("task", makeTask("t1", { NodeID: "a", ServiceID: "proxy" }));
+  });
+  bench.server.start(bench.group);
+  const told = bench.connect("a");
+  await clock.advance(50);
+  await bench.commitAll();
+  assert.deepEqual(told[0]?.update.map(({ kind }) => kind), ["task", "web", "certificate"]);
+  const Ports = [{ TargetPort: 80, PublishedPort: 80, PublishMode: "host" }] as const;
+  cluster.write((tx) => makeRoom({ tx }, { EndpointSpec: { Ports } }, "traefik"));
+  cluster.write((tx) => tx.update("task", { ...tx.get("task", "t1")!, DesiredState: "remove" }));
+  await clock.advance(50);
+  const removed = told.flatMap(({ remove }) => remove.map(({ kind }) => kind));
+  assert.deepEqual(removed, ["web", "certificate"]);
+  await bench.group.stop();
 });

@@ -5,11 +5,18 @@
  */
 export class WriteTurns {
   #free: number;
-  /** The writes that wait for a turn, oldest first. A session has at most one. */
+  /**
+   * The writes that wait for a turn, oldest first. A session has at most one, and the dispatcher
+   * admits no new session while too many wait.
+   */
   readonly #waiting: (() => void)[] = [];
 
   constructor(max: number) {
     this.#free = max;
+  }
+
+  get waiting(): number {
+    return this.#waiting.length;
   }
 
   /** Calls `write` once fewer than the maximum are under way. Writes start in the order of calls. */
