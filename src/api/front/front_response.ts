@@ -6,8 +6,7 @@
 export class FrontResponse {
   readonly status: number;
   readonly statusText = "";
-  /** By lower-case name. */
-  readonly headers = new Map<string, string>();
+  readonly headers = new ResponseHeaders();
   readonly content: string;
 
   /** @param json the body; none if absent */
@@ -24,5 +23,12 @@ export class FrontResponse {
   /** Casts this object to the `Response` that Hono expects. Hono only passes it on. */
   asResponse(): Response {
     return this as unknown as Response;
+  }
+}
+
+/** Headers by lower-case name. As with the platform's `Headers`, a missing one is `null`. */
+class ResponseHeaders extends Map<string, string | null> {
+  override get(name: string): string | null {
+    return super.get(name) ?? null;
   }
 }
