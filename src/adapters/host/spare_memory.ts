@@ -73,7 +73,7 @@ export interface ProcessMemory {
 /**
  * Returns unused memory to the operating system once the agent is idle after a start, a join, a
  * change of role or a burst of requests. Otherwise V8 and the C library would keep that memory
- * until the process ends. After the first start of a new build, up to 60 MiB can be returned.
+ * until the process ends.
  */
 export class SpareMemory {
   readonly #clock: Clock;
@@ -129,7 +129,7 @@ export class SpareMemory {
       const isRecent = this.#clock.monotonic() - this.#releasedAt < RECENT_MS;
       const worthBytes = anonymousRss > TIGHT_BYTES ? LITTLE_BYTES : WORTH_BYTES;
       const isWorth = anonymousRss - this.#keptBytes >= (isRecent ? MUCH_BYTES : worthBytes);
-      if (isIdle && (this.#isPostponed || (isWorth && !this.#isSlow))) this.#release();
+      if (this.#isPostponed ? !isBusy : isIdle && isWorth && !this.#isSlow) this.#release();
       else if (isIdle && mappedRss > MAX_MAPPED_BYTES) this.#memory.trim();
       this.#planLook();
     });
@@ -204,7 +204,7 @@ const MADV_DONTNEED = 4;
 
 /**
  * Parses `/proc/PID/smaps` and returns the process's read-only file mappings, such as its
- * executable and Deno's code cache. Mappings with modified pages, in memory or in swap, are left
+ * executable. Mappings with modified pages, in memory or in swap, are left
  * out, because releasing them would lose the changes.
  */
 export function untouchedFiles(smaps: string): { start: bigint; bytes: bigint }[] {

@@ -124,6 +124,22 @@ Deno.test("the release after a join waits while the agent is busy", async () => 
   spare.close();
 });
 
+Deno.test("a postponed release also happens on a slow machine that is never quite idle", async () => {
+  const clock = new ManualClock();
+  const { state, ...memory } = fakeMemory();
+  const began = clock.monotonic();
+  const cpuMs = () =>
+    Math.min(clock.monotonic() - began, 10_000) + (clock.monotonic() - began) / 30;
+  const spare = new SpareMemory(clock, { ...memory, cpuMs });
+  spare.releaseSoon();
+  for (let minute = 0; minute < 3; minute++) {
+    state.heapUsed += 6 * MIB;
+    await clock.advance(60_000);
+  }
+  assert.equal(state.released, 1);
+  spare.close();
+});
+
 Deno.test("the work of joining does not postpone the release", async () => {
   const clock = new ManualClock();
   const { state, ...memory } = fakeMemory();
