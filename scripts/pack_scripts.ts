@@ -7,17 +7,40 @@ import { PARAMETERS, SEPARATOR } from "./script_pack.ts";
 const NAMED_IMPORT = /^import (\{[^}]*\}) from ("[^"]+");$/gm;
 const WHOLE_IMPORT = /^import (?:\* as )?([\w$]+) from ("node:[^"]+");$/gm;
 const BARE_IMPORT = /^import ("[^"]+");$/gm;
+const CHUNK_IMPORT = /^import (?:\{[^}]*\} from )?"\.\/([^"]+)";$/gm;
 const LATER_IMPORT = /\bimport\((?="(?:\.\/|node:))/g;
 const META = /\bimport\.meta\.(?=(?:url|dirname)\b)/g;
 const EXPORTS = /^export \{([^}]*)\};$/m;
 
 /** Returns the text of a pack. `chunks` has the bundler's modules by file name. */
 export async function packScripts(chunks: ReadonlyMap<string, string>): Promise<string> {
+  const checked = new Set<string>();
+  for (const name of chunks.keys()) refuseCircle(chunks, [name], checked);
   let pack = "";
   for (const name of [...chunks.keys()].sort()) {
     pack += `./${name}${SEPARATOR}${await scriptOf(name, chunks.get(name)!)}${SEPARATOR}`;
   }
   return pack;
+}
+
+/**
+ * A script runs to its end before another gets its exports, so imports must not form a circle.
+ * @param path the chunk to check, after the chunks that led to it
+ */
+function refuseCircle(
+  chunks: ReadonlyMap<string, string>,
+  path: readonly string[],
+  checked: Set<string>,
+): void {
+  const name = path.at(-1)!;
+  if (path.indexOf(name) < path.length - 1) {
+    throw new Error(`${name} cannot be packed: it imports itself (${path.join(", ")})`);
+  }
+  if (checked.has(name)) return;
+  for (const [, other] of (chunks.get(name) ?? "").matchAll(CHUNK_IMPORT)) {
+    refuseCircle(chunks, [...path, other!], checked);
+  }
+  checked.add(name);
 }
 
 /**

@@ -111,3 +111,8 @@ Deno.test("a pack that is cut off is refused", async () => {
     assert.throws(() => opened(text.slice(0, length)), /is cut off/);
   }
 });
+
+Deno.test("chunks that import each other are refused", async () => {
+  const circle = { "a.js": `import "./b.js";`, "b.js": `import { a } from "./a.js";` };
+  await assert.rejects(pack(circle), /a\.js cannot be packed: it imports itself/);
+});
