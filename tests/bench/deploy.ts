@@ -15,7 +15,7 @@ const IMAGE = ["busybox:latest", "sleep", "100000"];
 
 /**
  * Measures how long it takes to start 30 or 100 containers on three hosts. Compares plain
- * `docker run`, fleet and Docker Swarm.
+ * `docker run`, fleet and Docker Swarm. They take turns, so Docker Swarm has three hosts of its own.
  */
 export async function run(): Promise<void> {
   const lab = await FleetLab.up("bench", 3);
@@ -25,8 +25,12 @@ export async function run(): Promise<void> {
     seconds.set(key, [...(seconds.get(key) ?? []), ms / 1000]);
     console.log(`${who}, ${size} replicas: ${(ms / 1000).toFixed(2)} s`);
   };
+  let peer: FleetLab | undefined;
   try {
     await lab.form();
+    peer = await FleetLab.up("benchswarm", 3);
+    for (const host of peer.lab.hosts) await host.stop("agent");
+    await formSwarm(peer.lab, 1);
     for (let round = 0; round < ROUNDS; round++) {
       for (const size of SIZES) {
         note("plain", size, await timed(() => plain(lab.lab, size)));
@@ -36,28 +40,15 @@ export async function run(): Promise<void> {
         note("agents' CPU", size, (agentSeconds(lab) - before) * 1000);
         await lab.fleet("h1", "service", "rm", "web");
         await until("empty", async () => (await lab.containers("web")).length === 0, 60_000, 200);
+        const swarmLab = peer.lab;
+        note("swarm", size, await timed(() => swarm(swarmLab, size)));
+        await removeFromSwarm(swarmLab);
       }
     }
-    for (const host of lab.lab.hosts) await host.stop("agent");
-    await formSwarm(lab.lab, 1);
-    for (let round = 0; round < ROUNDS; round++) {
-      for (const size of SIZES) {
-        note("swarm", size, await timed(() => swarm(lab.lab, size)));
-        await lab.lab.hosts[0]!.docker(["service", "rm", "web"]);
-        await until(
-          "empty",
-          async () => {
-            const all = await Promise.all(lab.lab.hosts.map((host) => host.docker(["ps", "-aq"])));
-            return all.every(({ stdout }) => stdout.trim() === "");
-          },
-          120_000,
-          200,
-        );
-      }
-    }
-    await leaveSwarm(lab.lab);
+    await leaveSwarm(peer.lab);
   } finally {
     await lab.down();
+    await peer?.down();
   }
   const at = (who: string, size: number) => median(seconds.get(`${who} ${size}`) ?? []);
   printTable([
@@ -135,6 +126,15 @@ async function swarm(lab: Lab, size: number): Promise<void> {
   ]);
   if (code !== 0) throw new Error(stderr);
   await allRunning(lab.hosts[0]!.layout.engineSocket, size);
+}
+
+async function removeFromSwarm(lab: Lab): Promise<void> {
+  await lab.hosts[0]!.docker(["service", "rm", "web"]);
+  const isEmpty = async () => {
+    const all = await Promise.all(lab.hosts.map((host) => host.docker(["ps", "-aq"])));
+    return all.every(({ stdout }) => stdout.trim() === "");
+  };
+  await until("empty", isEmpty, 120_000, 200);
 }
 
 /**

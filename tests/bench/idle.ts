@@ -8,7 +8,8 @@ import { cpuSeconds, printTable } from "./figures.ts";
  * starting and joining needed, and have stopped checking their new networks.
  */
 const CALM_SECONDS = 150;
-const SECONDS = 120;
+/** Long enough for the jobs that run every five minutes. */
+const SECONDS = 300;
 
 /**
  * Measures the memory and CPU time of idle agents in each role, all at the same time. The CPU time

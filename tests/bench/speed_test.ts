@@ -1,4 +1,6 @@
-import { equal, ok } from "node:assert/strict";
+import { equal, fail, ok } from "node:assert/strict";
+import { serveConnection } from "../../src/api/front/front.ts";
+import { silentLogger } from "../../src/base/log.ts";
 import { NameIndex } from "../../src/core/network/names/names.ts";
 import { TestCluster } from "../../src/core/raft/test_cluster.ts";
 import { Scheduler } from "../../src/core/scheduler/scheduler.ts";
@@ -13,11 +15,12 @@ import { storeOf } from "./schedule.ts";
  * failure message contains the new figure, and a run with `SHOW=1` prints it.
  */
 const EXPECTED = {
-  "place 2,000 tasks on 1,000 nodes": 1.25,
-  "append 200 entries to the logs of three managers": 0.55,
+  "place 2,000 tasks on 1,000 nodes": 0.65,
+  "append 200 entries to the logs of three managers": 0.45,
   "encode and decode a log entry of 400 changes": 0.6,
   "answer 10,000 questions for names": 1.2,
   "list 500 tasks in the API": 0.5,
+  "take 50 writes from a client's connection into the store": 0.9,
 } as const;
 type Path = keyof typeof EXPECTED;
 
@@ -89,6 +92,26 @@ async function paths(): Promise<Record<Path, () => unknown>> {
   };
   await list();
 
+  let written = 0;
+  const write = async () => {
+    const goal = store.index + 50;
+    const read = (buffer: Uint8Array) => {
+      if (store.index === goal) return Promise.resolve(null);
+      const body = JSON.stringify({ Name: `c${written++}`, Data: btoa(text.slice(0, 255)) });
+      const head = `POST /v1.41/configs/create HTTP/1.1\r\nContent-Length: ${body.length}\r\n\r\n`;
+      return Promise.resolve(new TextEncoder().encodeInto(head + body, buffer).written);
+    };
+    const client = {
+      read,
+      // Anything but "HTTP/1.1 2…" would make the client ask for ever.
+      write: (bytes: Uint8Array) => bytes[9] === 50 ? Promise.resolve(bytes.length) : fail(),
+      closeWrite: () => Promise.resolve(),
+      close: () => {},
+    };
+    await serveConnection(client, { app, dialEngine: () => fail(), logger: silentLogger });
+    equal(store.index, goal);
+  };
+
   return {
     "place 2,000 tasks on 1,000 nodes": () =>
       equal(scheduler.schedule(waiting, NOW).changes.length, 2_000),
@@ -104,6 +127,7 @@ async function paths(): Promise<Record<Path, () => unknown>> {
       }
     },
     "list 500 tasks in the API": list,
+    "take 50 writes from a client's connection into the store": write,
   };
 }
 
