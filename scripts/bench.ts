@@ -27,6 +27,10 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   "lost-nodes": () => import("../tests/bench/lost_nodes.ts"),
   schedule: () => import("../tests/bench/schedule.ts"),
   converge: () => import("../tests/bench/converge.ts"),
+  "converge-stacks": async () => {
+    const { run } = await import("../tests/bench/converge.ts");
+    return { run: () => run("stacks") };
+  },
   network: () => import("../tests/bench/network.ts"),
   resolvable: () => import("../tests/bench/resolvable.ts"),
   proxy: () => import("../tests/bench/proxy.ts"),

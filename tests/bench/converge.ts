@@ -2,7 +2,8 @@
  * Measures the control plane of clusters of several sizes, and how time and memory grow with the
  * size:
  *
- *     deno task bench converge [SIZE...]     the default size is 1000
+ *     deno task bench converge [SIZE...]          20 large services; the default size is 1000
+ *     deno task bench converge-stacks [SIZE...]   many small ones, with networks and secrets
  *
  * A size is a number of nodes, or COPIESxNODES for several clusters in one process. For example,
  * `10x1000` and `10000` have the same work and the same heap, so any difference between them is
@@ -12,6 +13,7 @@
  */
 import { messageOf } from "../../src/base/errors.ts";
 import type { ClusterCost, Cost } from "./converge_cluster.ts";
+import type { WorkloadName } from "./converge_workloads.ts";
 import { median, printTable } from "./figures.ts";
 
 const DEFAULT_SIZES = ["1000"];
@@ -33,13 +35,15 @@ interface Measured {
   readonly cost: ClusterCost;
 }
 
-export async function run(): Promise<void> {
+export async function run(workload: WorkloadName = "services"): Promise<void> {
   const sizes = Deno.args.length > 1 ? Deno.args.slice(1) : DEFAULT_SIZES;
   const runs = sizes.map((): ClusterCost[] => []);
   for (let round = 0; round < SMALL_ROUNDS; round++) {
     for (const [i, size] of sizes.entries()) {
       const { nodes, copies } = parseSize(size);
-      if (round === 0 || nodes * copies <= MAX_SMALL_NODES) runs[i]!.push(await measureApart(size));
+      if (round === 0 || nodes * copies <= MAX_SMALL_NODES) {
+        runs[i]!.push(await measureApart(size, workload));
+      }
     }
   }
   const measured = sizes.map((size, i): Measured => ({ size, cost: medianCost(runs[i]!) }));
@@ -72,13 +76,13 @@ function medianCost(runs: readonly ClusterCost[]): ClusterCost {
  * Measures one cluster size in a separate process, so that its memory use does not affect the next
  * measurement.
  */
-async function measureApart(size: string): Promise<ClusterCost> {
+async function measureApart(size: string, workload: WorkloadName): Promise<ClusterCost> {
   const { nodes, copies } = parseSize(size);
   const script = new URL("converge_cluster.ts", import.meta.url).pathname;
   const young = `--max-semi-space-size=${Math.ceil(copies * nodes * YOUNG_MIB_PER_NODE)}`;
   const flags = `--v8-flags=--expose-gc,--max-old-space-size=${HEAP_MIB},${young}`;
   const { success, stdout } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", "--no-check", flags, script, String(nodes), String(copies)],
+    args: ["run", "-A", "--no-check", flags, script, String(nodes), String(copies), workload],
     stderr: "inherit",
   }).output();
   const text = new TextDecoder().decode(stdout);

@@ -9,16 +9,16 @@ import type { Task } from "../../src/model/task.ts";
 import type { Applied } from "../../src/model/view.ts";
 import { SimNode } from "../sim/control/node.ts";
 import { RaftManagers } from "./converge_managers.ts";
+import { changeImage, createService, WORKLOADS } from "./converge_workloads.ts";
+import type { Workload, WorkloadName } from "./converge_workloads.ts";
 import { cpuSeconds } from "./figures.ts";
 
 const MANAGERS = 5;
-const SERVICES = 20;
-const TASKS_PER_NODE = 20;
 /** The benchmark simulates the loss of a rack that holds one node in twenty. */
 const NODES_PER_LOST_NODE = 20;
-/** A quarter of the services are updated; each updates a tenth of its tasks at a time. */
-const UPDATED_SERVICES = SERVICES / 4;
-const UPDATE_STEPS = 10;
+const UPDATED_SHARE = 1 / 4;
+/** One client creates and updates this many services, one after the other. */
+const SERVICES_PER_CLIENT = 20;
 /** Maximum number of nodes created per log entry; more would not fit. */
 const NODES_PER_ENTRY = 1_000;
 /** The agents have started at random times within this period. */
@@ -63,8 +63,15 @@ type Act = (cluster: Cluster) => Promise<unknown>;
  * Runs the benchmark on several separate clusters at the same time. `copies` is the number of
  * clusters, and `nodeCount` is the number of nodes in each.
  */
-async function measure(nodeCount: number, copies: number): Promise<ClusterCost> {
-  const clusters = Array.from({ length: copies }, (_, i) => new Cluster(nodeCount, i + 1));
+async function measure(
+  nodeCount: number,
+  copies: number,
+  workload: Workload,
+): Promise<ClusterCost> {
+  const clusters = Array.from(
+    { length: copies },
+    (_, i) => new Cluster(nodeCount, workload, i + 1),
+  );
   const sum = (of: (cluster: Cluster) => number) =>
     clusters.reduce((total, cluster) => total + of(cluster), 0);
   const counts = () => [sum(({ managers }) => managers.truth.index), sum(({ changes }) => changes)];
@@ -114,7 +121,7 @@ class Cluster {
   readonly managers = new RaftManagers();
   changes = 0;
   readonly #nodes: readonly SimNode[];
-  readonly #replicas: number;
+  readonly #workload: Workload;
   readonly #lost = new Set<string>();
   /** The nodes that fail when the loss of a rack is simulated. */
   readonly #rack: readonly SimNode[];
@@ -123,7 +130,7 @@ class Cluster {
   /** The Raft term after the last intended election. */
   #term = 0;
 
-  constructor(nodeCount: number, seed: number) {
+  constructor(nodeCount: number, workload: Workload, seed: number) {
     const random = this.#random = new SeededRandom(seed);
     const weather = { calm: true, instant: true };
     const shared = { random, managers: this.managers, weather, linkClock };
@@ -133,7 +140,7 @@ class Cluster {
         new SimNode(`n${String(i).padStart(6, "0")}`, { ...shared, clock: ownClock(random) }),
     );
     this.#rack = this.#nodes.slice(0, Math.ceil(nodeCount / NODES_PER_LOST_NODE));
-    this.#replicas = nodeCount * TASKS_PER_NODE / SERVICES;
+    this.#workload = workload;
   }
 
   async found(): Promise<void> {
@@ -152,11 +159,12 @@ class Cluster {
   }
 
   async createServices(): Promise<void> {
-    for (let i = 0; i < SERVICES; i++) {
-      const spec = specOf(i, this.#replicas, "good:1");
-      await this.managers.leader.control.performHere("service.create", { spec });
-    }
-    await this.#reaches("all tasks running", this.#working, SERVICES);
+    const { services } = this.#workload;
+    await forServices(
+      services,
+      (name) => createService(this.managers.leader, name, this.#workload),
+    );
+    await this.#reaches("all tasks running", this.#working, services);
   }
 
   async loseRack(): Promise<void> {
@@ -165,7 +173,7 @@ class Cluster {
       node.connected = false;
     }
     this.#working.countAgain();
-    await this.#reaches("the rack's tasks run elsewhere", this.#working, SERVICES);
+    await this.#reaches("the rack's tasks run elsewhere", this.#working, this.#workload.services);
   }
 
   async stopRack(): Promise<void> {
@@ -185,13 +193,9 @@ class Cluster {
       managers,
       (task) => runs(task) && task.Spec.ContainerSpec?.Image === "good:2",
     );
-    for (let i = 0; i < UPDATED_SERVICES; i++) {
-      const { ID: id, Version } = managers.leader.store.byName("service", `s${i}`)!;
-      const spec = specOf(i, this.#replicas, "good:2");
-      const args = { id, version: Version.Index, spec };
-      await managers.leader.control.performHere("service.update", args);
-    }
-    await this.#reaches("all tasks updated", updated, UPDATED_SERVICES);
+    const services = Math.ceil(this.#workload.services * UPDATED_SHARE);
+    await forServices(services, (name) => changeImage(managers.leader, name, "good:2"));
+    await this.#reaches("all tasks updated", updated, services);
   }
 
   async stop(): Promise<void> {
@@ -202,7 +206,8 @@ class Cluster {
 
   /** Waits until `tally` has counted all replicas of `services` services. */
   async #reaches(what: string, tally: Tally, services: number): Promise<void> {
-    await until(what, () => tally.count === services * this.#replicas, LIMIT_MS, LOOK_MS);
+    const tasks = services * this.#workload.replicas;
+    await until(what, () => tally.count === tasks, LIMIT_MS, LOOK_MS);
     this.#assertUndisturbed();
   }
 
@@ -264,13 +269,13 @@ class Tally {
   }
 }
 
-function specOf(i: number, replicas: number, image: string) {
-  return {
-    Name: `s${i}`,
-    Mode: { Replicated: { Replicas: replicas } },
-    TaskTemplate: { ContainerSpec: { Image: image } },
-    UpdateConfig: { Parallelism: Math.ceil(replicas / UPDATE_STEPS) },
+/** Calls `act` with the names of the first `count` services. */
+async function forServices(count: number, act: (name: string) => Promise<void>): Promise<void> {
+  let next = 0;
+  const client = async () => {
+    while (next < count) await act(`s${next++}`);
   };
+  await Promise.all(Array.from({ length: Math.ceil(count / SERVICES_PER_CLIENT) }, client));
 }
 
 async function addWorkers(managers: RaftManagers, ids: readonly string[]): Promise<void> {
@@ -294,5 +299,7 @@ function peakRssMiB(): number {
 }
 
 if (import.meta.main) {
-  console.log(JSON.stringify(await measure(Number(Deno.args[0]), Number(Deno.args[1] ?? 1))));
+  const [nodes, copies = "1", name = "services"] = Deno.args;
+  const workload = WORKLOADS[name as WorkloadName](Number(nodes));
+  console.log(JSON.stringify(await measure(Number(nodes), Number(copies), workload)));
 }
