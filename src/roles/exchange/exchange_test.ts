@@ -76,12 +76,15 @@ Deno.test("a gibibyte passes with little memory, because the engine waits for th
   await using world = await ExchangeWorld.start(({ connection }) =>
     sendPattern(connection, size, (count) => sent = count)
   );
-  const before = Deno.memoryUsage().rss;
-  let [ahead, memory] = [0, 0];
+  const inUse = ({ heapUsed, external } = Deno.memoryUsage()) => heapUsed + external;
+  const before = inUse();
+  let [ahead, memory] = [0, Infinity];
   const connection = await world.open({ path: "export" }, { from: world.leader });
   const read = await readPattern(connection, (count) => {
     ahead = Math.max(ahead, sent - count);
-    memory = Math.max(memory, Deno.memoryUsage().rss - before);
+    // The lowest reading shows what is held. The others include garbage, whose amount depends on
+    // the tests that ran before.
+    if (count > size / 2) memory = Math.min(memory, inUse() - before);
   });
   assert.equal(read, size);
   assert(ahead <= 2 * WINDOW_BYTES, `the engine was ${ahead} bytes ahead`);
