@@ -9,7 +9,12 @@ import type { Task } from "../../src/model/task.ts";
 import type { Applied } from "../../src/model/view.ts";
 import { SimNode } from "../sim/control/node.ts";
 import { RaftManagers } from "./converge_managers.ts";
-import { changeImage, createService, WORKLOADS } from "./converge_workloads.ts";
+import {
+  changeImage,
+  createNetworkAndSecret,
+  createService,
+  WORKLOADS,
+} from "./converge_workloads.ts";
 import type { Workload, WorkloadName } from "./converge_workloads.ts";
 import { cpuSeconds } from "./figures.ts";
 
@@ -103,6 +108,9 @@ async function measure(
     await part("agents connect", (cluster) => cluster.connect());
     await part("idle", () => sleep(realClock, IDLE_MS));
     idleShare = costs.at(-1)!.cpuSeconds / costs.at(-1)!.wallSeconds;
+    if (workload.asStacks) {
+      await part("add networks and secrets", (cluster) => cluster.prepareStacks());
+    }
     await part("create services", (cluster) => cluster.createServices());
     await part("lose a rack", (cluster) => cluster.loseRack(), (cluster) => cluster.stopRack());
     await part("change the leader", (cluster) => cluster.changeLeader());
@@ -139,6 +147,9 @@ class Cluster {
       (_, i) =>
         new SimNode(`n${String(i).padStart(6, "0")}`, { ...shared, clock: ownClock(random) }),
     );
+    for (const [i, { executor }] of this.#nodes.entries()) {
+      executor.description = { ...executor.description, Overlay: overlayOf(i) };
+    }
     this.#rack = this.#nodes.slice(0, Math.ceil(nodeCount / NODES_PER_LOST_NODE));
     this.#workload = workload;
   }
@@ -156,6 +167,13 @@ class Cluster {
   async connect(): Promise<void> {
     for (const node of this.#nodes) node.start();
     await this.#ready(this.#nodes);
+  }
+
+  async prepareStacks(): Promise<void> {
+    await forServices(
+      this.#workload.services,
+      (name) => createNetworkAndSecret(this.managers.leader, name),
+    );
   }
 
   async createServices(): Promise<void> {
@@ -235,6 +253,16 @@ class Cluster {
 function ownClock(random: SeededRandom): Clock {
   const aheadMs = random.float() * STARTS_WITHIN_MS;
   return { ...realClock, monotonic: () => realClock.monotonic() + aheadMs };
+}
+
+/** What a machine with one interface and Docker's default bridge reports about its networks. */
+function overlayOf(i: number) {
+  const rack = `192.168.${Math.floor(i / 250)}`;
+  return {
+    Addr: `${rack}.${i % 250 + 2}`,
+    Subnets: [`${rack}.0/24`, "172.17.0.0/16"],
+    Resolvers: [`${rack}.1`],
+  };
 }
 
 function runs({ Status, DesiredState }: Task): boolean {

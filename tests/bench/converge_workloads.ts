@@ -25,20 +25,24 @@ export const WORKLOADS = {
 
 export type WorkloadName = keyof typeof WORKLOADS;
 
+/** Creates what the service `Name` needs if it is a stack. */
+export async function createNetworkAndSecret({ control }: Manager, Name: string): Promise<void> {
+  await control.performHere("network.create", { spec: { Name } });
+  await control.performHere("secret.create", { spec: { Name, Data: btoa(Name) } });
+}
+
 export async function createService(
-  { control }: Manager,
+  { control, store }: Manager,
   Name: string,
   { replicas, asStacks }: Workload,
 ): Promise<void> {
   let TaskTemplate: ServiceSpec["TaskTemplate"] = { ContainerSpec: { Image: "good:1" } };
   if (asStacks) {
-    const network = await control.performHere("network.create", { spec: { Name } });
-    const secret = await control.performHere("secret.create", { spec: { Name, Data: btoa(Name) } });
     const File = { Name: "password", UID: "0", GID: "0", Mode: 0o444 };
-    const Secrets = [{ SecretID: secret.id, SecretName: Name, File }];
+    const Secrets = [{ SecretID: store.byName("secret", Name)!.ID, SecretName: Name, File }];
     TaskTemplate = {
       ContainerSpec: { ...TaskTemplate.ContainerSpec, Secrets },
-      Networks: [{ Target: network.id }],
+      Networks: [{ Target: Name }],
     };
   }
   const spec = {
