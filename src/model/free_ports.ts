@@ -16,6 +16,7 @@ export const FREE_PORTS = { first: 30_000, last: 32_767 } as const;
  */
 export function withFreePorts(view: View, spec: ServiceSpec, before?: Service): Endpoint {
   const endpoint = endpointOf(spec);
+  if (!endpoint.Ports?.length) return { ...endpoint, Ports: [] };
   const taken = new Set<string>();
   for (const service of view.all("service")) {
     if (service.ID === before?.ID) continue;

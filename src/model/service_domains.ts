@@ -3,7 +3,7 @@ import { checkLogin, domainName, parseDomain } from "./domain.ts";
 import type { Domain, Domains } from "./domain.ts";
 import type { Service } from "./service.ts";
 import type { PortConfig, ServiceSpec } from "./service_spec.ts";
-import { traefikDomains } from "./traefik_labels.ts";
+import { isTraefikLabel, traefikDomains } from "./traefik_labels.ts";
 import { clusterOf } from "./view.ts";
 import type { View } from "./view.ts";
 
@@ -68,7 +68,7 @@ export function freeDomains(
 ): Domains & { readonly taken: readonly string[] } {
   const isOwn = spec.Labels?.[DOMAIN_LABEL] !== undefined;
   const { domains, remarks } = domainsIn(spec, {
-    traefik: !isOwn && mayServeTraefik(view, spec, id),
+    traefik: !isOwn && hasTraefikLabels(spec) && mayServeTraefik(view, spec, id),
   });
   const taken: string[] = [];
   const free = domains.filter((domain) => {
@@ -78,6 +78,9 @@ export function freeDomains(
   });
   return { domains: free, remarks, taken };
 }
+
+const hasTraefikLabels = ({ Labels, TaskTemplate }: ServiceSpec): boolean =>
+  Object.keys({ ...TaskTemplate?.ContainerSpec?.Labels, ...Labels }).some(isTraefikLabel);
 
 const isTraefik = ({ TaskTemplate }: ServiceSpec): boolean =>
   /(^|\/)traefik([:@]|$)/.test(TaskTemplate?.ContainerSpec?.Image ?? "");

@@ -15,7 +15,7 @@ type Place = Pick<Domain, "Host" | "Path">;
 export function traefikDomains(labels: Labels): Domains {
   // Traefik ignores the case of label names.
   const all = Object.fromEntries(
-    Object.entries(labels).filter(([name]) => /^traefik\./i.test(name))
+    Object.entries(labels).filter(([name]) => isTraefikLabel(name))
       .map(([name, value]) => [name.toLowerCase(), value]),
   );
   if (Object.keys(all).length === 0 || /^(0|f|false)$/i.test(all["traefik.enable"] ?? "")) {
@@ -268,4 +268,8 @@ class Rule {
   #need(token: string): void {
     if (!this.#take(token)) throw new Error(`its rule lacks a "${token}"`);
   }
+}
+
+export function isTraefikLabel(name: string): boolean {
+  return /^traefik\./i.test(name);
 }

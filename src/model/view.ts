@@ -31,6 +31,10 @@ export interface View {
   attachedTasks(): Iterable<Task>;
   /** Finds a task by the {@link containerKey} of its container. */
   taskOfContainer(key: string): Task | undefined;
+  /** The objects with this index key. `relations.ts` defines the keys, and names each look-up. */
+  withKey<T extends TableName>(table: T, key: string): Iterable<Objects[T]>;
+  /** The index keys of a table. A transaction may also list keys that no object has any more. */
+  keysIn(table: TableName): Iterable<string>;
 }
 
 /** A change to one object. Decision functions return these; see {@link View}. */

@@ -5,7 +5,12 @@ import { checkName } from "../../model/names.ts";
 import { isEncrypted, isOverlay, OPTION, subnetOf, withoutLength } from "../../model/network.ts";
 import type { Network, NetworkSpec } from "../../model/network.ts";
 import { isAwaited, nodeName } from "../../model/node.ts";
-import { isMeshed } from "../../model/service.ts";
+import {
+  ingressNetwork,
+  meshedServices,
+  servicesOnNetwork,
+  tasksOnNetwork,
+} from "../../model/relations.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import { taskName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
@@ -84,7 +89,7 @@ export function createNetwork(
  * removes the mesh's network, it is created again the next time a port is published.
  */
 export function ensureIngress(tx: ControlContext["tx"], newId: () => string): void {
-  if ([...tx.all("network")].some(({ Spec }) => Spec.Ingress)) return;
+  if (ingressNetwork(tx)) return;
   const spec: NetworkSpec = { Name: INGRESS, Labels: {}, Ingress: true, Scope: "swarm" };
   const vni = chooseVni(tx, spec);
   tx.create("network", {
@@ -124,7 +129,7 @@ function checkSpec(view: View, spec: NetworkSpec): void {
   if (spec.Ingress && spec.Attachable) {
     throw new FleetError("invalid", "ingress network cannot be attachable");
   }
-  const ingress = [...view.all("network")].find((other) => other.Spec.Ingress);
+  const ingress = ingressNetwork(view);
   if (spec.Ingress && ingress) {
     throw new FleetError("conflict", `ingress network (${ingress.ID}) is already present`);
   }
@@ -219,23 +224,21 @@ function remember(tx: ControlContext["tx"], network: Network): void {
 }
 
 function publishers(view: View): string[] {
-  return [...view.all("service")].filter(isMeshed)
-    .map(({ ID, Spec }) => `service ${Spec.Name ?? ID}`).sort();
+  return [...meshedServices(view)].map(({ ID, Spec }) => `service ${Spec.Name ?? ID}`).sort();
 }
 
 /** Lists what is using a network, sorted: services first, then other tasks and containers. */
 export function networkUsers(view: View, networkId: string): string[] {
   const services = new Set<string>();
-  for (const service of view.all("service")) {
+  for (const service of servicesOnNetwork(view, networkId)) {
     if (service.Spec.TaskTemplate?.Networks?.some((network) => network.Target === networkId)) {
       services.add(`service ${service.Spec.Name ?? service.ID}`);
     }
   }
   const others = new Set<string>();
-  for (const task of view.all("task")) {
+  for (const task of tasksOnNetwork(view, networkId)) {
     if (isTerminal(task.Status.State) || isGoing(view, task)) continue;
     if (task.Spec.NetworkAttachmentSpec?.Idle) continue;
-    if (!task.NetworksAttachments?.some(({ NetworkID }) => NetworkID === networkId)) continue;
     const name = `service ${task.ServiceAnnotations?.Name ?? ""}`;
     if (services.has(name)) continue;
     if (task.ServiceID !== undefined) {
@@ -360,12 +363,12 @@ function holderOf(view: View, network: Network, address: string): string | undef
   for (const [nodeId, gateway] of Object.entries(network.Gateways ?? {})) {
     if (gateway === address) return `node ${nodeId}`;
   }
-  for (const service of view.all("service")) {
+  for (const service of servicesOnNetwork(view, network.ID)) {
     for (const { NetworkID, Addr } of service.Endpoint?.VirtualIPs ?? []) {
       if (NetworkID === network.ID && has(Addr)) return `service ${service.Spec.Name}`;
     }
   }
-  for (const task of view.all("task")) {
+  for (const task of tasksOnNetwork(view, network.ID)) {
     if (isTerminal(task.Status.State)) continue;
     for (const { NetworkID, Addresses } of task.NetworksAttachments ?? []) {
       if (NetworkID === network.ID && Addresses?.some(has)) return `task ${taskName(task)}`;

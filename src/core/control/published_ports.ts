@@ -59,6 +59,7 @@ export function checkPublishedPorts(view: View, spec: ServiceSpec, id: string): 
  */
 function refuseOwnPorts(view: View, spec: ServiceSpec): void {
   refuseDataPath(view, spec);
+  if (ingressPorts(spec).length === 0) return;
   const own = new Set<number>();
   for (const { ManagerAddr } of view.all("node")) {
     const port = Number(ManagerAddr?.split(":").at(-1));

@@ -1,4 +1,5 @@
 import { timeMs, timeText } from "../../model/meta.ts";
+import { ingressNetwork } from "../../model/relations.ts";
 import type { Network } from "../../model/network.ts";
 import { isMeshed } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
@@ -117,7 +118,5 @@ function needsAllocation(network: Network): boolean {
 
 /** Returns the routing mesh's network if the service publishes ports or is served by the proxy. */
 function ingressOf(view: View, service: Service): Network | undefined {
-  if (!isMeshed(service)) return undefined;
-  for (const network of view.all("network")) if (network.Spec.Ingress) return network;
-  return undefined;
+  return isMeshed(service) ? ingressNetwork(view) : undefined;
 }

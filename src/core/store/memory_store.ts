@@ -2,6 +2,7 @@ import { assert } from "../../base/assert.ts";
 import type { Node } from "../../model/node.ts";
 import type { Objects, TableName } from "../../model/objects.ts";
 import { TABLES } from "../../model/objects.ts";
+import { indexKeys } from "../../model/relations.ts";
 import { containerKey } from "../../model/task.ts";
 import { compareStates } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
@@ -64,6 +65,9 @@ export class MemoryStore implements View {
   readonly #attachedTasks = new Map<string, Task>();
   /** Task id of each container. If several tasks name the same container, the first task wins. */
   readonly #tasksByContainer = new Map<string, string>();
+  readonly #byKey = new Map<TableName, Index<Objects[TableName]>>(
+    TABLES.map((table) => [table, new Map()]),
+  );
   readonly #shared = new SharedParts();
   /** Each listener with the bits of the tables that it follows. */
   readonly #listeners = new Set<{ readonly listener: Listener; readonly bits: number }>();
@@ -118,6 +122,14 @@ export class MemoryStore implements View {
     return id === undefined ? undefined : this.get("task", id);
   }
 
+  withKey<T extends TableName>(table: T, key: string): Iterable<Objects[T]> {
+    return (this.#byKey.get(table) as Index<Objects[T]>).get(key)?.values() ?? [];
+  }
+
+  keysIn(table: TableName): Iterable<string> {
+    return this.#byKey.get(table)!.keys();
+  }
+
   /**
    * Applies one committed entry. Its changes were checked when they were proposed, so a conflict
    * with the current state is a bug.
@@ -166,6 +178,7 @@ export class MemoryStore implements View {
     (this.#tables[table] as Map<string, unknown>).set(object.ID, object);
     const name = uniqueName(table, object);
     if (name) this.#names.get(table)!.set(name, object.ID);
+    for (const key of indexKeys(table, object)) put(this.#byKey.get(table)!, key, object);
     if (table === "node") {
       const node = object as Node;
       for (const key of namesOfNode(node)) put(this.#nodesByName, key, node);
@@ -192,6 +205,11 @@ export class MemoryStore implements View {
     const name = uniqueName(table, object);
     const names = this.#names.get(table)!;
     if (name && names.get(name) === object.ID) names.delete(name);
+    const keys = indexKeys(table, object);
+    if (keys.length > 0) {
+      const kept = new Set(successor && indexKeys(table, successor));
+      for (const key of keys) if (!kept.has(key)) drop(this.#byKey.get(table)!, key, object);
+    }
     if (table === "node") {
       const node = object as Node;
       for (const key of namesOfNode(node)) drop(this.#nodesByName, key, node);

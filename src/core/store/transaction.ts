@@ -1,6 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import type { Node } from "../../model/node.ts";
 import type { Objects, TableName } from "../../model/objects.ts";
+import { indexKeys } from "../../model/relations.ts";
 import { containerKey } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { timeText } from "../../model/meta.ts";
@@ -161,6 +162,19 @@ export class Transaction implements View {
     return this.#current("task", this.#base.attachedTasks(), isAttached);
   }
 
+  withKey<T extends TableName>(table: T, key: string): Iterable<Objects[T]> {
+    const hasKey = (object: Objects[T]) => indexKeys(table, object).includes(key);
+    return this.#current(table, this.#base.withKey(table, key), hasKey);
+  }
+
+  keysIn(table: TableName): Iterable<string> {
+    const changed = [...this.#slotsOf(table).values()].flatMap((slot) => objectIn(slot) ?? []);
+    return new Set([
+      ...this.#base.keysIn(table),
+      ...changed.flatMap((one) => indexKeys(table, one)),
+    ]);
+  }
+
   taskOfContainer(key: string): Task | undefined {
     const [changed] = this.#changedWithAlias("task", key);
     if (changed) return changed;
@@ -173,7 +187,7 @@ export class Transaction implements View {
    * the objects of `base` that are unchanged, then the new and changed objects that match the
    * query. `belongs` tests whether an object matches.
    */
-  *#current<T extends "node" | "task">(
+  *#current<T extends TableName>(
     table: T,
     base: Iterable<Objects[T]>,
     belongs: (object: Objects[T]) => boolean,

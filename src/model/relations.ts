@@ -1,0 +1,106 @@
+/**
+ * Finds the objects that belong together, such as the tasks on a network, without reading a whole
+ * table. The store files each object under its {@link indexKeys}.
+ */
+import type { Network } from "./network.ts";
+import type { Node } from "./node.ts";
+import type { Objects, TableName } from "./objects.ts";
+import { isMeshed, modeOf } from "./service.ts";
+import type { Service } from "./service.ts";
+import type { Task } from "./task.ts";
+import type { View } from "./view.ts";
+
+// No id contains a space, so these keys cannot be mistaken for one.
+const MESHED = "is meshed";
+const GLOBAL = "is global";
+const INGRESS = "is ingress";
+const NONE: readonly string[] = [];
+/** The lists of addresses in a node's description. Nodes in one place report the same values. */
+const ADDRESS_LISTS = ["Subnets", "Resolvers", "Routes"] as const;
+
+/** The keys by which `View.withKey` finds an object. */
+export function indexKeys(table: TableName, object: Objects[TableName]): readonly string[] {
+  if (table === "task") return networksOfTask(object as Task);
+  if (table === "service") return serviceKeys(object as Service);
+  if (table === "network") return networkKeys(object as Network);
+  if (table === "node") return nodeKeys(object as Node);
+  return NONE;
+}
+
+function serviceKeys(service: Service): string[] {
+  const keys = networksOfService(service);
+  if (isMeshed(service)) keys.push(MESHED);
+  if (modeOf(service.Spec).startsWith("global")) keys.push(GLOBAL);
+  return keys;
+}
+
+function networkKeys({ Gateways = {}, Spec }: Network): string[] {
+  return [...Object.keys(Gateways), ...(Spec.Ingress ? [INGRESS] : [])];
+}
+
+function nodeKeys({ Description }: Node): string[] {
+  return ADDRESS_LISTS.flatMap((list) =>
+    (Description?.Overlay?.[list] ?? []).map((text) => `${list} ${text}`)
+  );
+}
+
+/** Each value that nodes report in this list, with one of the nodes that report it. */
+export function reportedAddresses(
+  view: View,
+  list: typeof ADDRESS_LISTS[number],
+): { readonly text: string; readonly node: Node }[] {
+  return [...view.keysIn("node")].flatMap((key) => {
+    const [node] = key.startsWith(`${list} `) ? view.withKey("node", key) : [];
+    return node ? [{ text: key.slice(list.length + 1), node }] : [];
+  });
+}
+
+/** Ids of the networks to which a task is attached. */
+export function networksOfTask(task: Task | undefined): readonly string[] {
+  return task?.NetworksAttachments?.map(({ NetworkID }) => NetworkID) ?? NONE;
+}
+
+/** Ids of the networks that a service names, or on which it has a virtual address. */
+export function networksOfService({ Spec, Endpoint }: Service): string[] {
+  const named = (Spec.TaskTemplate?.Networks ?? []).map(({ Target = "" }) => Target);
+  const held = (Endpoint?.VirtualIPs ?? []).map(({ NetworkID = "" }) => NetworkID);
+  return [...new Set([...named, ...held])];
+}
+
+/** Ids of the networks on which a node has an address, or a task in any state. */
+export function networksTouching(view: View, nodeId: string): Set<string> {
+  const ids = new Set([...view.tasksOfNode(nodeId)].flatMap(networksOfTask));
+  for (const { ID } of networksWithGateway(view, nodeId)) ids.add(ID);
+  return ids;
+}
+
+/** The networks on which a node has an address. */
+export function networksWithGateway(view: View, nodeId: string): Iterable<Network> {
+  return view.withKey("network", nodeId);
+}
+
+/** The routing mesh's network. A cluster has at most one. */
+export function ingressNetwork(view: View): Network | undefined {
+  const [network] = view.withKey("network", INGRESS);
+  return network;
+}
+
+/** The tasks that are attached to a network, in any state. */
+export function tasksOnNetwork(view: View, networkId: string): Iterable<Task> {
+  return view.withKey("task", networkId);
+}
+
+/** The services whose {@link networksOfService} include the network. */
+export function servicesOnNetwork(view: View, networkId: string): Iterable<Service> {
+  return view.withKey("service", networkId);
+}
+
+/** The services whose tasks join the routing mesh's network. */
+export function meshedServices(view: View): Iterable<Service> {
+  return view.withKey("service", MESHED);
+}
+
+/** The global services and global jobs. */
+export function globalServices(view: View): Iterable<Service> {
+  return view.withKey("service", GLOBAL);
+}
