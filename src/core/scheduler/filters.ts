@@ -74,10 +74,14 @@ function nodes(count: number): string {
   return count === 1 ? "1 node" : `${count} nodes`;
 }
 
+/** Whether the node takes any new task at all. */
+export function isAvailable({ node }: NodeInfo): boolean {
+  return node.Status.State === "ready" && (node.Spec.Availability ?? "active") === "active";
+}
+
 const ready: Filter = {
   dynamic: false,
-  passes: ({ node }) =>
-    node.Status.State === "ready" && (node.Spec.Availability ?? "active") === "active",
+  passes: isAvailable,
   refusal: ({ node }) => {
     const why = node.Status.State === "ready" ? node.Spec.Availability : node.Status.State;
     return {

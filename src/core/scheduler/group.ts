@@ -4,9 +4,11 @@ import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { explain, filtersFor } from "./filters.ts";
 import type { Filter, Refusal } from "./filters.ts";
+import { isBetter } from "./node_heap.ts";
 import type { Candidate } from "./node_heap.ts";
 import { versionKey } from "./node_info.ts";
 import type { NodeInfo } from "./node_info.ts";
+import type { NodeQueue } from "./node_queue.ts";
 import { SpreadTree } from "./spread_tree.ts";
 
 /** A task with its node and the generic resources that it gets there. */
@@ -17,8 +19,15 @@ export interface Placed {
 }
 
 /**
- * Places the tasks of one service and spec version. The nodes are filtered and ranked once; after
- * that, the cost of each placement is logarithmic in the number of nodes.
+ * A group takes at most this share of the nodes from the queue. Ranking all nodes at once costs
+ * less per node, so it is faster for a group that needs more.
+ */
+const MAX_QUEUE_SHARE = 1 / 16;
+
+/**
+ * Places the tasks of one service and spec version. Each node is filtered and ranked at most once;
+ * after that, the cost of each placement is logarithmic in the number of nodes. With a queue, a
+ * small service only ranks the emptiest nodes. The placements are the same with and without one.
  */
 export class PlacementGroup {
   readonly #view: View;
@@ -29,12 +38,16 @@ export class PlacementGroup {
   readonly #passing: readonly Filter[];
   readonly #first: Task;
   readonly #nowMs: number;
+  readonly #version: string;
   #tree: SpreadTree | undefined;
+  /** Has the nodes that are not ranked yet; undefined once all are. */
+  #queue: NodeQueue | undefined;
+  #takenFromQueue = 0;
   /**
-   * For each of `#infos`, its candidate if the node passes all static filters. These filters ignore
-   * a node's current load, so a candidate may have no room at the moment.
+   * For each of `#infos` that is ranked, its candidate, or null if a static filter refuses the node.
+   * These filters ignore a node's current load, so a candidate may have no room at the moment.
    */
-  readonly #candidates: (Candidate | undefined)[] = [];
+  readonly #candidates: (Candidate | null)[] = [];
   /** Cached reason why no node fits, for tasks without a predecessor. Cleared on each placement. */
   #reason: string | undefined;
 
@@ -44,12 +57,16 @@ export class PlacementGroup {
     byId: ReadonlyMap<string, NodeInfo>,
     first: Task,
     nowMs: number,
+    queue?: NodeQueue,
   ) {
     this.#view = view;
     this.#infos = infos;
     this.#byId = byId;
     this.#first = first;
     this.#nowMs = nowMs;
+    this.#version = versionKey(first);
+    // Preferences need the number of tasks in each branch, and so all nodes.
+    this.#queue = first.Spec.Placement?.Preferences?.length ? undefined : queue;
     const filters = filtersFor(view, first, nowMs);
     this.#lasting = filters.filter(({ dynamic }) => !dynamic);
     this.#passing = filters.filter(({ dynamic }) => dynamic);
@@ -64,12 +81,12 @@ export class PlacementGroup {
     if (task.NodeID !== undefined) return this.#confirm(task, task.NodeID);
     const tree = this.#tree ??= this.#plant();
     const old = this.#predecessor(task);
-    const beside = old && this.#candidateOf(old.NodeID);
+    const beside = old && this.#candidateOf(tree, old.NodeID);
     if (old && beside) this.#discount(tree, beside, task, old, -1);
     const banned = old && relocatesUntilMs(old, this.#nowMs) > 0 ? old.NodeID : undefined;
     const chosen = only === undefined
-      ? this.#preferred(task.PreferredNodeID) ?? this.#best(tree, banned)
-      : this.#preferred(only);
+      ? this.#preferred(tree, task.PreferredNodeID) ?? this.#best(tree, banned)
+      : this.#preferred(tree, only);
     // At this point, the old task has not been added back to its node's load. The new task can
     // therefore claim the old task's named resources.
     const generic = chosen?.info.claim(task) ?? [];
@@ -99,32 +116,53 @@ export class PlacementGroup {
 
   #plant(): SpreadTree {
     const tree = new SpreadTree(this.#first.Spec.Placement?.Preferences);
-    const service = this.#first.ServiceID ?? "";
-    const version = versionKey(this.#first);
-    for (const [order, info] of this.#infos.entries()) {
-      const candidate: Candidate = {
-        info,
-        order,
-        failures: info.failuresOf(version, this.#nowMs),
-        ofService: info.countOf(service),
-        total: info.active,
-        position: -1,
-      };
-      const fits = this.#lasting.every((filter) => filter.passes(info));
-      this.#candidates.push(fits ? candidate : undefined);
-      tree.add(candidate, fits && this.#hasRoom(info));
-    }
+    if (this.#queue) this.#queue.refill();
+    else this.#rankAll(tree);
     return tree;
   }
 
+  #rankAll(tree: SpreadTree): void {
+    this.#queue = undefined;
+    for (let order = 0; order < this.#infos.length; order++) this.#ensureRanked(tree, order);
+  }
+
+  #ensureRanked(tree: SpreadTree, order: number): Candidate | null {
+    const known = this.#candidates[order];
+    if (known !== undefined) return known;
+    const info = this.#infos[order]!;
+    const candidate: Candidate = {
+      info,
+      order,
+      failures: info.failuresOf(this.#version, this.#nowMs),
+      ofService: info.countOf(this.#first.ServiceID ?? ""),
+      total: info.active,
+      position: -1,
+    };
+    const fits = this.#lasting.every((filter) => filter.passes(info));
+    tree.add(candidate, fits && this.#hasRoom(info));
+    return this.#candidates[order] = fits ? candidate : null;
+  }
+
+  /** Returns the best of all nodes. Ranks further nodes for as long as one could be better. */
+  #search(tree: SpreadTree): Candidate | undefined {
+    for (;;) {
+      const best = tree.best();
+      const next = this.#queue?.first;
+      if (!next || (best && !isBetter(next, best))) return best;
+      this.#queue!.remove(next);
+      if (++this.#takenFromQueue > MAX_QUEUE_SHARE * this.#infos.length) this.#rankAll(tree);
+      else this.#ensureRanked(tree, next.order);
+    }
+  }
+
   /** Uses a binary search, because filling a map of all nodes would slow down every group. */
-  #candidateOf(nodeId: string | undefined): Candidate | undefined {
+  #candidateOf(tree: SpreadTree, nodeId: string | undefined): Candidate | undefined {
     if (nodeId === undefined) return undefined;
     let [low, high] = [0, this.#infos.length];
     while (low < high) {
       const middle = (low + high) >> 1;
       const { ID } = this.#infos[middle]!.node;
-      if (ID === nodeId) return this.#candidates[middle];
+      if (ID === nodeId) return this.#ensureRanked(tree, middle) ?? undefined;
       if (ID < nodeId) low = middle + 1;
       else high = middle;
     }
@@ -160,8 +198,8 @@ export class PlacementGroup {
     tree.changed(beside, isCounted(old) ? sign : 0, this.#hasRoom(beside.info));
   }
 
-  #preferred(nodeId: string | undefined): Candidate | undefined {
-    const candidate = this.#candidateOf(nodeId);
+  #preferred(tree: SpreadTree, nodeId: string | undefined): Candidate | undefined {
+    const candidate = this.#candidateOf(tree, nodeId);
     return candidate && candidate.position >= 0 ? candidate : undefined;
   }
 
@@ -170,10 +208,10 @@ export class PlacementGroup {
    * that node is never returned.
    */
   #best(tree: SpreadTree, banned: string | undefined): Candidate | undefined {
-    const left = this.#candidateOf(banned);
-    if (!left || left.position < 0) return tree.best();
+    const left = this.#candidateOf(tree, banned);
+    if (!left || left.position < 0) return this.#search(tree);
     tree.changed(left, 0, false);
-    const best = tree.best();
+    const best = this.#search(tree);
     tree.changed(left, 0, true);
     return best;
   }

@@ -9,6 +9,7 @@ import { placeWithData } from "./data.ts";
 import { PlacementGroup } from "./group.ts";
 import type { Placed } from "./group.ts";
 import { isBooked, isNodeFailure, NodeInfo, versionKey } from "./node_info.ts";
+import { NodeQueue } from "./node_queue.ts";
 
 /** The result of one scheduling pass. */
 export interface Schedule {
@@ -36,8 +37,8 @@ const MAX_CHANGES = 5_000;
  */
 export class Scheduler {
   readonly #nodes = new Map<string, NodeInfo>();
-  /** The values of `#nodes`, sorted by id; undefined after a node was added or removed. */
-  #sorted: NodeInfo[] | undefined;
+  /** The values of `#nodes`; undefined after a node was added or removed. */
+  #queue: NodeQueue | undefined;
   readonly #pending = new Map<string, Task>();
   /**
    * Whether any pending task is waiting for a dependency of its service. If so, every change to a
@@ -48,7 +49,7 @@ export class Scheduler {
   /** Rebuilds the set of pending tasks and each node's load from `view`. */
   resync(view: View): void {
     this.#nodes.clear();
-    this.#sorted = undefined;
+    this.#queue = undefined;
     this.#pending.clear();
     for (const node of view.all("node")) this.#setNode(node);
     for (const task of view.all("task")) this.#setTask(task, undefined);
@@ -81,35 +82,42 @@ export class Scheduler {
   }
 
   #setNode(node: Node): void {
-    const info = this.#nodes.get(node.ID);
+    const info = this.#changing(node.ID);
     if (info) info.node = node;
     else {
       this.#nodes.set(node.ID, new NodeInfo(node));
-      this.#sorted = undefined;
+      this.#queue = undefined;
     }
   }
 
   #removeNode(node: Node): void {
     this.#nodes.delete(node.ID);
-    this.#sorted = undefined;
+    this.#queue = undefined;
   }
 
   #setTask(task: Task, previous: Task | undefined): void {
     if (previous?.NodeID !== undefined && previous.NodeID !== task.NodeID) {
-      this.#nodes.get(previous.NodeID)?.unbook(task.ID);
+      this.#changing(previous.NodeID)?.unbook(task.ID);
     }
     if (task.Status.State === "pending") this.#pending.set(task.ID, task);
     else this.#pending.delete(task.ID);
-    const info = this.#nodes.get(task.NodeID ?? "");
+    const info = this.#changing(task.NodeID);
     if (!info) return;
     if (isBooked(task)) return info.book(task);
     info.unbook(task.ID);
     if (isNodeFailure(task) && previous?.Status.State !== task.Status.State) info.noteFailure(task);
   }
 
+  /** Returns a node, and notes that it is about to change. */
+  #changing(nodeId = ""): NodeInfo | undefined {
+    const info = this.#nodes.get(nodeId);
+    if (info) this.#queue?.changed(info);
+    return info;
+  }
+
   #removeTask(task: Task): void {
     this.#pending.delete(task.ID);
-    this.#nodes.get(task.NodeID ?? "")?.unbook(task.ID);
+    this.#changing(task.NodeID)?.unbook(task.ID);
   }
 
   /**
@@ -132,14 +140,14 @@ export class Scheduler {
       if (group) group.push(task);
       else groups.set(key, [task]);
     }
-    const infos = this.#sorted ??= [...this.#nodes.values()].sort((a, b) =>
-      a.node.ID < b.node.ID ? -1 : 1
-    );
+    const nodes = this.#queue ??= new NodeQueue(this.#nodes.values());
     const queue = [...groups].map(([key, tasks]) => ({ key, tasks, since: oldest(tasks) }))
       .sort((a, b) => a.since < b.since ? -1 : a.since > b.since ? 1 : a.key < b.key ? -1 : 1);
-    const isEarly = infos.some(({ node }) =>
-      isAwaited(node) && (node.Spec.Availability ?? "active") === "active"
-    );
+    let awaits: boolean | undefined;
+    const isEarly = () =>
+      awaits ??= nodes.infos.some(({ node }) =>
+        isAwaited(node) && (node.Spec.Availability ?? "active") === "active"
+      );
     const placed: Placed[] = [];
     let wakeAtMs = Infinity;
     this.#dependent = false;
@@ -147,7 +155,7 @@ export class Scheduler {
       tasks.sort((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0) || (a.ID < b.ID ? -1 : 1));
       const unready = waitsFor(view, tasks[0]!.ServiceID);
       this.#dependent ||= unready !== undefined;
-      const group = new PlacementGroup(view, infos, this.#nodes, tasks[0]!, nowMs);
+      const group = new PlacementGroup(view, nodes.infos, this.#nodes, tasks[0]!, nowMs, nodes);
       for (const task of tasks) {
         if (changes.length >= MAX_CHANGES) {
           wakeAtMs = nowMs;
@@ -157,9 +165,10 @@ export class Scheduler {
         if (typeof result !== "string") {
           const object = assigned(task, result, now);
           result.info.count(object, 1);
+          nodes.changed(result.info);
           placed.push({ ...result, task: object });
           changes.push({ op: "update", table: "task", object });
-        } else if (isEarly && task.DesiredState === "ready" && task.Status.Err === undefined) {
+        } else if (task.DesiredState === "ready" && task.Status.Err === undefined && isEarly()) {
           // A node that has not reconnected yet may have room, so don't record an error yet. The
           // orchestrator would take the error to mean that no node has room. If this task replaces
           // one on a drained node, the orchestrator would then stop the old task before this one is
@@ -174,7 +183,10 @@ export class Scheduler {
     }
     // Subtract the tasks placed in this pass from the nodes' load. `apply` adds them back once
     // their assignments are in the store.
-    for (const { info, task } of placed) info.count(task, -1);
+    for (const { info, task } of placed) {
+      info.count(task, -1);
+      nodes.changed(info);
+    }
     return wakeAtMs === Infinity ? { changes } : { changes, wakeAtMs };
   }
 
