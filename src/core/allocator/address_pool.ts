@@ -61,6 +61,7 @@ export class AddressPool {
 
   /** Assigns a free address to `owner`; undefined when there is none. */
   take(owner: string): string | undefined {
+    if (this.free === 0) return undefined;
     const size = this.#range.last - this.#range.first + 1;
     for (let i = 0; i < size; i++) {
       const address = this.#range.first + (this.#next - this.#range.first + i) % size;

@@ -1,7 +1,15 @@
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import { timeText } from "../../model/meta.ts";
 import { isOverlay, macOf, withoutLength } from "../../model/network.ts";
-import { ingressPorts, isMeshed } from "../../model/service.ts";
+import {
+  ingressNetwork,
+  meshedServices,
+  networksOfService,
+  networksOfTask,
+  servicesOnNetwork,
+  tasksOnNetwork,
+} from "../../model/relations.ts";
+import { ingressPorts } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import { assertTransition } from "../../model/task_transitions.ts";
 import type { NetworkAttachment, Task } from "../../model/task.ts";
@@ -10,12 +18,28 @@ import { WARN_AT } from "./address_pool.ts";
 import type { AddressPool } from "./address_pool.ts";
 import { gatewayOwner, sortedById, taskOwner, vipOwner } from "./claims.ts";
 import { occupiesNode, Room } from "./room.ts";
+import type { Gateways } from "./room.ts";
+
+/** What the allocator remembers between passes. */
+interface Memory {
+  readonly pools: ReadonlyMap<string, AddressPool>;
+  /** Ids of the nodes that the scheduler may choose. */
+  readonly choosable: ReadonlySet<string>;
+  /** Sorted ids of the networks to look at. */
+  readonly due: readonly string[];
+}
 
 /**
- * One allocation pass over all objects. An address that the pass assigns is reserved only until the
- * pass ends.
+ * One allocation pass over the due networks and all new tasks. An address that the pass assigns is
+ * reserved only until the pass ends.
  */
 export class AllocationPass {
+  /**
+   * The networks that stay due even if nothing on them changes: the pass has proposed a change,
+   * which may be refused, or something there waits.
+   */
+  readonly unsettled = new Set<string>();
+  readonly #due: readonly string[];
   readonly #view: View;
   readonly #pools: ReadonlyMap<string, AddressPool>;
   readonly #nowMs: number;
@@ -29,16 +53,18 @@ export class AllocationPass {
    * The nodes' addresses by network id, including the changes that {@link gateways} has made in
    * this pass.
    */
-  readonly #gateways = new Map<string, Readonly<Record<string, string>>>();
-  #room: Room | undefined;
+  readonly #gateways = new Map<string, Gateways>();
+  readonly #room: Room;
   /** Id of the network of the routing mesh. */
   readonly #mesh: string | undefined;
 
-  constructor(view: View, pools: ReadonlyMap<string, AddressPool>, nowMs: number) {
+  constructor(view: View, { pools, choosable, due }: Memory, nowMs: number) {
     this.#view = view;
     this.#pools = pools;
     this.#nowMs = nowMs;
-    this.#mesh = [...view.all("network")].find(({ Spec }) => Spec.Ingress)?.ID;
+    this.#due = due;
+    this.#mesh = ingressNetwork(view)?.ID;
+    this.#room = new Room(view, choosable, (networkId) => this.#gatewaysOf(networkId));
   }
 
   undo(): void {
@@ -46,14 +72,19 @@ export class AllocationPass {
   }
 
   *services(): Iterable<Change> {
-    for (const service of sortedById(this.#view.all("service"))) {
+    const services = new Set(this.#due.flatMap((id) => [
+      ...servicesOnNetwork(this.#view, id),
+      ...(id === this.#mesh ? meshedServices(this.#view) : []),
+    ]));
+    for (const service of sortedById(services)) {
       const wanted = this.#vipNetworks(service);
       const had = service.Endpoint?.VirtualIPs ?? [];
       const kept = had.filter(({ NetworkID }) => wanted.includes(NetworkID ?? ""));
       const vips = [...kept];
       for (const networkId of wanted) {
         if (kept.some(({ NetworkID }) => NetworkID === networkId)) continue;
-        const isRoom = this.#free(networkId) > this.#roomForNodes().kept(networkId);
+        this.unsettled.add(networkId);
+        const isRoom = this.#free(networkId) > this.#room.kept(networkId);
         const address = isRoom ? this.#take(networkId, vipOwner(service)) : undefined;
         // A service waits if a network has no virtual address left for it. It does not wait for the
         // routing mesh's network, because no packets are ever sent to a virtual address there.
@@ -62,6 +93,7 @@ export class AllocationPass {
         } else vips.push({ NetworkID: networkId, Addr: this.#withLength(networkId, address) });
       }
       if (vips.length === had.length && kept.length === had.length) continue;
+      for (const id of networksOfService(service)) this.unsettled.add(id);
       const { VirtualIPs: _, ...endpoint } = service.Endpoint ?? {};
       const Endpoint = vips.length > 0 ? { ...endpoint, VirtualIPs: vips } : endpoint;
       yield { op: "update", table: "service", object: { ...service, Endpoint } };
@@ -69,9 +101,12 @@ export class AllocationPass {
   }
 
   *tasks(): Iterable<Change> {
+    const returning = this.#due.filter((id) => this.#pools.has(id))
+      .flatMap((id) => [...tasksOnNetwork(this.#view, id)].filter((task) => this.#comesBack(task)));
+    for (const id of returning.flatMap(networksOfTask)) this.unsettled.add(id);
     const waiting = [
       ...[...this.#view.waitingTasks()].filter(({ Status }) => Status.State === "new"),
-      ...[...this.#view.attachedTasks()].filter((task) => this.#comesBack(task)),
+      ...new Set(returning),
     ].filter(({ DesiredState }) => compareStates(DesiredState, "shutdown") < 0);
     // The oldest task comes first, so that no task waits forever.
     waiting.sort((a, b) =>
@@ -119,28 +154,11 @@ export class AllocationPass {
    * few free addresses, the address is released at once.
    */
   *gateways(): Iterable<Change> {
-    const needed = new Map<string, Set<string>>();
     const followed = awaitingSuccessor(this.#view);
-    for (const task of this.#view.attachedTasks()) {
-      if (!task.NodeID || !task.NetworksAttachments) continue;
-      const isThere = occupiesNode(task);
-      if (!isThere && !followed(task)) continue;
-      for (const { NetworkID } of task.NetworksAttachments) {
-        const pool = this.#pools.get(NetworkID);
-        if (!pool || (!isThere && pool.used >= WARN_AT * pool.capacity)) continue;
-        const nodes = needed.get(NetworkID) ?? new Set();
-        needed.set(NetworkID, nodes.add(task.NodeID));
-      }
-    }
-    const meshed = [...this.#view.all("service")].some(isMeshed);
-    for (const network of sortedById(this.#view.all("network"))) {
-      if (!this.#pools.has(network.ID)) continue;
-      // A published port accepts connections on every node, so every node needs an address on the
-      // routing mesh's network.
-      if (network.Spec.Ingress && meshed) {
-        needed.set(network.ID, new Set([...this.#view.all("node")].map(({ ID }) => ID)));
-      }
-      const nodes = needed.get(network.ID) ?? new Set<string>();
+    for (const id of this.#due) {
+      const [network, pool] = [this.#view.get("network", id), this.#pools.get(id)];
+      if (!network || !pool) continue;
+      const nodes = this.#nodesNeeding(id, pool, followed);
       const had = network.Gateways ?? {};
       const next: Record<string, string> = {};
       let changed = false;
@@ -156,10 +174,32 @@ export class AllocationPass {
         changed = true;
       }
       this.#gateways.set(network.ID, next);
-      if (changed) {
-        yield { op: "update", table: "network", object: { ...network, Gateways: next } };
+      if (!changed) continue;
+      this.unsettled.add(id);
+      yield { op: "update", table: "network", object: { ...network, Gateways: next } };
+    }
+  }
+
+  #nodesNeeding(
+    networkId: string,
+    pool: AddressPool,
+    followed: (task: Task) => boolean,
+  ): Set<string> {
+    // A published port accepts connections on every node, so every node needs an address on the
+    // routing mesh's network.
+    const [meshed] = networkId === this.#mesh ? meshedServices(this.#view) : [];
+    if (meshed) return new Set([...this.#view.all("node")].map(({ ID }) => ID));
+    const nodes = new Set<string>();
+    for (const task of tasksOnNetwork(this.#view, networkId)) {
+      if (!task.NodeID) continue;
+      if (occupiesNode(task)) nodes.add(task.NodeID);
+      else if (followed(task) && pool.used < WARN_AT * pool.capacity) {
+        nodes.add(task.NodeID);
+        // The successor may be on other networks, so its progress would not make this one due.
+        this.unsettled.add(networkId);
       }
     }
+    return nodes;
   }
 
   /**
@@ -169,7 +209,7 @@ export class AllocationPass {
   #attach(task: Task): readonly NetworkAttachment[] | string {
     const full = this.#waiting.get(task.ServiceID ?? "");
     if (full !== undefined) return this.#noAddressMessage(full, "the service's virtual address");
-    const room = this.#roomForNodes();
+    const room = this.#room;
     const requester = task.Spec.NetworkAttachmentSpec ? "the container" : "the task";
     const wanted = task.NetworksAttachments ?? [];
     // Check all networks before assigning anything, so that a task that has to wait does not hold
@@ -205,12 +245,9 @@ export class AllocationPass {
     return attachments;
   }
 
-  #roomForNodes(): Room {
-    return this.#room ??= new Room(
-      this.#view,
-      (networkId, nodeId) =>
-        !this.#pools.has(networkId) || this.#gateways.get(networkId)?.[nodeId] !== undefined,
-    );
+  #gatewaysOf(networkId: string): Gateways | undefined {
+    if (!this.#pools.has(networkId)) return undefined;
+    return this.#gateways.get(networkId) ?? this.#view.get("network", networkId)?.Gateways ?? {};
   }
 
   #vipNetworks(service: Service): string[] {

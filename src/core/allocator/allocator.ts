@@ -1,12 +1,15 @@
 import { isOverlay, withoutLength } from "../../model/network.ts";
 import type { Network } from "../../model/network.ts";
 import type { Node } from "../../model/node.ts";
+import { networksOfService } from "../../model/relations.ts";
 import type { Task } from "../../model/task.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
 import { AddressPool, WARN_AT } from "./address_pool.ts";
 import { AllocationPass } from "./allocation_pass.ts";
 import { allClaims, NETWORKS, SERVICES, sortedById, TASKS } from "./claims.ts";
 import type { Claim, Holders } from "./claims.ts";
+import { DueNetworks } from "./due_networks.ts";
+import { isChoosable } from "./room.ts";
 
 /** Address usage of one network. */
 export interface Usage {
@@ -16,6 +19,10 @@ export interface Usage {
   /** Number of addresses held by nodes. */
   readonly nodes: number;
   readonly capacity: number;
+}
+
+export function isNearlyFull({ used, capacity }: Usage): boolean {
+  return used >= WARN_AT * capacity;
 }
 
 type Followed<O> = Pick<Applied, "op"> & { readonly object: O; readonly previous?: O };
@@ -28,8 +35,10 @@ type Followed<O> = Pick<Applied, "op"> & { readonly object: O; readonly previous
  */
 export class Allocator {
   #pools = new Map<string, AddressPool>();
+  #choosable = new Set<string>();
+  #due = new DueNetworks();
 
-  /** Rebuilds the address pools from the stored objects. */
+  /** Rebuilds the address pools from the stored objects, and makes every network due. */
   resync(view: View): void {
     const before = this.#pools;
     this.#pools = new Map();
@@ -40,10 +49,20 @@ export class Allocator {
       const earlier = before.get(id);
       if (earlier) pool.continueFrom(earlier);
     }
+    this.#choosable = new Set([...view.all("node")].filter(isChoosable).map(({ ID }) => ID));
+    // A service can still have a virtual address on a network that is gone.
+    const ofServices = [...view.all("service")].flatMap(networksOfService);
+    this.#due = new DueNetworks([...this.#pools.keys(), ...ofServices]);
   }
 
   /** Applies one stored change. Returns whether there may be something to allocate. */
   apply(change: Applied): boolean {
+    const matters = this.#record(change);
+    if (matters) this.#due.add(change);
+    return matters;
+  }
+
+  #record(change: Applied): boolean {
     switch (change.table) {
       case "network":
         if (change.op === "remove") this.#pools.delete(change.object.ID);
@@ -54,6 +73,9 @@ export class Allocator {
       case "task":
         return this.#follow(TASKS, change);
       case "node":
+        if (change.op !== "remove" && isChoosable(change.object)) {
+          this.#choosable.add(change.object.ID);
+        } else this.#choosable.delete(change.object.ID);
         return change.op !== "update" || isOtherNode(change.object, change.previous);
       default:
         return false;
@@ -89,13 +111,18 @@ export class Allocator {
 
   /** Networks with at least 80 % of their addresses in use. */
   nearlyFull(view: View): Usage[] {
-    return this.usages(view).filter(({ used, capacity }) => used >= WARN_AT * capacity);
+    return this.usages(view).filter(isNearlyFull);
   }
 
-  usages(view: View): Usage[] {
-    return [...this.#pools].sort(([a], [b]) => a < b ? -1 : 1).flatMap(([id, pool]) => {
-      const network = view.get("network", id);
-      if (!network) return [];
+  /** The usage of the networks that may have changed since the last call of {@link allocate}. */
+  changedUsages(view: View): Usage[] {
+    return this.usages(view, this.#due.list(view));
+  }
+
+  usages(view: View, ids: readonly string[] = [...this.#pools.keys()].sort()): Usage[] {
+    return ids.flatMap((id) => {
+      const [network, pool] = [view.get("network", id), this.#pools.get(id)];
+      if (!network || !pool) return [];
       const nodes = Object.keys(network.Gateways ?? {}).length;
       return [{ network, used: pool.used, nodes, capacity: pool.capacity }];
     });
@@ -103,13 +130,15 @@ export class Allocator {
 
   /** Returns the changes that assign missing addresses and release unneeded ones. */
   allocate(view: View, nowMs: number): Change[] {
-    const pass = new AllocationPass(view, this.#pools, nowMs);
+    const memory = { pools: this.#pools, choosable: this.#choosable, due: this.#due.list(view) };
+    const pass = new AllocationPass(view, memory, nowMs);
     // Allocate for nodes first: a task cannot start, even with an address, until its node has an
     // address on the same network.
     const changes = [...pass.gateways(), ...pass.services(), ...pass.tasks()];
     // Undo this pass's assignments in the pools. An address is marked as used only once its change
     // has been stored.
     pass.undo();
+    this.#due = new DueNetworks(pass.unsettled);
     return changes;
   }
 
@@ -152,6 +181,6 @@ function isNewer(a: Task, b: Task): boolean {
 
 /** Whether a node has changed in a way that affects where tasks can be scheduled. */
 function isOtherNode(node: Node, before: Node | undefined): boolean {
-  return node.Status.State !== before?.Status.State ||
+  return !before || (node.Status.State === "down") !== (before.Status.State === "down") ||
     node.Spec.Availability !== before.Spec.Availability;
 }

@@ -152,6 +152,12 @@ Deno.test("allocator: a node keeps its address on a network while a slot's next 
   world.update(first, { DesiredState: "shutdown" });
   world.allocate();
   deepStrictEqual(gateways(), had, "until the successor has a node");
+  for (const [State, nodes] of [["down", []], ["ready", ["n1"]]] as const) {
+    world.write((tx) => tx.update("node", { ...tx.get("node", "n1")!, Status: { State } }));
+    world.allocate();
+    deepStrictEqual(world.allocate(), []);
+    deepStrictEqual(Object.keys(gateways() ?? {}), nodes, `while the node is ${State}`);
+  }
   world.node("n2");
   world.place(second, "n2");
   world.allocate();

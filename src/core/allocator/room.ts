@@ -1,3 +1,5 @@
+import type { Node } from "../../model/node.ts";
+import { tasksOnNetwork } from "../../model/relations.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
@@ -6,6 +8,14 @@ import type { View } from "../../model/view.ts";
 export function occupiesNode(task: Task): boolean {
   return compareStates(task.Status.State, "assigned") >= 0 && !isTerminal(task.Status.State);
 }
+
+/** Whether the scheduler may choose the node, now or once it has reconnected. */
+export function isChoosable({ Spec, Status }: Node): boolean {
+  return Status.State !== "down" && Spec.Availability === "active";
+}
+
+/** The nodes' addresses on one network, by node id. */
+export type Gateways = Readonly<Record<string, string>>;
 
 /** The nodes that will need an address on one network. */
 interface Expected {
@@ -23,24 +33,23 @@ interface Expected {
  * node.
  */
 export class Room {
-  readonly #hasAddress: (networkId: string, nodeId: string) => boolean;
-  readonly #choosable = new Set<string>();
+  readonly #view: View;
+  readonly #choosable: ReadonlySet<string>;
+  readonly #gatewaysOf: (networkId: string) => Gateways | undefined;
   readonly #expected = new Map<string, Expected>();
 
-  /** @param hasAddress whether a node already has an address on a network */
-  constructor(view: View, hasAddress: (networkId: string, nodeId: string) => boolean) {
-    this.#hasAddress = hasAddress;
-    for (const { ID, Spec, Status } of view.all("node")) {
-      if (Status.State !== "down" && Spec.Availability === "active") this.#choosable.add(ID);
-    }
-    for (const task of view.attachedTasks()) {
-      const waits = task.Status.State === "pending" &&
-        compareStates(task.DesiredState, "shutdown") < 0;
-      if (!waits && !occupiesNode(task)) continue;
-      for (const { NetworkID } of task.NetworksAttachments ?? []) {
-        this.expect(NetworkID, task.NodeID);
-      }
-    }
+  /**
+   * @param choosable the ids of all nodes for which {@link isChoosable} holds
+   * @param gatewaysOf returns undefined for a network on which nodes need no address
+   */
+  constructor(
+    view: View,
+    choosable: ReadonlySet<string>,
+    gatewaysOf: (networkId: string) => Gateways | undefined,
+  ) {
+    this.#view = view;
+    this.#choosable = choosable;
+    this.#gatewaysOf = gatewaysOf;
   }
 
   /**
@@ -74,15 +83,24 @@ export class Room {
   #on(networkId: string): Expected {
     const known = this.#expected.get(networkId);
     if (known) return known;
-    let others = 0;
-    for (const nodeId of this.#choosable) if (!this.#hasAddress(networkId, nodeId)) others++;
-    const made = { nodes: new Set<string>(), loose: 0, others };
+    const made = { nodes: new Set<string>(), loose: 0, others: 0 };
     this.#expected.set(networkId, made);
+    const gateways = this.#gatewaysOf(networkId);
+    if (!gateways) return made;
+    const served = Object.keys(gateways).filter((nodeId) => this.#choosable.has(nodeId));
+    made.others = this.#choosable.size - served.length;
+    for (const task of tasksOnNetwork(this.#view, networkId)) {
+      const waits = task.Status.State === "pending" &&
+        compareStates(task.DesiredState, "shutdown") < 0;
+      if (waits || occupiesNode(task)) this.expect(networkId, task.NodeID);
+    }
     return made;
   }
 
   /** Whether the node has no address on the network and is not counted yet. */
   #isNew(networkId: string, nodeId: string): boolean {
-    return !this.#hasAddress(networkId, nodeId) && !this.#on(networkId).nodes.has(nodeId);
+    const gateways = this.#gatewaysOf(networkId);
+    return gateways !== undefined && gateways[nodeId] === undefined &&
+      !this.#on(networkId).nodes.has(nodeId);
   }
 }

@@ -3,8 +3,9 @@ import type { Cidr } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
 import { OPTION, subnetOf } from "../../model/network.ts";
-import type { IPAMConfig, NetworkSpec } from "../../model/network.ts";
+import type { IPAMConfig, Network, NetworkSpec } from "../../model/network.ts";
 import { nodeName } from "../../model/node.ts";
+import { reportedAddresses } from "../../model/relations.ts";
 import { AddressPool } from "./address_pool.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
@@ -179,18 +180,23 @@ function withGateway(config: IPAMConfig): IPAMConfig {
   };
 }
 
+/** The parsed subnet of each stored network, because each new network is compared with them all. */
+const subnets = new WeakMap<Network, Taken | undefined>();
+
 /** Ranges that no new network may use: subnets of other networks, and subnets that nodes are on. */
 function takenBy(view: View): Taken[] {
   const taken: Taken[] = [];
   for (const network of view.all("network")) {
-    const range = parseCidr(subnetOf(network));
-    if (range) taken.push({ range, by: `network ${network.Spec.Name ?? network.ID}` });
-  }
-  for (const node of view.all("node")) {
-    for (const subnet of node.Description?.Overlay?.Subnets ?? []) {
-      const range = parseCidr(subnet);
-      if (range) taken.push({ range, by: `node ${nodeName(node)} itself` });
+    if (!subnets.has(network)) {
+      const range = parseCidr(subnetOf(network));
+      subnets.set(network, range && { range, by: `network ${network.Spec.Name ?? network.ID}` });
     }
+    const subnet = subnets.get(network);
+    if (subnet) taken.push(subnet);
+  }
+  for (const { text, node } of reportedAddresses(view, "Subnets")) {
+    const range = parseCidr(text);
+    if (range) taken.push({ range, by: `node ${nodeName(node)} itself` });
   }
   return taken;
 }
@@ -200,12 +206,10 @@ function takenBy(view: View): Taken[] {
  * included such an address, the node could no longer reach that name server.
  */
 function resolvers(view: View): Taken[] {
-  return [...view.all("node")].flatMap((node) =>
-    (node.Description?.Overlay?.Resolvers ?? []).flatMap((address) => {
-      const range = parseCidr(`${address}/32`);
-      return range ? [{ range, by: nodeName(node) }] : [];
-    })
-  );
+  return reportedAddresses(view, "Resolvers").flatMap(({ text, node }) => {
+    const range = parseCidr(`${text}/32`);
+    return range ? [{ range, by: nodeName(node) }] : [];
+  });
 }
 
 /**
@@ -215,12 +219,10 @@ function resolvers(view: View): Taken[] {
  * out, because every subnet overlaps it.
  */
 function routes(view: View): Taken[] {
-  return [...view.all("node")].flatMap((node) =>
-    (node.Description?.Overlay?.Routes ?? []).flatMap((text) => {
-      const range = parseCidr(text);
-      return range ? [{ range, by: nodeName(node) }] : [];
-    })
-  );
+  return reportedAddresses(view, "Routes").flatMap(({ text, node }) => {
+    const range = parseCidr(text);
+    return range ? [{ range, by: nodeName(node) }] : [];
+  });
 }
 
 /**
@@ -270,17 +272,18 @@ function firstFree(
   length: number,
   taken: readonly Cidr[],
 ): Cidr | undefined {
+  const sorted = taken.toSorted((a, b) => a.first - b.first);
   for (const text of pools) {
     const pool = parseCidr(text);
     if (!pool || pool.length > length) continue;
     const size = 2 ** (32 - length);
-    for (let first = pool.first; first + size - 1 <= pool.last;) {
-      const candidate = { first, last: first + size - 1, length };
-      const hit = taken.find((range) => overlap(range, candidate));
-      if (!hit) return candidate;
+    let { first } = pool;
+    for (const range of sorted) {
+      if (range.first >= first + size) break;
       // Continue after the taken range, at the next possible start of a subnet.
-      first = Math.max(first + size, Math.ceil((hit.last + 1) / size) * size);
+      first = Math.max(first, Math.ceil((range.last + 1) / size) * size);
     }
+    if (first + size - 1 <= pool.last) return { first, last: first + size - 1, length };
   }
   return undefined;
 }

@@ -12,7 +12,8 @@ export function networkKeysReconciler(random: Random): Reconciler {
     name: "network keys",
     tables: ["network", "cluster"],
     allKeys: () => [CLUSTER],
-    keysOf: ({ table }) => table === "network" || table === "cluster" ? [CLUSTER] : [],
+    keysOf: ({ table, object }) =>
+      (table === "network" && isEncrypted(object)) || table === "cluster" ? [CLUSTER] : [],
     reconcile: (view, _key, nowMs) => {
       const cluster = clusterOf(view);
       const used = [...view.all("network")].some(isEncrypted);

@@ -1,11 +1,11 @@
 import { newId } from "../../base/ids.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
-import { Allocator } from "../../core/allocator/allocator.ts";
+import { Allocator, isNearlyFull } from "../../core/allocator/allocator.ts";
 import { concernsEnforcer, enforce } from "../../core/orchestrator/enforcer.ts";
 import { orchestrate } from "../../core/orchestrator/orchestrate.ts";
 import { reap } from "../../core/orchestrator/reaper.ts";
-import { isLive } from "../../core/orchestrator/slots.ts";
+import { isGone, isLive } from "../../core/orchestrator/slots.ts";
 import { forgetSuperseded } from "../../core/orchestrator/superseded.ts";
 import { switching } from "../../core/volumes/home.ts";
 import { Scheduler } from "../../core/scheduler/scheduler.ts";
@@ -16,7 +16,7 @@ import { fileIds, isSuperseded } from "../../model/file_versions.ts";
 import type { FileKind } from "../../model/file_versions.ts";
 import { MAX_AUDIT_ENTRIES } from "../../model/audit.ts";
 import type { Secret } from "../../model/secret.ts";
-import { modeOf } from "../../model/service.ts";
+import { globalServices } from "../../model/relations.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { Applied, View } from "../../model/view.ts";
@@ -30,18 +30,19 @@ function* serviceKeys(change: Applied, view: View): Iterable<string> {
   if (change.table === "service") yield change.object.ID;
   else if (change.table === "task") {
     if (change.object.ServiceID) yield change.object.ServiceID;
-  } else if (change.table === "node" && matters(change)) {
-    for (const task of view.tasksOfNode(change.object.ID)) if (task.ServiceID) yield task.ServiceID;
-    for (const service of view.all("service")) {
-      if (modeOf(service.Spec).startsWith("global")) yield service.ID;
-    }
-  } else if (change.table === "cluster") yield* allServices(view);
+  } else if (change.table === "node") yield* servicesAffectedBy(change, view);
+  else if (change.table === "cluster") yield* allServices(view);
 }
 
-/** Whether a node changed in a way that can affect services. */
-function matters({ object, previous }: Applied<"node">): boolean {
-  return object.Status.State !== previous?.Status.State ||
-    object.Spec.Availability !== previous?.Spec.Availability || concernsEnforcer(object, previous);
+/**
+ * Ids of the services that a node's change may affect. Only global services tell `ready` from
+ * `unknown`, so the nodes that reconnect to a new leader cause no pass over the other services.
+ */
+function* servicesAffectedBy({ object, previous }: Applied<"node">, view: View): Iterable<string> {
+  if (!previous || isGone(object) !== isGone(previous) || concernsEnforcer(object, previous)) {
+    for (const task of view.tasksOfNode(object.ID)) if (task.ServiceID) yield task.ServiceID;
+  } else if (object.Status.State === previous.Status.State) return;
+  for (const { ID } of globalServices(view)) yield ID;
 }
 
 /** All services, including removed ones that still have tasks. */
@@ -155,11 +156,10 @@ export function allocatorReconciler(logger: Logger): Reconciler {
     },
     keysOf: (change) => allocator.apply(change) ? [EVERYTHING] : [],
     reconcile: (view, _key, nowMs) => {
-      for (const { network, used, capacity } of allocator.usages(view)) {
+      for (const usage of allocator.changedUsages(view)) {
+        const { network, used, nodes, capacity } = usage;
         if (used < CALM_AT * capacity) warned.delete(network.ID);
-      }
-      for (const { network, used, nodes, capacity } of allocator.nearlyFull(view)) {
-        if (warned.has(network.ID)) continue;
+        if (!isNearlyFull(usage) || warned.has(network.ID)) continue;
         warned.add(network.ID);
         logger.log("warn", `network ${network.Spec.Name} is running out of addresses`, {
           network: network.ID,
