@@ -1,9 +1,11 @@
 import type { Assignment, Assignments } from "../../model/session.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
+import { networksOfTask } from "../../model/relations.ts";
+import { isOnNode } from "../../model/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import { addNetworks } from "./network_assignments.ts";
+import { addNetworks, endpointOf, networkOf } from "./network_assignments.ts";
 import { addWeb } from "./web_assignments.ts";
 
 type Kind = Assignment["kind"];
@@ -36,28 +38,49 @@ export function standsAlone(view: View, { Spec, NetworksAttachments, ServiceID }
     !Spec.ContainerSpec?.Configs?.length && ServiceID !== clusterOf(view)?.Web?.ServiceID;
 }
 
+/** Whether an update leaves what the node needs for this task as it is. */
+export function hasSameNeeds(before: Task, after: Task): boolean {
+  const isActive = ({ Status, DesiredState }: Task) =>
+    isOnNode(Status.State) && compareStates(DesiredState, "complete") <= 0;
+  return isActive(before) && isActive(after) && before.NodeID === after.NodeID &&
+    before.Spec === after.Spec && sameValue(networksOfTask(before), networksOfTask(after));
+}
+
 /**
  * Brings a node's `set` up to date in place, and returns the difference as {@link diffAssignments}
- * does. Only the tasks `taskIds` may have changed, and {@link standsAlone} must hold for each. The
- * work does not depend on the size of the set.
+ * does. Only the given tasks, and the peers on the given networks, may have changed. The node must
+ * still need the same files and networks. The work does not depend on the size of the set.
  */
 export function refreshTasks(
   set: Map<string, Assignment>,
   view: View,
-  changed: { readonly nodeId: string; readonly taskIds: Iterable<string> },
+  changed: {
+    readonly nodeId: string;
+    readonly taskIds: Iterable<string>;
+    readonly networkIds?: Iterable<string>;
+  },
   appliesTo: number,
 ): Assignments | undefined {
   const update: Assignment[] = [];
   const remove: { kind: Kind; id: string }[] = [];
-  for (const id of [...changed.taskIds].sort()) {
-    const key = `task/${id}`;
-    const task = view.get("task", id);
-    if (task?.NodeID === changed.nodeId && isAssigned(task)) {
-      const item: Assignment = { kind: "task", id, task };
-      const old = set.get(key);
+  const refresh = (kind: Kind, id: string, item: Assignment | undefined) => {
+    const key = `${kind}/${id}`;
+    const old = set.get(key);
+    if (item) {
       if (!old || !sameForNode(old, item)) update.push(item);
       set.set(key, item);
-    } else if (set.delete(key)) remove.push({ kind: "task", id });
+    } else if (set.delete(key)) remove.push({ kind, id });
+  };
+  const isKnown = (networkId: string) => set.has(`network/${networkId}`);
+  for (const id of [...changed.networkIds ?? []].filter(isKnown).sort()) {
+    const network = view.get("network", id);
+    refresh("network", id, network && networkOf(view, network, changed.nodeId));
+  }
+  for (const id of [...changed.taskIds].sort()) {
+    const task = view.get("task", id);
+    const isOwn = task?.NodeID === changed.nodeId && isAssigned(task);
+    refresh("task", id, isOwn ? { kind: "task", id, task } : undefined);
+    refresh("endpoint", id, task && endpointOf(view, task, isKnown));
   }
   return incremental(update, remove, appliesTo);
 }

@@ -29,6 +29,7 @@ function setOf(...tasks: Task[]) {
   const view = {
     tasksOfNode: () => tasks,
     all: () => [],
+    withKey: () => [],
     get: (table: string, id: string) =>
       table === "secret" && id.startsWith("s")
         ? { ID: id, Spec: { Name: `name-${id}`, Data: "eA==" } }

@@ -11,6 +11,7 @@ import {
   withoutLength,
 } from "../../model/network.ts";
 import type { Network } from "../../model/network.ts";
+import type { Node } from "../../model/node.ts";
 import type {
   Assignment,
   EndpointAssignment,
@@ -20,6 +21,12 @@ import type {
   ServiceAssignment,
 } from "../../model/session.ts";
 import { sourceOf } from "../../model/port_source.ts";
+import {
+  meshedServices,
+  networksWithGateway,
+  servicesOnNetwork,
+  tasksOnNetwork,
+} from "../../model/relations.ts";
 import { ingressPorts } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
@@ -30,12 +37,12 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 
 /**
- * Tasks with addresses, by network. Computed once per state of the store and shared by all
- * sessions.
+ * The endpoints of each network that a node has needed. Computed once per state of the store and
+ * shared by all sessions.
  */
 interface OnNetworks {
   readonly index: number;
-  readonly tasks: ReadonlyMap<string, readonly Task[]>;
+  readonly endpoints: Map<string, readonly (readonly [key: string, Assignment])[]>;
 }
 
 const cache = new WeakMap<View, OnNetworks>();
@@ -44,6 +51,8 @@ const cache = new WeakMap<View, OnNetworks>();
  * thus a new key, so a changed task starts with no cached assignments.
  */
 const endpoints = new WeakMap<Task, Map<Phase, Assignment>>();
+/** Caches {@link dataPathAddress}, because each node on a network needs that of all others. */
+const addresses = new WeakMap<Node, string | undefined>();
 type Phase = "serving" | "draining" | "idle";
 
 /**
@@ -61,37 +70,31 @@ export function addNetworks(
     if (!hasContainer(task)) continue;
     for (const { NetworkID } of task.NetworksAttachments ?? []) needed.add(NetworkID);
   }
-  let ingress: Network | undefined;
-  for (const network of view.all("network")) {
-    if (network.Spec.Ingress) ingress = network;
-    // A node stays on a network as long as the allocator reserves an address for the node there.
-    if (network.Gateways?.[nodeId] !== undefined) needed.add(network.ID);
-  }
+  // A node stays on a network as long as the allocator reserves an address for the node there.
+  for (const { ID } of networksWithGateway(view, nodeId)) needed.add(ID);
   const networks = [...needed].sort().flatMap((id) => {
     const network = view.get("network", id);
     return network && isOverlay(network) && network.VNI !== undefined ? [network] : [];
   });
   if (networks.length === 0) return;
-  const { tasks } = tasksOnNetworks(view);
-  const services = new Set<string>();
   for (const network of networks) {
-    set.set(`network/${network.ID}`, {
-      kind: "network",
-      id: network.ID,
-      network: networkAssignment(view, network, nodeId),
-    });
-    for (const task of tasks.get(network.ID) ?? []) {
-      set.set(`endpoint/${task.ID}`, endpointAssignment(view, task));
-    }
+    set.set(`network/${network.ID}`, networkOf(view, network, nodeId));
+    for (const [key, endpoint] of endpointsOn(view, network.ID)) set.set(key, endpoint);
   }
+  addServices(set, view, networks);
+}
+
+function addServices(set: Map<string, Assignment>, view: View, networks: readonly Network[]): void {
   const ids = new Set(networks.map(({ ID }) => ID));
-  for (const service of view.all("service")) {
+  const hasMesh = networks.some(({ Spec }) => Spec.Ingress);
+  const services = new Set(hasMesh ? meshedServices(view) : []);
+  for (const id of ids) for (const service of servicesOnNetwork(view, id)) services.add(service);
+  for (const service of services) {
     const on = (service.Spec.TaskTemplate?.Networks ?? []).filter(({ Target }) =>
       ids.has(Target ?? "")
     );
-    const ports = ingress && ids.has(ingress.ID) ? publishedPorts(service) : [];
-    if ((on.length === 0 && ports.length === 0) || services.has(service.ID)) continue;
-    services.add(service.ID);
+    const ports = hasMesh ? publishedPorts(service) : [];
+    if (on.length === 0 && ports.length === 0) continue;
     const assignment: ServiceAssignment = {
       name: service.Spec.Name ?? service.ID,
       networks: on.map(({ Target = "", Aliases = [] }) => {
@@ -123,36 +126,43 @@ function publishedPorts(service: Service): PublishedPort[] {
   });
 }
 
-/** Ids of a task's networks. A change to the task affects the nodes on these networks. */
-export function networksOf(task: Task | undefined): readonly string[] {
-  return task?.NetworksAttachments?.map(({ NetworkID }) => NetworkID) ?? [];
-}
-
 /** Whether the task was assigned to its node and has not ended. */
 function hasContainer(task: Task): boolean {
   return compareStates(task.Status.State, "assigned") >= 0 && !isTerminal(task.Status.State);
 }
 
-function tasksOnNetworks(view: View): OnNetworks {
-  const known = cache.get(view);
-  if (known?.index === view.index) return known;
-  const tasks = new Map<string, Task[]>();
-  for (const task of view.attachedTasks()) {
-    if (!task.NetworksAttachments || !hasContainer(task)) continue;
-    // Skip stopped containers, which need no DNS names or forwarding entries. Their nodes still
-    // stay attached to the network.
-    if (task.Spec.NetworkAttachmentSpec?.Idle) continue;
-    for (const { NetworkID, Addresses } of task.NetworksAttachments) {
-      if (task.Spec.NetworkAttachmentSpec && !Addresses) continue;
-      const on = tasks.get(NetworkID);
-      if (on) on.push(task);
-      else tasks.set(NetworkID, [task]);
-    }
+/** The task's endpoint, if other containers reach the task on a network that `isKnown`. */
+export function endpointOf(
+  view: View,
+  task: Task,
+  isKnown: (networkId: string) => boolean,
+): Assignment | undefined {
+  const standalone = task.Spec.NetworkAttachmentSpec;
+  // Skip stopped containers, which need no DNS names or forwarding entries. Their nodes still
+  // stay attached to the network.
+  if (!hasContainer(task) || standalone?.Idle) return undefined;
+  const isReached = task.NetworksAttachments?.some(({ NetworkID, Addresses }) =>
+    (!standalone || Addresses) && isKnown(NetworkID)
+  );
+  return isReached ? endpointAssignment(view, task) : undefined;
+}
+
+function endpointsOn(view: View, networkId: string): readonly (readonly [string, Assignment])[] {
+  let known = cache.get(view);
+  if (known?.index !== view.index) {
+    cache.set(view, known = { index: view.index, endpoints: new Map() });
   }
-  for (const on of tasks.values()) on.sort((a, b) => a.ID < b.ID ? -1 : 1);
-  const made = { index: view.index, tasks };
-  cache.set(view, made);
-  return made;
+  const found = known.endpoints.get(networkId) ?? [...tasksOnNetwork(view, networkId)]
+    .flatMap((task) => endpointOf(view, task, (id) => id === networkId) ?? [])
+    .sort((a, b) => a.id < b.id ? -1 : 1)
+    .map((endpoint) => [`endpoint/${endpoint.id}`, endpoint] as const);
+  known.endpoints.set(networkId, found);
+  return found;
+}
+
+/** The network with the addresses of the node and its peers. */
+export function networkOf(view: View, network: Network, nodeId: string): Assignment {
+  return { kind: "network", id: network.ID, network: networkAssignment(view, network, nodeId) };
 }
 
 function networkAssignment(view: View, network: Network, nodeId: string): NetworkAssignment {
@@ -189,8 +199,12 @@ function encryptionOf(keys: readonly StoredNetworkKey[]): NetworkEncryption {
  */
 function dataPathAddress(view: View, nodeId: string): string | undefined {
   const node = view.get("node", nodeId);
-  return [node?.Description?.Overlay?.Addr, node?.Status.Addr]
-    .find((address) => address !== undefined && isMachineIPv4(address));
+  if (!node) return undefined;
+  if (!addresses.has(node)) {
+    const reported = [node.Description?.Overlay?.Addr, node.Status.Addr];
+    addresses.set(node, reported.find((one) => one !== undefined && isMachineIPv4(one)));
+  }
+  return addresses.get(node);
 }
 
 function endpointAssignment(view: View, task: Task): Assignment {

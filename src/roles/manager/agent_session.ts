@@ -8,6 +8,7 @@ import {
   diffAssignments,
   refreshTasks,
 } from "../../core/dispatcher/assignments.ts";
+import type { Part } from "../../core/dispatcher/reach.ts";
 import { trustBundle } from "../../core/pki/roots.ts";
 import { Sessions } from "../../core/dispatcher/sessions.ts";
 import type { RefusedClaim } from "../../core/dispatcher/status_updates.ts";
@@ -43,6 +44,9 @@ export function commonSettings({ store, managers }: SessionOptions) {
   };
 }
 
+/** The ids of the parts that have changed in a node's assignments, or "anything". */
+type Changed = { [Kind in Part["kind"]]?: Set<string> } | "anything";
+
 /** The leader's side of one agent's session. */
 export class AgentSession {
   open = false;
@@ -51,14 +55,13 @@ export class AgentSession {
   readonly #stream: RpcStream;
   readonly #options: SessionOptions;
   #sent: ReturnType<typeof assignmentsOf> = new Map();
-  #networks: ReadonlySet<string> = new Set();
-  #hasProxy = false;
+  #isNetworked = false;
   #sequence = 0;
   #statuses = 0;
   #refusals = 0;
   #told = "";
-  /** What has changed since the last assignments: some tasks of this node, or anything. */
-  #changed: Set<string> | "anything" | undefined;
+  /** What has changed since the last assignments. */
+  #changed: Changed | undefined;
   #ended = false;
   readonly #onTold: (sequence: number) => void;
 
@@ -122,33 +125,20 @@ export class AgentSession {
     return true;
   }
 
-  /**
-   * True if the node's assignments include at least one of `networks`. If the parameter `any` is
-   * true, `networks` is ignored, and every assigned network counts as a match. So do the proxy's
-   * settings, because a node can run the proxy without being on a network.
-   */
-  isOn(networks: ReadonlySet<string>, any: boolean): boolean {
-    if (any) return this.#networks.size > 0 || this.#hasProxy;
-    for (const id of networks) if (this.#networks.has(id)) return true;
-    return false;
+  /** Whether the node is on a network, or runs the proxy. */
+  get isNetworked(): boolean {
+    return this.#isNetworked;
   }
 
   #assign(set: ReturnType<typeof assignmentsOf>): void {
     this.#sent = set;
-    this.#networks = new Set(
-      [...set.values()].flatMap(({ kind, id }) => kind === "network" ? [id] : []),
-    );
-    this.#hasProxy = set.values().some(({ kind }) => kind === "web");
+    this.#isNetworked = set.values().some(({ kind }) => kind === "network" || kind === "web");
   }
 
-  /**
-   * Notes that the assignments may have changed. With `taskId`, only this task has changed, and it
-   * needs nothing else on the node (`standsAlone`).
-   */
-  noteChange(taskId?: string): void {
-    if (taskId === undefined) this.#changed = "anything";
-    else if (this.#changed === undefined) this.#changed = new Set([taskId]);
-    else if (this.#changed !== "anything") this.#changed.add(taskId);
+  /** Notes that one part of the assignments may have changed, or without `part`, any. */
+  noteChange(part?: Part): void {
+    const changed = this.#changed = part ? this.#changed ?? {} : "anything";
+    if (part && changed !== "anything") (changed[part.kind] ??= new Set()).add(part.id);
   }
 
   /** Sends the noted changes. `plannedMs` is the time at which their batch began, for traces. */
@@ -170,11 +160,12 @@ export class AgentSession {
     this.#onTold(this.#sequence);
   }
 
-  #refresh(changed: ReadonlySet<string> | "anything"): Assignments | undefined {
+  #refresh(changed: Changed): Assignments | undefined {
     const { nodeId } = this;
     const { store } = this.#options;
     if (changed !== "anything") {
-      return refreshTasks(this.#sent, store, { nodeId, taskIds: changed }, this.#sequence);
+      const { task: taskIds = [], network: networkIds = [] } = changed;
+      return refreshTasks(this.#sent, store, { nodeId, taskIds, networkIds }, this.#sequence);
     }
     const before = this.#sent;
     this.#assign(assignmentsOf(store, nodeId));

@@ -5,8 +5,8 @@ import { newId } from "../../base/ids.ts";
 import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
-import { changesAssignments, standsAlone } from "../../core/dispatcher/assignments.ts";
-import { networksOf } from "../../core/dispatcher/network_assignments.ts";
+import { findReach } from "../../core/dispatcher/reach.ts";
+import type { Part } from "../../core/dispatcher/reach.ts";
 import { Sessions } from "../../core/dispatcher/sessions.ts";
 import type { Now } from "../../core/dispatcher/sessions.ts";
 import { applyStatusUpdates } from "../../core/dispatcher/status_updates.ts";
@@ -19,7 +19,7 @@ import { compareStates } from "../../model/task_state.ts";
 import { REJECTED_BY_ENFORCER } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
-import { isMeshed } from "../../model/service.ts";
+import { networksOfTask } from "../../model/relations.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import { LeaderExchanges } from "../exchange/leader.ts";
 import type { LeaderImages } from "../images/leader_images.ts";
@@ -278,11 +278,11 @@ export class DispatcherServer implements LeaderWork {
     );
   }
 
-  /** Plans to send changed assignments to a node. `taskId` is as in `AgentSession.noteChange`. */
-  #reassign(nodeId: string, taskId?: string): void {
+  /** Plans to send changed assignments to a node. `part` is as in `AgentSession.noteChange`. */
+  #reassign(nodeId: string, part?: Part): void {
     const session = this.#connected.get(nodeId);
     if (!session) return;
-    session.noteChange(taskId);
+    session.noteChange(part);
     if (this.#outdated.size === 0) {
       const { clock } = this.#options;
       const plannedMs = clock.now();
@@ -351,9 +351,9 @@ export class DispatcherServer implements LeaderWork {
   /** If a running task must stop, begins to track which nodes still send traffic to it. */
   #maybeDrain(task: Task): void {
     const { store } = this.#options;
-    if (!isDraining(task) || networksOf(task).length === 0) return;
+    if (!isDraining(task) || networksOfTask(task).length === 0) return;
     const nodes = new Set<string>();
-    for (const id of networksOf(task)) {
+    for (const id of networksOfTask(task)) {
       for (const nodeId of Object.keys(store.get("network", id)?.Gateways ?? {})) {
         const node = store.get("node", nodeId);
         // Include nodes that have not reconnected since a change of leader. They have no session,
@@ -362,7 +362,7 @@ export class DispatcherServer implements LeaderWork {
       }
     }
     this.#drains.begin(task.ID, task.NodeID ?? "", nodes);
-    for (const nodeId of nodes) this.#reassign(nodeId);
+    for (const nodeId of nodes) this.#reassign(nodeId, { kind: "task", id: task.ID });
   }
 
   #followDrain(op: Applied["op"], object: Task, previous: Task | undefined): void {
@@ -371,59 +371,28 @@ export class DispatcherServer implements LeaderWork {
   }
 
   #onApply(changes: readonly Applied[]): void {
-    const { store } = this.#options;
-    const networks = new Set<string>();
     const nodes = new Set<string>();
     let members = false;
-    let everyNetwork = false;
-    let everybody = false;
     for (const { op, table, object, previous } of changes) {
       // The nodes' settings include the trusted root certificates, which come from the cluster
       // object. A change to that object can therefore require sending the settings again.
-      if (table === "cluster") {
-        members = true;
-        everyNetwork ||= object.NetworkKeys !== previous?.NetworkKeys ||
-          JSON.stringify(object.Web) !== JSON.stringify(previous?.Web);
-      }
-      if (table === "certificate") everyNetwork = true;
-      if (table === "network") {
-        networks.add(object.ID);
-        // The ingress network is sent to every node, including nodes that had no network so far.
-        if (object.Spec.Ingress) everybody = true;
-      }
-      if (table === "service") {
-        for (const service of previous ? [object, previous] : [object]) {
-          for (const { Target } of service.Spec.TaskTemplate?.Networks ?? []) {
-            networks.add(Target ?? "");
-          }
-          if (isMeshed(service) || service.Domains) everyNetwork = true;
-        }
-      }
-      if (table === "task") {
-        this.#followDrain(op, object, previous);
-        if (previous && !changesAssignments(previous, object)) continue;
-        for (const task of [object, previous]) {
-          for (const id of networksOf(task)) networks.add(id);
-          if (!task?.NodeID) continue;
-          this.#reassign(task.NodeID, standsAlone(store, task) ? task.ID : undefined);
-        }
-      } else if (table === "node") {
+      if (table === "cluster") members = true;
+      else if (table === "task") this.#followDrain(op, object, previous);
+      else if (table === "node") {
         members = true;
         nodes.add(object.ID);
         if (previous && previous.Status.State !== object.Status.State) this.#lookAtDeadlines();
         if (op === "remove" || object.Status.State === "down") this.#drains.gone(object.ID);
-        // Other nodes need this node's address for network traffic. They also need its state,
-        // because the tasks of a node that is down must not get traffic.
-        everyNetwork ||= previous?.Status.State !== object.Status.State ||
-          previous.Status.Addr !== object.Status.Addr ||
-          previous.Description?.Overlay?.Addr !== object.Description?.Overlay?.Addr;
       }
     }
-    if (networks.size > 0 || everyNetwork || everybody) {
-      for (const session of this.#connected.values()) {
-        if (everybody || session.isOn(networks, everyNetwork)) this.#reassign(session.nodeId);
-      }
-    }
+    findReach(this.#options.store, changes, {
+      node: (nodeId, part) => this.#reassign(nodeId, part),
+      networkedNodes: () => {
+        for (const { nodeId, isNetworked } of this.#connected.values()) {
+          if (isNetworked) this.#reassign(nodeId);
+        }
+      },
+    });
     if (members) this.#tellSettings(nodes);
   }
 
