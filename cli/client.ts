@@ -108,13 +108,15 @@ export function connect(
   const credentials = isPlain ? undefined : tls;
   // Deno's types mark fetch's `client` option and the unix transport as unstable, but both work at
   // run time without an `--unstable` flag.
-  const http = socket === undefined
-    ? isPlain ? undefined : tlsClient(credentials)
-    : Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
+  let http = socket === undefined && !isPlain ? tlsClient(credentials) : undefined;
 
   const token = target.socket === undefined ? credentials?.().token : undefined;
 
   async function request(method: string, path: string, options: RequestOptions = {}) {
+    // Creating the client reads the system's certificates, and short requests do not need it.
+    if (socket !== undefined) {
+      http ??= Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
+    }
     const headers = new Headers(options.headers);
     if (options.body !== undefined) headers.set("Content-Type", "application/json");
     if (token !== undefined) headers.set("Authorization", `Bearer ${token}`);
