@@ -10,11 +10,8 @@ import { WINDOW_BYTES } from "./resumable_duplex.ts";
 import { openThroughLeader } from "./routes.ts";
 
 const MIB = 1024 * 1024;
-/**
- * How much the process's memory may grow during a transfer. The limit is far above the size of the
- * flow-control windows, because the runtime is slow to free memory.
- */
-const MAX_MEMORY_BYTES = 192 * MIB;
+/** How much memory a transfer may hold, with the flow-control windows of all its parties. */
+const MAX_MEMORY_BYTES = 96 * MIB;
 const never = () => new AbortController().signal;
 const encode = (text: string) => new TextEncoder().encode(text);
 
