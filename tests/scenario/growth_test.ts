@@ -1,6 +1,6 @@
 /**
- * The leader's work for one stack must not depend on how many others there are. The tests count
- * the objects that it reads from its store, so they do not depend on the machine's speed.
+ * The leader's work for a stack on its own network must not depend on how many others there are.
+ * The tests count the objects that it reads, so they do not depend on the machine's speed.
  */
 import { equal, ok } from "node:assert/strict";
 import { SeededRandom } from "../../src/base/random.ts";
@@ -44,7 +44,7 @@ class Leader {
   readonly #changedTasks = new Set<string>();
   #reads = 0;
 
-  constructor(stacks: number) {
+  constructor(stacks: number, readonly publishes = false) {
     const { cluster } = this;
     cluster.store.onApply((changes) => this.#follow(changes));
     for (let i = 0; i < stacks * REPLICAS; i++) cluster.addNode(`n${1_000 + i}`);
@@ -70,6 +70,7 @@ class Leader {
       Name,
       Mode: { Replicated: { Replicas: REPLICAS } },
       TaskTemplate: { ContainerSpec: { Image: "x" }, Networks: [{ Target: Name }] },
+      EndpointSpec: { Ports: this.publishes ? [{ TargetPort: 80 }] : [] },
     });
   }
 
@@ -99,10 +100,7 @@ class Leader {
         for (const key of reconciler.keysOf(change, store)) keys.add(key);
       }
     }
-    findReach(store, changes, {
-      node: (nodeId, part) => part ? this.#reads++ : assignmentsOf(store, nodeId),
-      networkedNodes: () => this.#reads += store.count("node"),
-    });
+    findReach(store, changes, (id, part) => part ? this.#reads++ : assignmentsOf(store, id));
   }
 
   #settle(): void {
@@ -148,6 +146,14 @@ Deno.test("the work for one stack is the same in a cluster of ten times the size
   for (const [name, act] of Object.entries(ACTS)) {
     const [before, after] = [small.workOf(act), large.workOf(act)];
     ok(before > 100 && after <= 1.1 * before, `${name}: ${before} and ${after} reads`);
+  }
+});
+
+Deno.test("the work for a stack with a published port grows no faster than the nodes that serve it", () => {
+  const [small, large] = [new Leader(5, true), new Leader(20, true)];
+  for (const [name, act] of Object.entries(ACTS)) {
+    const [before, after] = [small.workOf(act), large.workOf(act)];
+    ok(after <= 4 * before, `${name}: ${before} and ${after} reads`);
   }
 });
 

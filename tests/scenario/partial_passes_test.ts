@@ -16,7 +16,7 @@ import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { TestCluster } from "../support/test_cluster.ts";
 
 const SEEDS = Number(Deno.env.get("FLEET_SEEDS") ?? 40);
-const STEPS = 200;
+const STEPS = 250;
 const NODES = ["n0", "n1", "n2", "n3", "n4"];
 const SERVICES = ["s0", "s1", "s2", "s3"];
 /** Small subnets, so that addresses run out. */
@@ -41,6 +41,8 @@ class History {
   }
 
   run(check: () => void = () => {}): void {
+    const RootCA = { CACert: "", JoinTokens: { Worker: "", Manager: "" } };
+    this.cluster.write((tx) => tx.create("cluster", { ID: "cluster", Spec: {}, RootCA }));
     for (const id of NODES) this.cluster.addNode(id);
     for (const name of Object.keys(SUBNETS)) this.#toggleNetwork(name);
     this.cluster.perform("secret.create", { spec: { Name: "key", Data: "eA==" } }, () => "key");
@@ -72,6 +74,8 @@ class History {
       () => this.#changeNode(this.pick(NODES)),
       () => this.#toggleNetwork(this.pick(Object.keys(SUBNETS))),
       () => this.#changeContainer(),
+      () => this.#changeProxyOrKeys(),
+      () => cluster.report(task(), { State: "preparing" }),
     ])();
   }
 
@@ -80,9 +84,10 @@ class History {
     const known = cluster.store.byName("network", Name);
     if (known) return void cluster.perform("network.remove", { id: known.ID });
     const Ingress = Name === "ingress";
+    const Driver = { Options: Name === "c" ? { encrypted: "" } : {} };
     const IPAMOptions = { Config: [{ Subnet: SUBNETS[Name as keyof typeof SUBNETS] }] };
     cluster.perform("network.create", {
-      spec: { Name, Ingress, Attachable: !Ingress, IPAMOptions },
+      spec: { Name, Ingress, Attachable: !Ingress, IPAMOptions, Driver },
     });
   }
 
@@ -123,6 +128,22 @@ class History {
       () => cluster.updateNode(id, (node) => ({ ...node, Spec: { ...node.Spec, Availability } })),
       () => cluster.write((tx) => tx.remove("node", id)),
     ])();
+  }
+
+  #changeProxyOrKeys(): void {
+    this.cluster.write((tx) => {
+      const cluster = tx.get("cluster", "cluster")!;
+      const service = this.pick(tx.all("service"));
+      const Key = this.cluster.newId();
+      const Domains = [{ Host: `${Key}.example`, Port: 80, Plain: true }] as const;
+      if (!service) return;
+      this.pick<() => unknown>([
+        () => tx.update("cluster", { ...cluster, Web: { ServiceID: service.ID } }),
+        () => tx.update("cluster", { ...cluster, NetworkKeys: [{ ID: 1, Key, CreatedAt: "" }] }),
+        () => tx.update("service", { ...service, Domains }),
+        () => tx.create("certificate", { ID: Key, Spec: { Name: Key }, Chain: "", Key } as never),
+      ])();
+    });
   }
 
   /** Attaches a standalone container, stops it, starts it again or removes it. */
@@ -184,11 +205,7 @@ Deno.test("nodes that only get what has reached them have their whole assignment
     const { store } = history.cluster;
     const nodes = new Map<string, ReturnType<typeof connect>>();
     store.onApply((changes) =>
-      findReach(store, changes, {
-        node: (nodeId, part) => nodes.get(nodeId)?.session.noteChange(part),
-        networkedNodes: () =>
-          nodes.forEach(({ session }) => session.isNetworked && session.noteChange()),
-      })
+      findReach(store, changes, (id, part) => nodes.get(id)?.session.noteChange(part))
     );
     history.run(() => {
       // Sometimes the changes of several entries are sent together.
@@ -206,7 +223,10 @@ Deno.test("nodes that only get what has reached them have their whole assignment
       }
     });
   }
-  deepStrictEqual(kinds, new Set(["task", "secret", "network", "endpoint", "service"]));
+  deepStrictEqual(
+    kinds,
+    new Set(["task", "secret", "network", "endpoint", "service", "web", "certificate"]),
+  );
 });
 
 Deno.test("the store and a transaction find by key what a search of the whole table finds", () => {
@@ -268,7 +288,7 @@ Deno.test("ranking only the emptiest nodes gives the placements of ranking all",
       return cluster.tasks().map(({ ID, NodeID, Status }) => `${ID} ${NodeID} ${Status.Err}`);
     });
   };
-  for (let seed = 1; seed <= SEEDS / 10; seed++) {
+  for (let seed = 1; seed <= Math.ceil(SEEDS / 10); seed++) {
     deepStrictEqual(placements(seed, false), placements(seed, true), `seed ${seed}`);
   }
 });

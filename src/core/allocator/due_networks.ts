@@ -9,7 +9,7 @@ import type { Applied, View } from "../../model/view.ts";
 
 /**
  * The networks that the next allocation pass must look at. All other networks are as the last pass
- * found them, with nothing to do. Each set has at most one entry per network or node.
+ * found them, with nothing to do.
  */
 export class DueNetworks {
   readonly #networks: Set<string>;

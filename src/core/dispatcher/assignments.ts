@@ -5,10 +5,16 @@ import { networksOfTask } from "../../model/relations.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import { addNetworks, endpointOf, networkOf } from "./network_assignments.ts";
+import { addNetworks, networkOf, serviceOf, taskEndpoint } from "./network_assignments.ts";
 import { addWeb } from "./web_assignments.ts";
 
 type Kind = Assignment["kind"];
+
+/** An object whose assignments can be computed on their own. A task includes its endpoint. */
+export interface Part {
+  readonly kind: "task" | "service" | "network";
+  readonly id: string;
+}
 
 /** The assignments of one node: its tasks, and what they need, such as secrets and networks. */
 export function assignmentsOf(view: View, nodeId: string): Map<string, Assignment> {
@@ -48,17 +54,13 @@ export function hasSameNeeds(before: Task, after: Task): boolean {
 
 /**
  * Brings a node's `set` up to date in place, and returns the difference as {@link diffAssignments}
- * does. Only the given tasks, and the peers on the given networks, may have changed. The node must
- * still need the same files and networks. The work does not depend on the size of the set.
+ * does. Only the parts with the ids in `changed` may have changed, and the node must still need the
+ * same files and networks. The work does not depend on the size of the set.
  */
-export function refreshTasks(
+export function refreshParts(
   set: Map<string, Assignment>,
   view: View,
-  changed: {
-    readonly nodeId: string;
-    readonly taskIds: Iterable<string>;
-    readonly networkIds?: Iterable<string>;
-  },
+  changed: { readonly nodeId: string } & { readonly [K in Part["kind"]]?: Iterable<string> },
   appliesTo: number,
 ): Assignments | undefined {
   const update: Assignment[] = [];
@@ -72,15 +74,19 @@ export function refreshTasks(
     } else if (set.delete(key)) remove.push({ kind, id });
   };
   const isKnown = (networkId: string) => set.has(`network/${networkId}`);
-  for (const id of [...changed.networkIds ?? []].filter(isKnown).sort()) {
+  for (const id of [...changed.network ?? []].filter(isKnown).sort()) {
     const network = view.get("network", id);
     refresh("network", id, network && networkOf(view, network, changed.nodeId));
   }
-  for (const id of [...changed.taskIds].sort()) {
+  for (const id of [...changed.service ?? []].sort()) {
+    const service = view.get("service", id);
+    refresh("service", id, service && serviceOf(view, service, isKnown));
+  }
+  for (const id of [...changed.task ?? []].sort()) {
     const task = view.get("task", id);
     const isOwn = task?.NodeID === changed.nodeId && isAssigned(task);
     refresh("task", id, isOwn ? { kind: "task", id, task } : undefined);
-    refresh("endpoint", id, task && endpointOf(view, task, isKnown));
+    refresh("endpoint", id, task && taskEndpoint(view, task, isKnown));
   }
   return incremental(update, remove, appliesTo);
 }
@@ -167,6 +173,6 @@ function sameTask(a: Task, b: Task): boolean {
   return !a.Spec.NetworkAttachmentSpec || sameValue(a.NetworksAttachments, b.NetworksAttachments);
 }
 
-function sameValue(a: unknown, b: unknown): boolean {
+export function sameValue(a: unknown, b: unknown): boolean {
   return a === b || JSON.stringify(a) === JSON.stringify(b);
 }

@@ -8,7 +8,7 @@ import {
   changesAssignments,
   completeAssignments,
   diffAssignments,
-  refreshTasks,
+  refreshParts,
   standsAlone,
 } from "./assignments.ts";
 
@@ -121,7 +121,7 @@ Deno.test("refreshing one task gives the same set and difference as computing al
       const set = whole(before);
       const view = { get: () => after[0] } as unknown as View;
       assert.deepEqual(
-        refreshTasks(set, view, { nodeId: "a", taskIds: ["t1"] }, 3),
+        refreshParts(set, view, { nodeId: "a", task: ["t1"] }, 3),
         diffAssignments(whole(before), whole(after), 3),
       );
       assert.deepEqual(set, whole(after));

@@ -22,6 +22,7 @@ import type {
 } from "../../model/session.ts";
 import { sourceOf } from "../../model/port_source.ts";
 import {
+  ingressNetwork,
   meshedServices,
   networksWithGateway,
   servicesOnNetwork,
@@ -90,25 +91,36 @@ function addServices(set: Map<string, Assignment>, view: View, networks: readonl
   const services = new Set(hasMesh ? meshedServices(view) : []);
   for (const id of ids) for (const service of servicesOnNetwork(view, id)) services.add(service);
   for (const service of services) {
-    const on = (service.Spec.TaskTemplate?.Networks ?? []).filter(({ Target }) =>
-      ids.has(Target ?? "")
-    );
-    const ports = hasMesh ? publishedPorts(service) : [];
-    if (on.length === 0 && ports.length === 0) continue;
-    const assignment: ServiceAssignment = {
-      name: service.Spec.Name ?? service.ID,
-      networks: on.map(({ Target = "", Aliases = [] }) => {
-        const vip = service.Endpoint?.VirtualIPs?.find(({ NetworkID }) => NetworkID === Target);
-        return {
-          networkId: Target,
-          aliases: Aliases,
-          ...(vip?.Addr ? { vip: withoutLength(vip.Addr) } : {}),
-        };
-      }),
-      ...(ports.length > 0 ? { ports, since: service.CreatedAt } : {}),
-    };
-    set.set(`service/${service.ID}`, { kind: "service", id: service.ID, service: assignment });
+    const item = serviceOf(view, service, (id) => ids.has(id));
+    if (item) set.set(`service/${service.ID}`, item);
   }
+}
+
+/** The service's names, addresses and ports on the networks that the node knows, if it has any. */
+export function serviceOf(
+  view: View,
+  service: Service,
+  isKnown: (networkId: string) => boolean,
+): Assignment | undefined {
+  const on = (service.Spec.TaskTemplate?.Networks ?? []).filter(({ Target = "" }) =>
+    isKnown(Target)
+  );
+  const published = publishedPorts(service);
+  const ports = published.length > 0 && isKnown(ingressNetwork(view)?.ID ?? "") ? published : [];
+  if (on.length === 0 && ports.length === 0) return undefined;
+  const assignment: ServiceAssignment = {
+    name: service.Spec.Name ?? service.ID,
+    networks: on.map(({ Target = "", Aliases = [] }) => {
+      const vip = service.Endpoint?.VirtualIPs?.find(({ NetworkID }) => NetworkID === Target);
+      return {
+        networkId: Target,
+        aliases: Aliases,
+        ...(vip?.Addr ? { vip: withoutLength(vip.Addr) } : {}),
+      };
+    }),
+    ...(ports.length > 0 ? { ports, since: service.CreatedAt } : {}),
+  };
+  return { kind: "service", id: service.ID, service: assignment };
 }
 
 function publishedPorts(service: Service): PublishedPort[] {
@@ -131,8 +143,8 @@ function hasContainer(task: Task): boolean {
   return compareStates(task.Status.State, "assigned") >= 0 && !isTerminal(task.Status.State);
 }
 
-/** The task's endpoint, if other containers reach the task on a network that `isKnown`. */
-export function endpointOf(
+/** The task's endpoint; undefined if it cannot be reached on any network that the node knows. */
+export function taskEndpoint(
   view: View,
   task: Task,
   isKnown: (networkId: string) => boolean,
@@ -153,7 +165,7 @@ function endpointsOn(view: View, networkId: string): readonly (readonly [string,
     cache.set(view, known = { index: view.index, endpoints: new Map() });
   }
   const found = known.endpoints.get(networkId) ?? [...tasksOnNetwork(view, networkId)]
-    .flatMap((task) => endpointOf(view, task, (id) => id === networkId) ?? [])
+    .flatMap((task) => taskEndpoint(view, task, (id) => id === networkId) ?? [])
     .sort((a, b) => a.id < b.id ? -1 : 1)
     .map((endpoint) => [`endpoint/${endpoint.id}`, endpoint] as const);
   known.endpoints.set(networkId, found);

@@ -1,33 +1,27 @@
+import { isEncrypted } from "../../model/network.ts";
 import type { Node } from "../../model/node.ts";
 import {
+  ingressNetwork,
   networksOfService,
   networksOfTask,
-  networksTouching,
+  networksWithGateway,
   tasksOnNetwork,
 } from "../../model/relations.ts";
 import { isMeshed } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
+import type { Task } from "../../model/task.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
+import { clusterOf } from "../../model/view.ts";
 import type { Applied, View } from "../../model/view.ts";
-import { changesAssignments, hasSameNeeds, standsAlone } from "./assignments.ts";
+import { changesAssignments, hasSameNeeds, sameValue, standsAlone } from "./assignments.ts";
+import type { Part } from "./assignments.ts";
 
-/** A change for which `refreshTasks` is enough: one task, or the peers on one network. */
-export interface Part {
-  readonly kind: "task" | "network";
-  readonly id: string;
-}
-
-/** Learns whose assignments may be out of date. */
-export interface Reached {
-  /** Without `part`, any assignment of the node may have changed. */
-  node(nodeId: string, part?: Part): void;
-  /** Any assignment may have changed on every node that has a network or runs the proxy. */
-  networkedNodes(): void;
-}
+/** Learns that one part of a node's assignments may be out of date, or without `part`, any. */
+type Reached = (nodeId: string, part?: Part) => void;
 
 /**
  * Finds the nodes whose assignments the changes can affect. `view` is the state after the changes.
- * The work grows with the networks concerned, not with the cluster.
+ * The work grows with the size of the networks concerned. The routing mesh's network has all nodes.
  */
 export function findReach(view: View, changes: readonly Applied[], reached: Reached): void {
   const reach = new Reach(view, reached);
@@ -40,7 +34,8 @@ class Reach {
   readonly #reached: Reached;
   /** For each network, what has changed for all nodes on it. */
   readonly #networks = new Map<string, Part[] | "anything">();
-  #isEverywhere = false;
+  /** Ids of the proxy's services, current or former, whose nodes need new settings. */
+  readonly #proxies = new Set<string>();
 
   constructor(view: View, reached: Reached) {
     this.#view = view;
@@ -52,54 +47,42 @@ class Reach {
       case "task":
         return this.#addTask(change);
       case "service":
-        if (change.previous && isSameForNodes(change.previous, change.object)) return;
-        for (const service of [change.object, change.previous ?? change.object]) {
-          this.#addNetworks(networksOfService(service));
-          if (isMeshed(service) || service.Domains) this.#isEverywhere = true;
-        }
-        return;
+        return this.#addService(change);
       case "network":
         return this.#addNetwork(change);
       case "node":
-        if (change.previous && isSamePeer(change.previous, change.object)) return;
-        return this.#addNetworks(networksTouching(this.#view, change.object.ID));
+        return this.#addNode(change);
       case "cluster":
-        this.#isEverywhere ||= change.object.NetworkKeys !== change.previous?.NetworkKeys ||
-          JSON.stringify(change.object.Web) !== JSON.stringify(change.previous?.Web);
-        return;
+        return this.#addCluster(change);
       case "certificate":
-        this.#isEverywhere = true;
+        return this.#addProxy();
     }
   }
 
   finish(): void {
-    if (this.#isEverywhere) this.#reached.networkedNodes();
+    for (const serviceId of this.#proxies) {
+      for (const { NodeID } of this.#view.tasksOfService(serviceId)) {
+        if (NodeID !== undefined) this.#reached(NodeID);
+      }
+    }
     for (const [networkId, changed] of this.#networks) {
       for (const nodeId of nodesOnNetwork(this.#view, networkId)) {
-        if (changed === "anything") this.#reached.node(nodeId);
-        else for (const part of changed) this.#reached.node(nodeId, part);
+        if (changed === "anything") this.#reached(nodeId);
+        else for (const part of changed) this.#reached(nodeId, part);
       }
     }
   }
 
-  #addNetworks(ids: Iterable<string>): void {
-    for (const id of ids) this.#networks.set(id, "anything");
-  }
-
-  #addPart(networkId: string, part: Part): void {
-    const changed = this.#networks.get(networkId);
-    if (changed === undefined) this.#networks.set(networkId, [part]);
-    else if (changed !== "anything") changed.push(part);
-  }
-
-  #addNetwork({ object: { ID: id, Gateways = {} }, previous }: Applied<"network">): void {
-    // An update of a network only changes the nodes' addresses.
-    if (previous) this.#addPart(id, { kind: "network", id });
-    else this.#addNetworks([id]);
-    // A node that gets or loses its address may get or lose the network, with all that is on it.
-    for (const nodeId of Object.keys({ ...previous?.Gateways, ...Gateways })) {
-      if (Gateways[nodeId] !== previous?.Gateways?.[nodeId]) this.#reached.node(nodeId);
+  #addPart(networkIds: readonly string[], part: Part): void {
+    for (const id of networkIds) {
+      const changed = this.#networks.get(id);
+      if (changed === undefined) this.#networks.set(id, [part]);
+      else if (changed !== "anything") changed.push(part);
     }
+  }
+
+  #addProxy(cluster = clusterOf(this.#view)): void {
+    if (cluster?.Web?.ServiceID !== undefined) this.#proxies.add(cluster.Web.ServiceID);
   }
 
   #addTask({ object, previous }: Applied<"task">): void {
@@ -108,23 +91,68 @@ class Reach {
     const isProgress = previous !== undefined && hasSameNeeds(previous, object);
     for (const task of isProgress ? [object] : [object, previous]) {
       if (!task?.NodeID) continue;
-      const isPart = isProgress || standsAlone(this.#view, task);
-      this.#reached.node(task.NodeID, isPart ? part : undefined);
-      for (const id of networksOfTask(task)) this.#addPart(id, part);
+      this.#reached(task.NodeID, isProgress || standsAlone(this.#view, task) ? part : undefined);
+      if (!(isProgress && isStarting(task))) this.#addPart(networksOfTask(task), part);
+    }
+  }
+
+  #addService({ object, previous }: Applied<"service">): void {
+    if (previous && sameValue(seenByNodes(previous), seenByNodes(object))) return;
+    const part: Part = { kind: "service", id: object.ID };
+    for (const service of previous ? [object, previous] : [object]) {
+      const mesh = isMeshed(service) ? ingressNetwork(this.#view) : undefined;
+      this.#addPart([...networksOfService(service), ...(mesh ? [mesh.ID] : [])], part);
+      if (service.Domains) this.#addProxy();
+    }
+  }
+
+  #addNetwork({ object: { ID: id, Gateways = {} }, previous }: Applied<"network">): void {
+    // An update of a network only changes the nodes' addresses.
+    if (previous) this.#addPart([id], { kind: "network", id });
+    else this.#networks.set(id, "anything");
+    // A node that gets or loses its address may get or lose the network, with all that is on it.
+    for (const nodeId of Object.keys({ ...previous?.Gateways, ...Gateways })) {
+      if (Gateways[nodeId] !== previous?.Gateways?.[nodeId]) this.#reached(nodeId);
+    }
+  }
+
+  /** Other nodes need a node's address, and must not send traffic to its tasks while it is down. */
+  #addNode({ object, previous }: Applied<"node">): void {
+    if (!previous || !hasSameAddress(previous, object)) {
+      for (const { ID: id } of networksWithGateway(this.#view, object.ID)) {
+        this.#addPart([id], { kind: "network", id });
+      }
+    }
+    if (previous && (previous.Status.State === "down") === (object.Status.State === "down")) return;
+    for (const task of this.#view.tasksOfNode(object.ID)) {
+      this.#addPart(networksOfTask(task), { kind: "task", id: task.ID });
+    }
+  }
+
+  #addCluster({ object, previous }: Applied<"cluster">): void {
+    if (!sameValue(object.Web, previous?.Web)) {
+      this.#addProxy(object);
+      this.#addProxy(previous);
+    }
+    if (sameValue(object.NetworkKeys, previous?.NetworkKeys)) return;
+    for (const network of this.#view.all("network")) {
+      if (isEncrypted(network)) this.#addPart([network.ID], { kind: "network", id: network.ID });
     }
   }
 }
 
-/** Nodes do not learn how far a service's update, job or schedule is. */
-function isSameForNodes(before: Service, after: Service): boolean {
-  const text = ({ Spec, Endpoint, Domains }: Service) => JSON.stringify([Spec, Endpoint, Domains]);
-  return text(before) === text(after);
+/** The endpoint of a service's task stays the same from its assignment until it runs. */
+function isStarting({ ServiceID, Status }: Task): boolean {
+  return ServiceID !== undefined && Status.State !== "running";
 }
 
-/** Other nodes need a node's address, and must not send traffic to its tasks while it is down. */
-function isSamePeer(before: Node, after: Node): boolean {
-  return (before.Status.State === "down") === (after.Status.State === "down") &&
-    before.Status.Addr === after.Status.Addr &&
+/** Nodes do not learn how far a service's update, job or schedule is. */
+function seenByNodes({ Spec, Endpoint, Domains }: Service): unknown {
+  return [Spec, Endpoint, Domains];
+}
+
+function hasSameAddress(before: Node, after: Node): boolean {
+  return before.Status.Addr === after.Status.Addr &&
     before.Description?.Overlay?.Addr === after.Description?.Overlay?.Addr;
 }
 

@@ -6,9 +6,9 @@ import {
   assignmentsOf,
   completeAssignments,
   diffAssignments,
-  refreshTasks,
+  refreshParts,
 } from "../../core/dispatcher/assignments.ts";
-import type { Part } from "../../core/dispatcher/reach.ts";
+import type { Part } from "../../core/dispatcher/assignments.ts";
 import { trustBundle } from "../../core/pki/roots.ts";
 import { Sessions } from "../../core/dispatcher/sessions.ts";
 import type { RefusedClaim } from "../../core/dispatcher/status_updates.ts";
@@ -55,7 +55,6 @@ export class AgentSession {
   readonly #stream: RpcStream;
   readonly #options: SessionOptions;
   #sent: ReturnType<typeof assignmentsOf> = new Map();
-  #isNetworked = false;
   #sequence = 0;
   #statuses = 0;
   #refusals = 0;
@@ -83,7 +82,7 @@ export class AgentSession {
   begin(): void {
     this.nodeChanged();
     this.#changed = undefined;
-    this.#assign(assignmentsOf(this.#options.store, this.nodeId));
+    this.#sent = assignmentsOf(this.#options.store, this.nodeId);
     this.#send({
       type: "assignments",
       assignments: completeAssignments(this.#sent, ++this.#sequence),
@@ -125,16 +124,6 @@ export class AgentSession {
     return true;
   }
 
-  /** Whether the node is on a network, or runs the proxy. */
-  get isNetworked(): boolean {
-    return this.#isNetworked;
-  }
-
-  #assign(set: ReturnType<typeof assignmentsOf>): void {
-    this.#sent = set;
-    this.#isNetworked = set.values().some(({ kind }) => kind === "network" || kind === "web");
-  }
-
   /** Notes that one part of the assignments may have changed, or without `part`, any. */
   noteChange(part?: Part): void {
     const changed = this.#changed = part ? this.#changed ?? {} : "anything";
@@ -164,11 +153,10 @@ export class AgentSession {
     const { nodeId } = this;
     const { store } = this.#options;
     if (changed !== "anything") {
-      const { task: taskIds = [], network: networkIds = [] } = changed;
-      return refreshTasks(this.#sent, store, { nodeId, taskIds, networkIds }, this.#sequence);
+      return refreshParts(this.#sent, store, { nodeId, ...changed }, this.#sequence);
     }
     const before = this.#sent;
-    this.#assign(assignmentsOf(store, nodeId));
+    this.#sent = assignmentsOf(store, nodeId);
     return diffAssignments(before, this.#sent, this.#sequence);
   }
 

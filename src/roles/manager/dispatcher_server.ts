@@ -6,7 +6,7 @@ import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
 import { findReach } from "../../core/dispatcher/reach.ts";
-import type { Part } from "../../core/dispatcher/reach.ts";
+import type { Part } from "../../core/dispatcher/assignments.ts";
 import { Sessions } from "../../core/dispatcher/sessions.ts";
 import type { Now } from "../../core/dispatcher/sessions.ts";
 import { applyStatusUpdates } from "../../core/dispatcher/status_updates.ts";
@@ -385,14 +385,7 @@ export class DispatcherServer implements LeaderWork {
         if (op === "remove" || object.Status.State === "down") this.#drains.gone(object.ID);
       }
     }
-    findReach(this.#options.store, changes, {
-      node: (nodeId, part) => this.#reassign(nodeId, part),
-      networkedNodes: () => {
-        for (const { nodeId, isNetworked } of this.#connected.values()) {
-          if (isNetworked) this.#reassign(nodeId);
-        }
-      },
-    });
+    findReach(this.#options.store, changes, (nodeId, part) => this.#reassign(nodeId, part));
     if (members) this.#tellSettings(nodes);
   }
 

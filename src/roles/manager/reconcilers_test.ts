@@ -193,3 +193,12 @@ Deno.test("no reconciler has keys for a change of a table that it does not name"
     }
   }
 });
+
+Deno.test("only an encrypted network wakes the loop that makes keys", () => {
+  const { keysOf } = networkKeysReconciler(new SeededRandom(1));
+  const woken = [{}, { encrypted: "" }].map((Options) => {
+    const change = { op: "create", table: "network", object: { Spec: { Driver: { Options } } } };
+    return [...keysOf(change as Applied, new MemoryStore())].length;
+  });
+  deepStrictEqual(woken, [0, 1]);
+});
