@@ -1,7 +1,7 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../lab/support/network_image.ts";
 import { FleetLab } from "../support/fleet_lab.ts";
-import { cpuSeconds, printTable } from "./figures.ts";
+import { cpuSeconds, median, printTable } from "./figures.ts";
 
 /**
  * How long to wait after the clusters are formed. By then, the agents have released the memory that
@@ -13,7 +13,7 @@ const SECONDS = 300;
 
 /**
  * Measures the memory and CPU time of idle agents in each role, all at the same time. The CPU time
- * includes the programs that an agent starts. Memory rises and falls, so the table has its peak.
+ * includes the programs that an agent starts. Memory rises and falls, so it is read each second.
  */
 export async function run(): Promise<void> {
   const labs: FleetLab[] = [];
@@ -30,21 +30,21 @@ export async function run(): Promise<void> {
     await wait(CALM_SECONDS);
     const used = (pid: number) => cpuSeconds(pid, { withChildren: true });
     const before = roles.map(([, pid]) => used(pid));
-    const peaks = roles.map(() => ({ rss: 0, anonymous: 0 }));
+    const readings = roles.map(() => ({ rss: [] as number[], anonymous: [] as number[] }));
     for (let second = 0; second < SECONDS; second++) {
       await wait(1);
       for (const [i, [, pid]] of roles.entries()) {
-        const peak = peaks[i]!;
-        peak.rss = Math.max(peak.rss, mebibytes(pid, "VmRSS"));
-        peak.anonymous = Math.max(peak.anonymous, mebibytes(pid, "RssAnon"));
+        readings[i]!.rss.push(mebibytes(pid, "VmRSS"));
+        readings[i]!.anonymous.push(mebibytes(pid, "RssAnon"));
       }
     }
     printTable([
-      ["agent", "RSS", "without mapped files", "CPU of one core"],
+      ["agent", "RSS: median", "peak", "peak without mapped files", "CPU of one core"],
       ...roles.map(([role, pid], i) => [
         role,
-        `${peaks[i]!.rss.toFixed(0)} MiB`,
-        `${peaks[i]!.anonymous.toFixed(0)} MiB`,
+        `${median(readings[i]!.rss).toFixed(0)} MiB`,
+        `${Math.max(...readings[i]!.rss).toFixed(0)} MiB`,
+        `${Math.max(...readings[i]!.anonymous).toFixed(0)} MiB`,
         `${((used(pid) - before[i]!) / SECONDS * 100).toFixed(2)} %`,
       ]),
     ]);
