@@ -84,7 +84,7 @@ export function storeOf(nodes: number, tasks: number, spec: Task["Spec"]): Memor
 }
 
 /**
- * Returns the time of the fastest of several decisions (`decideMs`), the time to build the
+ * Returns the time of all passes that the tasks need (`decideMs`), the time to build the
  * scheduler's cache from the store (`resyncMs`), and the number of placed tasks.
  */
 function measure(
@@ -97,12 +97,17 @@ function measure(
   const syncStarted = performance.now();
   scheduler.resync(store);
   const resyncMs = performance.now() - syncStarted;
-  let decideMs = Infinity;
+  store.onApply((changes) => scheduler.apply(changes));
+  let decideMs = 0;
   let placed = 0;
-  for (let round = 0; round < ROUNDS; round++) {
+  while (placed < tasks) {
     const started = performance.now();
-    placed = scheduler.schedule(store, NOW).changes.length;
-    decideMs = Math.min(decideMs, performance.now() - started);
+    const { changes } = scheduler.schedule(store, NOW);
+    decideMs += performance.now() - started;
+    const assigned = changes.filter((one) => one.op === "update" && "NodeID" in one.object);
+    if (assigned.length === 0) break;
+    placed += assigned.length;
+    store.apply(store.index + 1, changes);
   }
   return { decideMs, resyncMs, placed };
 }
@@ -112,7 +117,8 @@ export function run(): Promise<void> {
   let late = false;
   for (const [nodes, tasks] of SIZES) {
     for (const kind of Object.keys(KINDS) as (keyof typeof KINDS)[]) {
-      const { decideMs, resyncMs, placed } = measure(nodes, tasks, kind);
+      const rounds = Array.from({ length: ROUNDS }, () => measure(nodes, tasks, kind));
+      const { decideMs, resyncMs, placed } = rounds.sort((a, b) => a.decideMs - b.decideMs)[0]!;
       if (placed !== tasks) throw new Error(`${placed} of ${tasks} placed`);
       late ||= nodes === 1_000 && tasks === 10_000 && decideMs + resyncMs > TARGET_MS;
       rows.push([
