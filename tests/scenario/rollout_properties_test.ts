@@ -205,6 +205,40 @@ Deno.test("whatever interrupts an update or a drain, no more tasks are missing t
   );
 });
 
+Deno.test("a successor from an earlier update stops no task out of turn when its spec returns", async () => {
+  const cluster = clusterWith([{
+    Mode: { Replicated: { Replicas: 3 } },
+    TaskTemplate: { ContainerSpec: { Image: "good:1" } },
+  }]);
+  await cluster.settleWithAgents();
+  const use = (Image: string) =>
+    cluster.updateService(
+      "s0",
+      (spec) => ({ ...spec, TaskTemplate: { ContainerSpec: { Image } } }),
+    );
+  const prepareAll = () => {
+    for (const { ID, DesiredState } of cluster.tasks()) {
+      if (DesiredState === "ready") cluster.report(ID, { State: "ready" });
+    }
+    cluster.settle();
+  };
+  // The last slot gets a successor, and loses its turn to the first when the image changes.
+  cluster.updateNode("n3", (node) => ({ ...node, Spec: { ...node.Spec, Availability: "drain" } }));
+  cluster.settle();
+  use("good:2");
+  cluster.settle();
+  prepareAll();
+  use("good:1");
+  prepareAll();
+  const serving = () =>
+    cluster.tasks().filter(({ Status, DesiredState }) =>
+      Status.State === "running" && DesiredState === "running"
+    );
+  assert.equal(serving().length, 2);
+  await cluster.advance(HEAL_MS);
+  assert.equal(serving().filter(({ NodeID }) => NodeID !== "n3").length, 3);
+});
+
 Deno.test("a failed update is rolled back to exactly the previous spec", async () => {
   await fc.assert(
     fc.asyncProperty(

@@ -206,8 +206,16 @@ export function advance(
     if (preparesOnly) begin(draft, stage, pace, placeOfSlot(stage));
     else if (taken < pace.parallelism) {
       if (begin(draft, stage, pace, placeOfSlot(stage))) taken++;
-    }
+    } else if (serving(stage)) dropWaiting(draft, stage);
   }
+}
+
+/**
+ * Stops the successors that wait in a slot that has lost its turn. If their spec or node became
+ * valid again, they would stop the serving task while another slot is being replaced.
+ */
+function dropWaiting(draft: Draft, { stale }: Stage): void {
+  stopAll(draft, stale.filter(({ DesiredState }) => DesiredState === "ready"));
 }
 
 /**
