@@ -74,7 +74,7 @@ class Leader {
     });
   }
 
-  /** The objects read and the nodes ranked, until all that follows from `act` is done. */
+  /** Runs `act` and lets the cluster settle. Counts the objects read and the nodes ranked. */
   workOf(act: (leader: Leader) => void): number {
     const { countOf } = NodeInfo.prototype;
     let ranked = 0;

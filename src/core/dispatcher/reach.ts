@@ -110,7 +110,7 @@ class Reach {
     // An update of a network only changes the nodes' addresses.
     if (previous) this.#addPart([id], { kind: "network", id });
     else this.#networks.set(id, "anything");
-    // A node that gets or loses its address may get or lose the network, with all that is on it.
+    // A changed address can add or remove the whole network on that node, including its endpoints.
     for (const nodeId of Object.keys({ ...previous?.Gateways, ...Gateways })) {
       if (Gateways[nodeId] !== previous?.Gateways?.[nodeId]) this.#reached(nodeId);
     }
