@@ -9,12 +9,13 @@
  * `10x1000` and `10000` have the same work and the same heap, so any difference between them is
  * caused by cluster size alone. The last size is compared with all others.
  *
- * Small sizes are measured three times, and each figure is the median.
+ * The sizes take turns in three rounds, and each figure is the median.
  */
 import { messageOf } from "../../src/base/errors.ts";
 import type { ClusterCost, Cost } from "./converge_cluster.ts";
 import type { WorkloadName } from "./converge_workloads.ts";
 import { median, printTable } from "./figures.ts";
+import { WarmMemory } from "./warm_memory.ts";
 
 const DEFAULT_SIZES = ["1000"];
 /** Heap limit that is enough for 10,000 nodes. V8's default limit is too low for them. */
@@ -24,9 +25,9 @@ const HEAP_MIB = 18_000;
  * generation. Here all agents share one process, so the size is scaled with the number of nodes.
  */
 const YOUNG_MIB_PER_NODE = 0.016;
-/** Sizes of up to this many nodes are repeated, because short runs vary most. */
-const MAX_SMALL_NODES = 1_000;
-const SMALL_ROUNDS = 3;
+/** About the peak memory of a run, per simulated node. */
+const PEAK_MIB_PER_NODE = 0.7;
+const ROUNDS = 3;
 
 type Figure = Exclude<keyof Cost, "name">;
 
@@ -38,13 +39,8 @@ interface Measured {
 export async function run(workload: WorkloadName = "services"): Promise<void> {
   const sizes = Deno.args.length > 1 ? Deno.args.slice(1) : DEFAULT_SIZES;
   const runs = sizes.map((): ClusterCost[] => []);
-  for (let round = 0; round < SMALL_ROUNDS; round++) {
-    for (const [i, size] of sizes.entries()) {
-      const { nodes, copies } = parseSize(size);
-      if (round === 0 || nodes * copies <= MAX_SMALL_NODES) {
-        runs[i]!.push(await measureApart(size, workload));
-      }
-    }
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const [i, size] of sizes.entries()) runs[i]!.push(await measureApart(size, workload));
   }
   const measured = sizes.map((size, i): Measured => ({ size, cost: medianCost(runs[i]!) }));
   for (const { size, cost } of measured) print(size, cost);
@@ -81,10 +77,12 @@ async function measureApart(size: string, workload: WorkloadName): Promise<Clust
   const script = new URL("converge_cluster.ts", import.meta.url).pathname;
   const young = `--max-semi-space-size=${Math.ceil(copies * nodes * YOUNG_MIB_PER_NODE)}`;
   const flags = `--v8-flags=--expose-gc,--max-old-space-size=${HEAP_MIB},${young}`;
-  const { success, stdout } = await new Deno.Command(Deno.execPath(), {
+  const memory = new WarmMemory(copies * nodes * PEAK_MIB_PER_NODE);
+  const child = new Deno.Command(Deno.execPath(), {
     args: ["run", "-A", "--no-check", flags, script, String(nodes), String(copies), workload],
-    stderr: "inherit",
-  }).output();
+    stdout: "piped",
+  }).spawn();
+  const [{ success, stdout }] = await Promise.all([child.output(), memory.handTo(child)]);
   const text = new TextDecoder().decode(stdout);
   if (!success) throw new Error(`${size} nodes could not be measured: ${text}`);
   try {
