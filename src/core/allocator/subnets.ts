@@ -87,31 +87,25 @@ export function chooseSubnet(view: View, spec: NetworkSpec): IPAMConfig {
  * @throws FleetError invalid for a VNI that is malformed or in use by another network
  */
 export function chooseVni(view: View, spec: NetworkSpec): number {
-  const used = new Map<number, string>();
-  let highest = FIRST_VNI - 1;
-  for (const network of view.all("network")) {
-    if (network.VNI === undefined) continue;
-    used.set(network.VNI, network.Spec.Name ?? network.ID);
-    highest = Math.max(highest, network.VNI);
-  }
+  const networks = [...view.all("network")];
   const given = spec.Driver?.Options?.[OPTION.vni];
   if (given !== undefined) {
     const vni = Number(given);
     if (!/^\d+$/.test(given) || vni < 1 || vni > LAST_VNI) {
       bad(`network ${spec.Name}: ${OPTION.vni} "${given}": one number from 1 to ${LAST_VNI}`);
     }
-    if (used.has(vni)) {
-      bad(`network ${spec.Name}: VNI ${vni} is in use by network ${used.get(vni)}`);
+    const owner = networks.find(({ VNI }) => VNI === vni);
+    if (owner) {
+      bad(`network ${spec.Name}: VNI ${vni} is in use by network ${owner.Spec.Name ?? owner.ID}`);
     }
     return vni;
   }
   // Do not reuse the VNIs of removed networks yet: an offline node may still have their devices.
-  const lingering = new Set((clusterOf(view)?.RemovedNetworks ?? []).map(({ VNI }) => VNI));
-  highest = Math.max(highest, ...lingering);
+  const holders = [...networks, ...clusterOf(view)?.RemovedNetworks ?? []];
+  const highest = holders.reduce((most, { VNI = 0 }) => Math.max(most, VNI), FIRST_VNI - 1);
   if (highest < LAST_VNI) return highest + 1;
-  for (let vni = FIRST_VNI; vni <= LAST_VNI; vni++) {
-    if (!used.has(vni) && !lingering.has(vni)) return vni;
-  }
+  const used = new Set(holders.map(({ VNI }) => VNI));
+  for (let vni = FIRST_VNI; vni <= LAST_VNI; vni++) if (!used.has(vni)) return vni;
   return bad(`network ${spec.Name}: all ${LAST_VNI} VXLAN identifiers are in use`);
 }
 
