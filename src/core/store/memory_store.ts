@@ -7,9 +7,12 @@ import { containerKey } from "../../model/task.ts";
 import { compareStates } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
+import { objectsIn, RowIndex } from "./rows.ts";
+import type { Row } from "./rows.ts";
 import { SharedParts } from "./shared_parts.ts";
 
-type Tables = { [T in TableName]: Map<string, Objects[T]> };
+type Stored = Objects[TableName];
+type Tables = { [T in TableName]: Map<string, Row<Objects[T]>> };
 
 type Listener = (changes: readonly Applied[], index: number) => void;
 
@@ -31,7 +34,7 @@ const NAMED: ReadonlySet<TableName> = new Set([
 ]);
 
 /** The object's unique name in lower case; undefined for tables whose names may repeat. */
-export function uniqueName(table: TableName, object: Objects[TableName]): string | undefined {
+export function uniqueName(table: TableName, object: Stored): string | undefined {
   if (!NAMED.has(table)) return undefined;
   return (object as Objects["service"]).Spec.Name?.toLowerCase();
 }
@@ -58,16 +61,14 @@ export class MemoryStore implements View {
   readonly #tables: Tables;
   /** For each table, the id of the object with each unique name. */
   readonly #names = new Map(TABLES.map((table) => [table, new Map<string, string>()]));
-  readonly #nodesByName = new Map<string, Map<string, Node>>();
-  readonly #tasksByService = new Map<string, Map<string, Task>>();
-  readonly #tasksByNode = new Map<string, Map<string, Task>>();
-  readonly #waitingTasks = new Map<string, Task>();
-  readonly #attachedTasks = new Map<string, Task>();
-  /** Task id of each container. If several tasks name the same container, the first task wins. */
-  readonly #tasksByContainer = new Map<string, string>();
-  readonly #byKey = new Map<TableName, Index<Objects[TableName]>>(
-    TABLES.map((table) => [table, new Map()]),
-  );
+  readonly #nodesByName = new RowIndex<Node>();
+  readonly #tasksByService = new RowIndex<Task>();
+  readonly #tasksByNode = new RowIndex<Task>();
+  readonly #waitingTasks = new Set<Row<Task>>();
+  readonly #attachedTasks = new Set<Row<Task>>();
+  /** The task of each container. If several tasks name the same container, the first task wins. */
+  readonly #tasksByContainer = new Map<string, Row<Task>>();
+  readonly #byKey = new Map(TABLES.map((table) => [table, new RowIndex<Stored>()]));
   readonly #shared = new SharedParts();
   /** Each listener with the bits of the tables that it follows. */
   readonly #listeners = new Set<{ readonly listener: Listener; readonly bits: number }>();
@@ -81,11 +82,11 @@ export class MemoryStore implements View {
   }
 
   get<T extends TableName>(table: T, id: string): Objects[T] | undefined {
-    return this.#tables[table].get(id);
+    return this.#tables[table].get(id)?.object;
   }
 
   all<T extends TableName>(table: T): Iterable<Objects[T]> {
-    return this.#tables[table].values();
+    return objectsIn(this.#tables[table].values());
   }
 
   count(table: TableName): number {
@@ -98,32 +99,31 @@ export class MemoryStore implements View {
   }
 
   nodesNamed(name: string): Iterable<Node> {
-    return this.#nodesByName.get(name.toLowerCase())?.values() ?? [];
+    return this.#nodesByName.get(name.toLowerCase());
   }
 
   tasksOfService(serviceId: string): Iterable<Task> {
-    return this.#tasksByService.get(serviceId)?.values() ?? [];
+    return this.#tasksByService.get(serviceId);
   }
 
   tasksOfNode(nodeId: string): Iterable<Task> {
-    return this.#tasksByNode.get(nodeId)?.values() ?? [];
+    return this.#tasksByNode.get(nodeId);
   }
 
   waitingTasks(): Iterable<Task> {
-    return this.#waitingTasks.values();
+    return objectsIn(this.#waitingTasks);
   }
 
   attachedTasks(): Iterable<Task> {
-    return this.#attachedTasks.values();
+    return objectsIn(this.#attachedTasks);
   }
 
   taskOfContainer(key: string): Task | undefined {
-    const id = this.#tasksByContainer.get(key);
-    return id === undefined ? undefined : this.get("task", id);
+    return this.#tasksByContainer.get(key)?.object;
   }
 
   withKey<T extends TableName>(table: T, key: string): Iterable<Objects[T]> {
-    return (this.#byKey.get(table) as Index<Objects[T]>).get(key)?.values() ?? [];
+    return this.#byKey.get(table)!.get(key) as Iterable<Objects[T]>;
   }
 
   keysIn(table: TableName): Iterable<string> {
@@ -154,79 +154,79 @@ export class MemoryStore implements View {
   }
 
   #applyOne(change: Change, index: number): Applied {
-    if (change.op === "remove") {
-      const object = this.get(change.table, change.id);
-      assert(object, `removal of unknown ${change.table} ${change.id}`);
-      this.#unlink(change.table, object);
-      return appliedChange("remove", change.table, object);
-    }
+    const { op, table } = change;
+    if (op === "remove") return appliedChange(op, table, this.#remove(table, change.id));
     const given = change.object.Version?.Index === index
       ? change.object
-      : { ...change.object, Version: { Index: index } } as Objects[TableName];
-    const previous = this.get(change.table, given.ID);
+      : { ...change.object, Version: { Index: index } } as Stored;
+    const row = this.#rowsOf(table).get(given.ID);
     assert(
-      (previous === undefined) === (change.op === "create"),
-      `${change.op} of ${change.table} ${given.ID} that ${previous ? "exists" : "does not exist"}`,
+      (row === undefined) === (op === "create"),
+      `${op} of ${table} ${given.ID} that ${row ? "exists" : "does not exist"}`,
     );
-    if (previous) this.#unlink(change.table, previous, given);
-    const object = this.#link(change.table, given);
-    return appliedChange(change.op, change.table, object, previous);
+    if (!row) return appliedChange(op, table, this.#add(table, given));
+    const previous = row.object;
+    row.object = this.#withSharedParts(table, given);
+    this.#reindex(table, row, previous, row.object);
+    return appliedChange(op, table, row.object, previous);
   }
 
-  #link(table: TableName, given: Objects[TableName]): Objects[TableName] {
-    const object = table === "task" ? this.#shared.share(given as Task) : given;
-    (this.#tables[table] as Map<string, unknown>).set(object.ID, object);
-    const name = uniqueName(table, object);
-    if (name) this.#names.get(table)!.set(name, object.ID);
-    for (const key of indexKeys(table, object)) put(this.#byKey.get(table)!, key, object);
-    if (table === "node") {
-      const node = object as Node;
-      for (const key of namesOfNode(node)) put(this.#nodesByName, key, node);
-    }
-    if (table !== "task") return object;
-    const task = object as Task;
-    if (task.ServiceID) put(this.#tasksByService, task.ServiceID, task);
-    if (task.NodeID) put(this.#tasksByNode, task.NodeID, task);
-    if (isWaiting(task)) this.#waitingTasks.set(task.ID, task);
-    if (isAttached(task)) this.#attachedTasks.set(task.ID, task);
-    const container = containerKey(task);
-    if (container && !this.#tasksByContainer.has(container)) {
-      this.#tasksByContainer.set(container, task.ID);
-    }
-    return object;
+  #rowsOf(table: TableName): Map<string, Row<Stored>> {
+    return this.#tables[table];
   }
 
-  /**
-   * Removes `object` from its table and the indexes. In an update, `successor` is the object's new
-   * version. Table and index entries that `successor` is about to overwrite are left in place.
-   */
-  #unlink(table: TableName, object: Objects[TableName], successor?: Objects[TableName]): void {
-    if (!successor) this.#tables[table].delete(object.ID);
-    const name = uniqueName(table, object);
+  #withSharedParts(table: TableName, object: Stored): Stored {
+    return table === "task" ? this.#shared.share(object as Task) : object;
+  }
+
+  #add(table: TableName, given: Stored): Stored {
+    const row = { object: this.#withSharedParts(table, given) };
+    this.#rowsOf(table).set(given.ID, row);
+    this.#reindex(table, row, undefined, row.object);
+    return row.object;
+  }
+
+  #remove(table: TableName, id: string): Stored {
+    const row = this.#rowsOf(table).get(id);
+    assert(row, `removal of unknown ${table} ${id}`);
+    this.#rowsOf(table).delete(id);
+    this.#reindex(table, row, row.object, undefined);
+    return row.object;
+  }
+
+  /** Updates the indexes. A new row has no `before`, and a removed one has no `after`. */
+  #reindex(table: TableName, row: Row<Stored>, before?: Stored, after?: Stored): void {
+    this.#byKey.get(table)!
+      .changeKeys(row, before && indexKeys(table, before), after && indexKeys(table, after));
+    if (table === "task") this.#reindexTask(row as Row<Task>, before as Task, after as Task);
+    else if (table === "node") this.#reindexNode(row as Row<Node>, before as Node, after as Node);
+    else this.#reindexName(table, before, after);
+  }
+
+  #reindexName(table: TableName, before?: Stored, after?: Stored): void {
     const names = this.#names.get(table)!;
-    if (name && names.get(name) === object.ID) names.delete(name);
-    const keys = indexKeys(table, object);
-    if (keys.length > 0) {
-      const kept = new Set(successor && indexKeys(table, successor));
-      for (const key of keys) if (!kept.has(key)) drop(this.#byKey.get(table)!, key, object);
-    }
-    if (table === "node") {
-      const node = object as Node;
-      for (const key of namesOfNode(node)) drop(this.#nodesByName, key, node);
-    }
-    if (table !== "task") return;
-    const task = object as Task;
-    const next = successor as Task | undefined;
-    if (task.ServiceID && task.ServiceID !== next?.ServiceID) {
-      drop(this.#tasksByService, task.ServiceID, task);
-    }
-    if (task.NodeID && task.NodeID !== next?.NodeID) drop(this.#tasksByNode, task.NodeID, task);
-    if (!next || !isWaiting(next)) this.#waitingTasks.delete(task.ID);
-    if (!next || !isAttached(next)) this.#attachedTasks.delete(task.ID);
-    const container = containerKey(task);
-    if (container && this.#tasksByContainer.get(container) === task.ID) {
-      this.#tasksByContainer.delete(container);
-    }
+    const oldName = before && uniqueName(table, before);
+    if (oldName && names.get(oldName) === before.ID) names.delete(oldName);
+    const name = after && uniqueName(table, after);
+    if (name) names.set(name, after.ID);
+  }
+
+  #reindexNode(row: Row<Node>, before?: Node, after?: Node): void {
+    this.#nodesByName.changeKeys(row, before && namesOfNode(before), after && namesOfNode(after));
+  }
+
+  #reindexTask(row: Row<Task>, before?: Task, after?: Task): void {
+    this.#tasksByService.changeKey(row, before?.ServiceID, after?.ServiceID);
+    this.#tasksByNode.changeKey(row, before?.NodeID, after?.NodeID);
+    if (after && isWaiting(after)) this.#waitingTasks.add(row);
+    else if (before && isWaiting(before)) this.#waitingTasks.delete(row);
+    if (after && isAttached(after)) this.#attachedTasks.add(row);
+    else if (before && isAttached(before)) this.#attachedTasks.delete(row);
+    const owners = this.#tasksByContainer;
+    const oldKey = before && containerKey(before);
+    const key = after && containerKey(after);
+    if (oldKey && oldKey !== key && owners.get(oldKey) === row) owners.delete(oldKey);
+    if (key && !owners.has(key)) owners.set(key, row);
   }
 
   /**
@@ -244,7 +244,7 @@ export class MemoryStore implements View {
   /** All current objects by table. Cheap, because the objects are shared, not copied. */
   capture(): { index: number; tables: { [T in TableName]: Objects[T][] } } {
     const tables = Object.fromEntries(
-      TABLES.map((table) => [table, [...this.#tables[table].values()]]),
+      TABLES.map((table) => [table, [...this.all(table)]]),
     ) as { [T in TableName]: Objects[T][] };
     return { index: this.#index, tables };
   }
@@ -257,14 +257,14 @@ export class MemoryStore implements View {
   restore(index: number, tables: { [T in TableName]: readonly Objects[T][] }): void {
     const applied: Applied[] = [];
     for (const table of TABLES) {
-      const before = new Map<string, Objects[TableName]>(this.#tables[table]);
+      const before = new Map([...this.all(table)].map((object) => [object.ID, object]));
       const kept = new Set(tables[table].map(({ ID }) => ID));
       for (const object of before.values()) {
-        this.#unlink(table, object);
+        this.#remove(table, object.ID);
         if (!kept.has(object.ID)) applied.push(appliedChange("remove", table, object));
       }
       for (const given of tables[table]) {
-        const object = this.#link(table, given);
+        const object = this.#add(table, given);
         const previous = before.get(object.ID);
         if (!previous) applied.push(appliedChange("create", table, object));
         else if (previous.Version.Index !== object.Version.Index) {
@@ -284,22 +284,8 @@ export class MemoryStore implements View {
 function appliedChange(
   op: Applied["op"],
   table: TableName,
-  object: Objects[TableName],
-  previous?: Objects[TableName],
+  object: Stored,
+  previous?: Stored,
 ): Applied {
   return (previous ? { op, table, object, previous } : { op, table, object }) as Applied;
-}
-
-type Index<T> = Map<string, Map<string, T>>;
-
-function put<T extends { readonly ID: string }>(index: Index<T>, key: string, object: T): void {
-  const objects = index.get(key);
-  if (objects) objects.set(object.ID, object);
-  else index.set(key, new Map([[object.ID, object]]));
-}
-
-function drop<T extends { readonly ID: string }>(index: Index<T>, key: string, object: T): void {
-  const objects = index.get(key);
-  objects?.delete(object.ID);
-  if (objects?.size === 0) index.delete(key);
 }

@@ -1,3 +1,4 @@
+import { isSameJson } from "../../base/same_json.ts";
 import type { Task } from "../../model/task.ts";
 
 /**
@@ -5,8 +6,20 @@ import type { Task } from "../../model/task.ts";
  * cleared. New tasks then share no fields with older tasks, which only costs memory.
  */
 const MAX_VERSIONS = 10_000;
-/** Fields that are equal in all tasks of one service version. */
-const PARTS = ["Spec", "ServiceAnnotations"] as const satisfies (keyof Task)[];
+/** Fields that are usually equal in all tasks of one service version. */
+const OF_SERVICE = [
+  "ServiceID",
+  "Spec",
+  "SpecVersion",
+  "ServiceAnnotations",
+  "Labels",
+  "EndpointSpec",
+  "Endpoint",
+  "LogDriver",
+] as const satisfies (keyof Task)[];
+/** Fields that are usually equal in the tasks of one log entry. */
+const OF_ENTRY = ["Version", "CreatedAt", "UpdatedAt"] as const satisfies (keyof Task)[];
+const PARTS = [...OF_SERVICE, ...OF_ENTRY];
 
 /**
  * Deduplicates equal fields among the tasks of a service. Each task is decoded from its own log
@@ -14,27 +27,26 @@ const PARTS = ["Spec", "ServiceAnnotations"] as const satisfies (keyof Task)[];
  * memory. Sharing is safe because objects in the store are never changed in place.
  */
 export class SharedParts {
-  readonly #newest = new Map<string, { readonly text: string; readonly value: unknown }>();
+  /** The last task of each service version. */
+  readonly #newest = new Map<string, Task>();
 
-  /** Returns the task itself, or an equal one with shared fields. */
+  /** Returns an equal task that shares fields with the last one of its service version. */
   share(task: Task): Task {
     if (!task.ServiceID) return task;
-    let shared: Record<string, unknown> | undefined;
-    for (const part of PARTS) {
-      const own = task[part];
-      if (own === undefined) continue;
-      const value = this.#value(`${task.ServiceID}/${task.SpecVersion?.Index}/${part}`, own);
-      if (value !== own) (shared ??= { ...task } as Record<string, unknown>)[part] = value;
-    }
-    return (shared ?? task) as unknown as Task;
+    const key = `${task.ServiceID}/${task.SpecVersion?.Index}`;
+    const other = this.#newest.get(key);
+    if (!other && this.#newest.size >= MAX_VERSIONS) this.#newest.clear();
+    const shared = other ? withPartsOf(other, task) : task;
+    this.#newest.set(key, shared);
+    return shared;
   }
+}
 
-  #value(key: string, own: unknown): unknown {
-    const text = JSON.stringify(own);
-    const newest = this.#newest.get(key);
-    if (newest?.text === text) return newest.value;
-    if (this.#newest.size >= MAX_VERSIONS * PARTS.length) this.#newest.clear();
-    this.#newest.set(key, { text, value: own });
-    return own;
+function withPartsOf(other: Task, task: Task): Task {
+  const shared: Record<string, unknown> = { ...task };
+  for (const part of PARTS) {
+    const value = other[part];
+    if (value !== undefined && isSameJson(value, task[part])) shared[part] = value;
   }
+  return shared as Task;
 }

@@ -10,6 +10,8 @@ Deno.test("tasks of a service share equal specs, keep different ones, and do not
   const two = makeTask("two");
   const shared = parts.share(two);
   assert.equal(shared.Spec, one.Spec);
+  assert.equal(shared.ServiceAnnotations, one.ServiceAnnotations);
+  assert.equal(shared.Version, one.Version);
   assert.deepEqual(shared, copy(two));
   const other = parts.share(makeTask("three", { container: { Image: "other" } }));
   assert.notEqual(other.Spec, one.Spec);
@@ -24,4 +26,14 @@ Deno.test("during an update, the tasks of each version keep sharing their spec",
     parts.share(makeTask("t", { SpecVersion: { Index }, container: { Image: `v${Index}` } })).Spec
   );
   assert.equal(new Set(specs).size, 2);
+});
+
+Deno.test("a task gets no field, and no value, that only the task before it has", () => {
+  const parts = new SharedParts();
+  const tasks = [
+    makeTask("one", { Labels: { a: "1" }, LogDriver: { Name: "local" } }),
+    makeTask("two", { Labels: { a: "2" }, Version: { Index: 2 } }),
+    makeTask("three", { UpdatedAt: "2026-02-01T00:00:00Z" }),
+  ];
+  assert.deepEqual(copy(tasks).map((task) => parts.share(task)), tasks);
 });
