@@ -9,7 +9,8 @@
  * `10x1000` and `10000` have the same work and the same heap, so any difference between them is
  * caused by cluster size alone. The last size is compared with all others.
  *
- * The sizes take turns in three rounds, and each figure is the median.
+ * The sizes take turns in three rounds, and each figure is the median. Each run gets memory that
+ * was just in use (see `warm_memory.ts`); with `FLEET_COLD_MEMORY=1` it does not.
  */
 import { messageOf } from "../../src/base/errors.ts";
 import type { ClusterCost, Cost } from "./converge_cluster.ts";
@@ -77,7 +78,8 @@ async function measureApart(size: string, workload: WorkloadName): Promise<Clust
   const script = new URL("converge_cluster.ts", import.meta.url).pathname;
   const young = `--max-semi-space-size=${Math.ceil(copies * nodes * YOUNG_MIB_PER_NODE)}`;
   const flags = `--v8-flags=--expose-gc,--max-old-space-size=${HEAP_MIB},${young}`;
-  const memory = new WarmMemory(copies * nodes * PEAK_MIB_PER_NODE);
+  const isCold = Deno.env.get("FLEET_COLD_MEMORY") === "1";
+  const memory = new WarmMemory(isCold ? 0 : copies * nodes * PEAK_MIB_PER_NODE);
   const child = new Deno.Command(Deno.execPath(), {
     args: ["run", "-A", "--no-check", flags, script, String(nodes), String(copies), workload],
     stdout: "piped",
