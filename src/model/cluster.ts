@@ -69,7 +69,10 @@ export const Policy = obj({
   Devices: opt(bool),
   /** Nodes remove unneeded images when this percentage of their disk is in use; 0 means never. */
   ImageCleanup: opt(uint),
-  /** Whether tasks wait for the node that has their data; by default they start anywhere. */
+  /**
+   * Whether tasks wait for the node that has their data. New clusters get `stay`. In older clusters
+   * the field is absent, which means `anywhere`.
+   */
   Volumes: opt(oneOf(["anywhere", "stay"])),
   /** Who may create services with host access: only administrators, or deployers as well. */
   HostAccess: opt(oneOf(["administrators", "deployers"])),

@@ -61,6 +61,8 @@ export const VolumeSupport = obj({
   Problem: opt(str),
   /** Why the node cannot back up volumes; absent when it can. */
   BackupProblem: opt(str),
+  /** See `DATA_LEVEL` in `volume.ts`. */
+  Level: opt(int),
 });
 export type VolumeSupport = Infer<typeof VolumeSupport>;
 

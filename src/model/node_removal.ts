@@ -1,4 +1,5 @@
 import { timeText } from "./meta.ts";
+import { nodeName } from "./node.ts";
 import type { Node } from "./node.ts";
 import { isTerminal } from "./task_state.ts";
 import { clusterOf } from "./view.ts";
@@ -13,7 +14,7 @@ const DEFAULT_CERTIFICATE_MS = 90 * 24 * 3600 * 1000;
 
 /**
  * The changes that remove nodes, mark their unfinished tasks as orphaned, and block their
- * certificates.
+ * certificates. The records of their data keep their names.
  */
 export function nodeRemoval(view: View, nodes: readonly Node[], nowMs: number): Change[] {
   const cluster = clusterOf(view);
@@ -41,8 +42,19 @@ export function nodeRemoval(view: View, nodes: readonly Node[], nowMs: number): 
     const endMs = expiry ? Date.parse(expiry) : nowMs + DEFAULT_CERTIFICATE_MS;
     return [ID, timeText(endMs + BLOCK_GRACE_MS)] as const;
   });
+  const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));
+  const left = [...view.all("volume")]
+    .filter(({ Places }) => Places.some(({ NodeID }) => names.has(NodeID)))
+    .sort((a, b) => a.ID < b.ID ? -1 : 1)
+    .map((volume): Change => {
+      const Places = volume.Places.map((place) =>
+        names.has(place.NodeID) ? { ...place, NodeName: names.get(place.NodeID)! } : place
+      );
+      return { op: "update", table: "volume", object: { ...volume, Places } };
+    });
   return [
     ...orphaned,
+    ...left,
     ...nodes.map(({ ID: id }): Change => ({ op: "remove", table: "node", id })),
     {
       op: "update",

@@ -8,12 +8,14 @@ import type { Objects, TableName } from "./objects.ts";
 import { isMeshed, modeOf } from "./service.ts";
 import type { Service } from "./service.ts";
 import type { Task } from "./task.ts";
+import { commonMounts } from "./task_data.ts";
 import type { View } from "./view.ts";
 
 // No id contains a space, so these keys cannot be mistaken for one.
 const MESHED = "is meshed";
 const GLOBAL = "is global";
 const INGRESS = "is ingress";
+const MOUNTS = "mounts";
 const NONE: readonly string[] = [];
 /** The lists of addresses in a node's description. Nodes in one place report the same values. */
 const ADDRESS_LISTS = ["Subnets", "Resolvers", "Routes"] as const;
@@ -29,6 +31,7 @@ export function indexKeys(table: TableName, object: Objects[TableName]): readonl
 
 function serviceKeys(service: Service): string[] {
   const keys = networksOfService(service);
+  for (const { name } of commonMounts(service.Spec.TaskTemplate)) keys.push(`${MOUNTS} ${name}`);
   if (isMeshed(service)) keys.push(MESHED);
   if (modeOf(service.Spec).startsWith("global")) keys.push(GLOBAL);
   return keys;
@@ -103,4 +106,9 @@ export function meshedServices(view: View): Iterable<Service> {
 /** The global services and global jobs. */
 export function globalServices(view: View): Iterable<Service> {
   return view.withKey("service", GLOBAL);
+}
+
+/** The services that mount a volume or folder, unless a template gives its name. Sorted by id. */
+export function servicesMounting(view: View, name: string): Service[] {
+  return [...view.withKey("service", `${MOUNTS} ${name}`)].sort((a, b) => a.ID < b.ID ? -1 : 1);
 }

@@ -101,6 +101,8 @@ export const Task = obj({
   PreferredNodeID: opt(str),
   /** Internal: the W3C trace context of the request that the task was created for. */
   Trace: opt(str),
+  /** Internal: the store's index when the nodes were last asked for this pending task's data. */
+  DataLook: opt(int),
 });
 export type Task = Infer<typeof Task>;
 

@@ -1,14 +1,12 @@
 import { fnv32 } from "../base/fnv.ts";
-import { int, list, obj, oneOf, opt, str } from "./json.ts";
+import { bool, int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { metaFields } from "./meta.ts";
-import { expand } from "./task_template.ts";
-import type { Task } from "./task.ts";
 import { backupFields, JobResult } from "./volume_backup.ts";
 
 /**
  * Records that a service slot, such as `shop_db.1`, has used a volume's data. `At` is when the slot
- * last started a task that mounts the volume.
+ * got this data. The newest entry of a slot, across all nodes, says where the slot's data is.
  */
 export const VolumeUser = obj({
   Slot: str,
@@ -18,6 +16,8 @@ export const VolumeUser = obj({
    * older version of fleet wrote the record.
    */
   Stack: opt(str),
+  /** How many replicas the service had when the slot began to use this data. */
+  Replicas: opt(int),
 });
 export type VolumeUser = Infer<typeof VolumeUser>;
 
@@ -31,6 +31,22 @@ export const VolumePlace = obj({
   UsedAt: opt(str),
   /** The slots that used the data, newest last. */
   Users: opt(list(VolumeUser)),
+  /** Set once the node has reported that the volume is not empty. */
+  Filled: opt(bool),
+  /** The `birth` of the {@link NodeData}. It also identifies the data after its node has rejoined. */
+  Birth: opt(str),
+  /** Set if the data is not on the node itself, so that it ties no task to this node. */
+  Shared: opt(bool),
+  /** When the node first reported that the data is missing. Its tasks wait for a person. */
+  GoneAt: opt(str),
+  /** When the node reported other data under this name. Older copies and backups are kept. */
+  AnewAt: opt(str),
+  /** Set if a person has let tasks start without this data. No task goes to it any more. */
+  Dismissed: opt(bool),
+  /** The node's name. Only set after the node was removed from the cluster. */
+  NodeName: opt(str),
+  /** Set from the decision for a take-over until the node has put its copy in place. */
+  Adopting: opt(bool),
   /**
    * The id of another node, set if a task started here although the data it should have used was on
    * that node. That data is either newer, or is what the task's slot used before.
@@ -38,7 +54,7 @@ export const VolumePlace = obj({
   NewerOn: opt(str),
   /**
    * Set if this data is a copy that replaced the data of a lost node. `At` is when the copy was
-   * made, and `LostAt` is when the node was lost.
+   * made, and `LostAt` is when it took over.
    */
   FromCopy: opt(obj({ At: str, LostAt: opt(str) })),
   /**
@@ -51,7 +67,8 @@ export type VolumePlace = Infer<typeof VolumePlace>;
 
 /**
  * A standby copy of a volume's data. `From` is the source node, and is empty if the original data
- * is lost. No task uses a copy until it replaces lost data.
+ * is lost. No task uses a copy until it replaces lost data. Copies with the same `At` are of one
+ * moment.
  */
 export const VolumeCopy = obj({ NodeID: str, From: str, At: str, Bytes: int });
 export type VolumeCopy = Infer<typeof VolumeCopy>;
@@ -110,7 +127,7 @@ export type CopyPlan = Infer<typeof CopyPlan>;
 
 /**
  * The cluster's record of all volumes that have the same name, across all nodes. The name is the
- * record's id.
+ * record's id. Folders from bind mounts have such records too, named by their absolute path.
  */
 export const Volume = obj({
   ...metaFields,
@@ -124,6 +141,9 @@ export const Volume = obj({
   ...backupFields,
 });
 export type Volume = Infer<typeof Volume>;
+
+/** The maximum number of records. Tasks start with further volumes as if they had no data. */
+export const MAX_VOLUMES = 10_000;
 
 /** The names that Docker accepts. */
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,254}$/;
@@ -144,37 +164,28 @@ export const VOLUMES_LABEL = "io.fleet.volumes";
 export const VOLUME_POLICIES = ["anywhere", "stay"] as const;
 export type VolumePolicy = typeof VOLUME_POLICIES[number];
 
-const NODE: Parameters<typeof expand>[2] = { id: "", hostname: "", architecture: "", os: "" };
 /**
- * Matches template placeholders whose value differs between nodes, or between successive tasks of a
- * slot. If a volume's name contains such a placeholder, each node or task gets a separate volume,
- * so the volume does not tie tasks to a node.
+ * Service label with a list of mounts, each named by its source or its target. A listed folder is
+ * the same on all nodes. All replicas use a listed volume together, on one node.
  */
-const PASSING = /\.Node\.|\.Task\.(ID|Name)/;
+export const SHARED_DATA_LABEL = "io.fleet.volumes.shared";
 
 /**
- * Names of the task's volumes that store their data on the node itself. Excludes volumes whose data
- * is elsewhere: those with a driver other than `local`, or with driver options (as for NFS).
+ * The `Level` of a node that knows folders, handles all of a task's data at one moment, and stops
+ * tasks before their copy takes over. Nodes without a level handle single volumes only.
  */
-export function localVolumes(task: Task): string[] {
-  const names = (task.Spec.ContainerSpec?.Mounts ?? []).flatMap(
-    ({ Type, Source = "", VolumeOptions }) => {
-      const { Name: driver = "", Options = {} } = VolumeOptions?.DriverConfig ?? {};
-      const isLocal = (driver === "" || driver === "local") && Object.keys(Options).length === 0;
-      return Type === "volume" && isLocal && !PASSING.test(Source) ? [nameOf(Source, task)] : [];
-    },
-  );
-  return [...new Set(names)].filter(isVolumeName);
-}
+export const DATA_LEVEL = 2;
 
-function nameOf(source: string, task: Task): string {
-  try {
-    return expand(source, task, NODE);
-  } catch {
-    // The template is invalid: the node refuses the task and gives the reason.
-    return "";
-  }
-}
+/** A node's answer about one of its volumes or folders. Missing data has no entry. */
+export const NodeData = obj({
+  name: str,
+  /** The data is not on this node: a network file system, another driver, a socket or a device. */
+  isShared: bool,
+  isEmpty: bool,
+  /** When the folder was created. A new value shows that the volume was deleted and made anew. */
+  birth: opt(str),
+});
+export type NodeData = Infer<typeof NodeData>;
 
 /** How often a node tells the leader the fingerprint of its volumes. */
 export const VOLUME_NEWS_MS = 60_000;

@@ -7,6 +7,8 @@ export interface ListedVolume {
   readonly NodeID: string;
   /** Whether the node is reachable. */
   readonly Available: boolean;
+  /** Slots of existing services that need this data, also while they are stopped or wait. */
+  readonly Slots?: readonly string[];
   /** Slots of the tasks that use the data now. */
   readonly Tasks: readonly string[];
   /**

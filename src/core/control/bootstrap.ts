@@ -28,6 +28,7 @@ export function bootstrap(tx: Transaction, newId: () => string, foundation: Foun
     ID: foundation.clusterId,
     Spec: initialClusterSpec(foundation.spec),
     RootCA: foundation.rootCa,
+    Policy: { Volumes: "stay" },
     DefaultAddrPool: foundation.addrPool?.length
       ? [...foundation.addrPool]
       : [...CLUSTER_DEFAULTS.addrPool],

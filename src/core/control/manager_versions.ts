@@ -1,5 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import { nodeName } from "../../model/node.ts";
+import { managerWithout } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 
 /**
@@ -14,13 +15,12 @@ export function checkManagersKnow(
   what: string,
   field: "Volumes" | "Images" = "Volumes",
 ): void {
-  for (const node of view.all("node")) {
-    if (node.Role !== "manager" || !node.Description || node.Description[field]) continue;
-    throw new FleetError(
-      "unavailable",
-      `manager ${
-        nodeName(node)
-      } has a version of fleet that does not know ${what}: upgrade it first (fleet upgrade --all)`,
-    );
-  }
+  const node = managerWithout(view, field);
+  if (!node) return;
+  throw new FleetError(
+    "unavailable",
+    `manager ${
+      nodeName(node)
+    } has a version of fleet that does not know ${what}: upgrade it first (fleet upgrade --all)`,
+  );
 }

@@ -10,7 +10,7 @@ import type { SecretSpec } from "../../model/secret.ts";
 import type { UpdateOrder } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { SignOn, UserChange, UserSpec } from "../../model/user.ts";
-import type { CopyPlan, MoveResult, VolumeCopy, VolumeMove } from "../../model/volume.ts";
+import type { CopyPlan, MoveResult, NodeData, VolumeCopy, VolumeMove } from "../../model/volume.ts";
 import type { BackupPlan, JobKind, JobResult, VolumeJob } from "../../model/volume_backup.ts";
 
 /**
@@ -192,8 +192,23 @@ export interface ControlMethods {
   "certificate.remove": { args: { name: string }; result: null };
   "registry.login": { args: { login: Omit<RegistryLogin, "CreatedAt"> }; result: null };
   "registry.logout": { args: { server: string }; result: null };
-  /** Records which volumes a node has. */
-  "volume.report": { args: { nodeId: string; volumes: readonly string[] }; result: null };
+  /** Records which volumes and folders a node has. */
+  "volume.report": {
+    args: {
+      nodeId: string;
+      /** The volumes that are in use or not empty. Ignored if `exact` is set. */
+      volumes: readonly string[];
+      /** The answer of a node with `DATA_LEVEL`, about all its volumes and about `folders`. */
+      exact?: { data: readonly NodeData[]; folders: readonly string[] };
+      /** If true, the report only adds to what is known: data that it omits is not missing. */
+      keepsOthers?: boolean;
+      /** The store's index, and `UsedAt` of the node's places, when the node was asked. */
+      asked?: { index: number; usedAt: Readonly<Record<string, string>> };
+    };
+    result: null;
+  };
+  /** Records that nodes have reported their data for these tasks, after the store's `index`. */
+  "volume.looked": { args: { taskIds: readonly string[]; index: number }; result: null };
   /** Records that a node no longer has a volume. */
   "volume.forget": { args: { name: string; nodeId: string }; result: null };
   /**
@@ -221,14 +236,29 @@ export interface ControlMethods {
   "volume.update": { args: { name: string; plan: Partial<CopyPlan> }; result: null };
   /**
    * Records a completed copy of a volume, or the reason why copying failed. `lost` is the id of a
-   * node that no longer has its copy.
+   * node that no longer has its copy. `others` has the other volumes of the same copy, with their
+   * sizes.
    */
   "volume.copied": {
-    args: { name: string; copy?: VolumeCopy; problem?: string; lost?: string };
+    args: {
+      name: string;
+      copy?: VolumeCopy;
+      problem?: string;
+      lost?: string;
+      others?: Readonly<Record<string, number>>;
+    };
     result: null;
   };
-  /** Switches the tasks that use a volume over to the volume's copy on the node `nodeId`. */
-  "volume.take-over": { args: { name: string; nodeId: string }; result: null };
+  /**
+   * Switches the tasks that use a volume over to the copies on the node `nodeId`. With `isDue`, the
+   * call is refused unless the data is still lost for good.
+   */
+  "volume.take-over": { args: { name: string; nodeId: string; isDue?: boolean }; result: null };
+  /** Records that a node has put its copies in place, or why it cannot. */
+  "volume.taken-over": {
+    args: { names: readonly string[]; nodeId: string; problem?: string };
+    result: null;
+  };
   /** Sets the repository for backups of volumes. */
   "repository.set": {
     args: { url: string; password: string; env: Readonly<Record<string, string>> };

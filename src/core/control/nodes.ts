@@ -8,7 +8,7 @@ import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { find, findVersion } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
-import { forgetNode } from "./volumes.ts";
+import { forgetNode } from "./volume_places.ts";
 
 /**
  * Changes a node's name, labels, availability and desired role. The node's actual role is changed
@@ -128,7 +128,7 @@ export function removeNode(context: ControlContext, args: ControlArgs<"node.remo
       `node ${node.ID} is not down and can't be removed; stop it first or use --force`,
     );
   }
-  forgetNode(context, node.ID);
   for (const change of nodeRemoval(tx, [node], nowMs)) tx.perform(change);
+  forgetNode(tx, node.ID);
   return null;
 }

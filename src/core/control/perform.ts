@@ -52,9 +52,10 @@ import {
   setRepository,
   startJob,
 } from "./volume_backups.ts";
-import { planCopies, recordCopy, takeOver } from "./volume_copies.ts";
+import { endTakeOver, planCopies, recordCopy, takeOver } from "./volume_copies.ts";
 import { cancelMove, endMove, moveVolume, progressMove } from "./volume_moves.ts";
-import { forgetVolume, reportVolumes, resetVolume } from "./volumes.ts";
+import { recordLooks, reportVolumes } from "./volume_reports.ts";
+import { forgetVolume, resetVolume } from "./volumes.ts";
 
 type Handlers = {
   [M in ControlMethod]: (context: ControlContext, args: ControlArgs<M>) => ControlResult<M>;
@@ -92,6 +93,7 @@ const HANDLERS: Handlers = {
   "image.place": placeImage,
   "image.remove": removeImage,
   "volume.report": reportVolumes,
+  "volume.looked": recordLooks,
   "volume.forget": forgetVolume,
   "volume.move": moveVolume,
   "volume.cancel": cancelMove,
@@ -101,6 +103,7 @@ const HANDLERS: Handlers = {
   "volume.update": planCopies,
   "volume.copied": recordCopy,
   "volume.take-over": takeOver,
+  "volume.taken-over": endTakeOver,
   "repository.set": setRepository,
   "repository.remove": removeRepository,
   "repository.pruned": recordPrune,

@@ -16,7 +16,7 @@ import {
   startJob,
 } from "./volume_backups.ts";
 import { endMove } from "./volume_moves.ts";
-import { reportVolumes } from "./volumes.ts";
+import { reportVolumes } from "./volume_reports.ts";
 
 const REPOSITORY = { url: "/backup", password: "a long password", env: {} };
 const HOUR_MS = 3_600_000;

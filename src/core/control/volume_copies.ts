@@ -1,9 +1,15 @@
 import { FleetError } from "../../base/errors.ts";
 import { timeMs, timeText } from "../../model/meta.ts";
+import { dataTitle } from "../../model/task_data.ts";
 import type { CopyPlan, VolumePlace } from "../../model/volume.ts";
+import { copiedSetOf, copiesOn, hasOtherData } from "../volumes/copied_sets.ts";
+import { placeOn, slotsAtHome, timeOfUse } from "../volumes/home.ts";
 import { nameOfNode } from "../volumes/reasons.ts";
+import { isLostForGood } from "../volumes/take_overs.ts";
+import { withPlace } from "../volumes/uses.ts";
 import type { ControlContext } from "./context.ts";
 import type { ControlArgs } from "./methods.ts";
+import { saveVolume, withoutPlace } from "./volume_places.ts";
 import { backupsFollow, findVolume, isAway, runningUsers, storedSentence } from "./volumes.ts";
 
 const MAX_COPIES = 5;
@@ -52,64 +58,95 @@ export function planCopies(
  */
 export function recordCopy(
   { tx, nowMs }: ControlContext,
-  { name, copy, problem, lost }: ControlArgs<"volume.copied">,
+  { name, copy, problem, lost, others = {} }: ControlArgs<"volume.copied">,
 ): null {
-  const found = tx.get("volume", name);
-  if (!found) return null;
-  const { CopyProblem: _, ...volume } = found;
-  const others = (volume.Copies ?? []).filter(({ NodeID }) =>
-    NodeID !== copy?.NodeID && NodeID !== lost
-  );
-  const Places = copy
-    ? volume.Places.map((place) => {
+  for (const [each, Bytes] of [[name, copy?.Bytes ?? 0] as const, ...Object.entries(others)]) {
+    const found = tx.get("volume", each);
+    if (!found) continue;
+    const { CopyProblem: _, ...volume } = found;
+    const rest = (volume.Copies ?? []).filter(({ NodeID }) =>
+      NodeID !== copy?.NodeID && NodeID !== lost
+    );
+    const Places = volume.Places.map((place) => {
       const { FromCopy: _, ...rest } = place;
       const isKnown = nowMs - timeMs(place.UsedAt) > TOLD_MS;
-      return place.NodeID === copy.From && isKnown ? rest : place;
-    })
-    : volume.Places;
-  tx.update("volume", {
-    ...volume,
-    Places,
-    Copies: copy ? [...others, copy] : others,
-    ...(problem === undefined ? {} : { CopyProblem: storedSentence(problem) }),
-  });
+      return place.NodeID === copy?.From && isKnown ? rest : place;
+    });
+    saveVolume(tx, {
+      ...volume,
+      Places,
+      Copies: copy ? [...rest, { ...copy, Bytes }] : rest,
+      ...(problem === undefined ? {} : { CopyProblem: storedSentence(problem) }),
+    });
+  }
   return null;
 }
 
 /**
- * Switches tasks over to a standby copy after the node with the original data is lost. The original
- * data is not deleted, but is treated as older than the copy.
+ * Gives the tasks of lost data its copies on the node `nodeId`, for all their volumes at once. The
+ * tasks wait until the node has put the copies in place. The original data is not deleted.
  * @throws FleetError not-found, or conflict if the lost node is back
  */
 export function takeOver(
   { tx, nowMs }: ControlContext,
-  { name, nodeId }: ControlArgs<"volume.take-over">,
+  { name, nodeId, isDue = false }: ControlArgs<"volume.take-over">,
 ): null {
-  const volume = findVolume(tx, name);
-  const copy = volume.Copies?.find(({ NodeID }) => NodeID === nodeId);
-  if (!copy) throw new FleetError("not-found", `${nameOfNode(tx, nodeId)} has no copy of ${name}`);
-  if (runningUsers(tx, copy.From).has(name) && !isAway(tx, copy.From)) {
+  const from = findVolume(tx, name).Copies?.find(({ NodeID }) => NodeID === nodeId)?.From;
+  const set = from === undefined ? undefined : copiedSetOf(tx, name, from);
+  const copies = set && copiesOn(tx, set, nodeId);
+  if (!set || !copies || copies.includes(undefined) || hasOtherData(tx, set, nodeId)) {
     throw new FleetError(
-      "conflict",
-      `${nameOfNode(tx, copy.From)} is back, and its tasks use the data`,
+      "not-found",
+      `${nameOfNode(tx, nodeId)} has no copy of ${name} that its tasks can use`,
     );
   }
-  const source = volume.Places.find(({ NodeID }) => NodeID === copy.From);
-  const LostAt = tx.get("node", copy.From)?.DownSince;
-  const place: VolumePlace = {
-    NodeID: nodeId,
-    UsedAt: timeText(Math.max(nowMs, timeMs(source?.UsedAt) + 1)),
-    Users: (source?.Users ?? []).map((user) => ({ ...user, At: timeText(nowMs) })),
-    FromCopy: { At: copy.At, ...(LostAt === undefined ? {} : { LostAt }) },
-  };
-  tx.update("volume", {
-    ...volume,
-    ...backupsFollow(volume, copy.From, nodeId),
-    Places: [
-      ...volume.Places.filter(({ NodeID }) => NodeID !== nodeId && tx.get("node", NodeID)),
-      place,
-    ],
-    Copies: volume.Copies!.filter(({ NodeID }) => NodeID !== nodeId),
-  });
+  const running = isAway(tx, set.from) ? new Map() : runningUsers(tx, set.from);
+  if (isDue ? !isLostForGood(tx, set, nowMs) : set.names.some((each) => running.has(each))) {
+    throw new FleetError(
+      "conflict",
+      `${nameOfNode(tx, set.from)} is back, and its tasks use the data`,
+    );
+  }
+  for (const [i, each] of set.names.entries()) {
+    const volume = findVolume(tx, each);
+    if (volume.Move || volume.Job?.Kind === "restore") {
+      throw new FleetError("conflict", `${dataTitle(each)} is being moved or restored`);
+    }
+    const At = timeOfUse(volume, nowMs);
+    const slots = slotsAtHome(volume, set.from);
+    const Users = (placeOn(volume, set.from)?.Users ?? [])
+      .filter(({ Slot }) => slots.includes(Slot)).map((user) => ({ ...user, At }));
+    const FromCopy = { At: copies[i]!.At, LostAt: timeText(nowMs) };
+    tx.update(
+      "volume",
+      withPlace(volume, { NodeID: nodeId, UsedAt: At, Users, FromCopy, Adopting: true }),
+    );
+  }
+  return null;
+}
+
+/**
+ * Ends a take-over. With a `problem`, the node has no copy after all, and the tasks wait for their
+ * original data again.
+ */
+export function endTakeOver(
+  { tx }: ControlContext,
+  { nodeId, names, problem }: ControlArgs<"volume.taken-over">,
+): null {
+  for (const name of names) {
+    const volume = tx.get("volume", name);
+    const { Adopting, ...place } = placeOn(volume, nodeId) ?? { NodeID: nodeId } as VolumePlace;
+    if (!volume || !Adopting) continue;
+    const from = volume.Copies?.find(({ NodeID }) => NodeID === nodeId)?.From ?? "";
+    const rest = (volume.Copies ?? []).filter(({ NodeID }) => NodeID !== nodeId);
+    if (problem !== undefined) {
+      const CopyProblem = storedSentence(problem);
+      saveVolume(tx, { ...withoutPlace(volume, nodeId), Copies: rest, CopyProblem });
+      continue;
+    }
+    const Copies = rest.map((copy) => copy.From === from ? { ...copy, From: nodeId } : copy);
+    const next = withPlace({ ...volume, ...backupsFollow(volume, from, nodeId), Copies }, place);
+    saveVolume(tx, placeOn(next, from)?.GoneAt ? withoutPlace(next, from) : next);
+  }
   return null;
 }

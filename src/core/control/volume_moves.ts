@@ -2,15 +2,27 @@ import { FleetError } from "../../base/errors.ts";
 import { timeText } from "../../model/meta.ts";
 import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
+import { replicasOf } from "../../model/service.ts";
 import { slotName } from "../../model/task.ts";
+import { dataNames, dataTitle, overlaps } from "../../model/task_data.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import type { View } from "../../model/view.ts";
-import { companions, forbiddenOn, homeIn } from "../volumes/home.ts";
-import { nameOfNode } from "../volumes/reasons.ts";
+import { companions } from "../volumes/companions.ts";
+import { homeOf, placeOn, slotsAtHome, timeOfUse } from "../volumes/home.ts";
+import { forbiddenOn } from "../volumes/obstacles.ts";
+import { nameOfNode, nameOfPlace } from "../volumes/reasons.ts";
+import { dataOf, nextTaskOf, serviceOfSlot } from "../volumes/task_data.ts";
 import type { ControlContext } from "./context.ts";
 import { find } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
-import { backupsFollow, choosePlace, findVolume, runningUsers, storedSentence } from "./volumes.ts";
+import {
+  backupsFollow,
+  choosePlace,
+  findVolume,
+  inNewFolder,
+  runningUsers,
+  storedSentence,
+} from "./volumes.ts";
 
 /**
  * Starts moving a volume's data to another node, together with the other volumes that the same
@@ -33,12 +45,19 @@ export function moveVolume(
     );
   }
   const place = choosePlace(tx, volume, from, "--from");
+  if (!tx.get("node", place.NodeID)) {
+    throw new FleetError(
+      "conflict",
+      `${dataTitle(name)} is on ${nameOfPlace(tx, place)}, which was removed: join it again first`,
+    );
+  }
   movingNode(tx, place.NodeID);
   const target = to === undefined ? bestTarget(tx, name, place.NodeID) : movingNode(tx, to);
   if (place.NodeID === target.ID) {
     throw new FleetError("conflict", `volume ${name} is on ${nodeName(target)} already`);
   }
   const names = companions(tx, name, place.NodeID);
+  for (const each of names) checkSource(tx, each, place.NodeID);
   const isChosen = from !== undefined && to !== undefined;
   const id = newId();
   for (const each of names) {
@@ -68,6 +87,27 @@ function movingNode(view: View, id: string): Node {
   const problem = Description?.Volumes?.Problem;
   if (problem === undefined) return node;
   throw new FleetError("unavailable", `${name} cannot move volumes: ${problem}`);
+}
+
+/** Throws unless the node has the data, and no other service uses a part of it. */
+function checkSource(view: View, name: string, from: string): void {
+  const { GoneAt, Adopting } = placeOn(view.get("volume", name), from)!;
+  if (GoneAt || Adopting) {
+    throw new FleetError(
+      "conflict",
+      `${dataTitle(name)} is not on ${nameOfNode(view, from)} now: see fleet volume ls`,
+    );
+  }
+  for (const task of view.tasksOfNode(from)) {
+    const part = dataNames(task).find((other) => other !== name && overlaps(other, name));
+    if (part === undefined || isTerminal(task.Status.State)) continue;
+    throw new FleetError(
+      "conflict",
+      `${dataTitle(name)} overlaps ${part}, which ${
+        slotName(task)
+      } uses: give both services the same folder`,
+    );
+  }
 }
 
 /**
@@ -114,10 +154,32 @@ function checkMove(
       }: stop it, or name the data to keep with --from`,
     );
   }
+  const sibling = siblingOn(view, name, from, to.ID);
+  if (sibling !== undefined) {
+    throw new FleetError(
+      "conflict",
+      `${nameOfNode(view, to.ID)} has the data of ${sibling}, and two replicas would write to ${
+        dataTitle(name)
+      }: choose another node`,
+    );
+  }
   const forbidden = forbiddenOn(view, name, { from, to });
   if (forbidden !== undefined) {
     throw new FleetError("conflict", `${forbidden}, and ${nodeName(to)} is none`);
   }
+}
+
+/** A replica on the node `to` that would share the moved data with another replica. */
+function siblingOn(view: View, name: string, from: string, to: string): string | undefined {
+  const volume = findVolume(view, name);
+  const moving = (placeOn(volume, from)?.Users ?? []).map(({ Slot }) => Slot);
+  return slotsAtHome(volume, to).find((slot) => {
+    const task = nextTaskOf(view, slot);
+    return task && !moving.includes(slot) &&
+      task.Slot! <= replicasOf(view.get("service", task.ServiceID!)!.Spec) &&
+      dataOf(view, task).some((data) => data.name === name && !data.isCommon) &&
+      moving.some((other) => serviceOfSlot(other) === serviceOfSlot(slot));
+  });
 }
 
 /** The slot that uses a volume's data on a node, or will use it when its next task starts. */
@@ -131,7 +193,7 @@ function ownerOn(view: View, name: string, nodeId: string): string | undefined {
     ).map(slotName),
   );
   return volume.Places.find(({ NodeID }) => NodeID === nodeId)?.Users?.find(({ Slot }) =>
-    wanted.has(Slot) && homeIn(view, volume, Slot)?.nodeId === nodeId
+    wanted.has(Slot) && homeOf(volume, Slot)?.NodeID === nodeId
   )?.Slot;
 }
 
@@ -140,10 +202,7 @@ function ownerOn(view: View, name: string, nodeId: string): string | undefined {
  * different data under the same volume name.
  */
 function isHome(view: View, name: string, nodeId: string): boolean {
-  const volume = findVolume(view, name);
-  return volume.Places.some(({ NodeID, Users = [] }) =>
-    NodeID === nodeId && Users.some(({ Slot }) => homeIn(view, volume, Slot)?.nodeId === nodeId)
-  );
+  return slotsAtHome(findVolume(view, name), nodeId).length > 0;
 }
 
 /** @throws FleetError unavailable if no other node can take the volume's tasks */
@@ -206,13 +265,23 @@ export function endMove(
       });
       continue;
     }
-    const moved = volume.Places.find(({ NodeID }) => NodeID === From);
-    const { NewerOn: _, ...place } = moved ?? { NodeID: To };
-    const others = volume.Places.filter(({ NodeID }) => NodeID !== From && NodeID !== To);
+    const { NewerOn, ...place } = inNewFolder(placeOn(volume, From) ?? { NodeID: To });
+    const others = volume.Places.filter(({ NodeID }) => NodeID !== From && NodeID !== To)
+      .map((other) => other.NewerOn === From ? { ...other, NewerOn: To } : other);
     const Copies = (volume.Copies ?? []).filter(({ NodeID }) => NodeID !== To)
-      .map((copy) => copy.From === From ? { ...copy, From: To } : copy);
-    const Users = (place.Users ?? []).map((user) => ({ ...user, At: timeText(nowMs) }));
-    const Places = [...others, { ...place, Users, NodeID: To, UsedAt: timeText(nowMs) }];
+      .map((copy) => {
+        // The move has set the target's own data aside, so the copies of that data have no source.
+        const source = copy.From === To ? copy.NodeID : copy.From;
+        return { ...copy, From: source === From ? To : source };
+      });
+    const At = timeOfUse(volume, nowMs);
+    // Slots whose data was set aside on the target continue with the moved data.
+    const users = [...placeOn(volume, To)?.Users ?? []]
+      .filter(({ Slot }) => homeOf(volume, Slot)?.NodeID === To).concat(place.Users ?? []);
+    const Users = users.filter((user) => users.findLast(({ Slot }) => Slot === user.Slot) === user)
+      .map((user) => ({ ...user, At }));
+    const note = NewerOn === undefined || NewerOn === To ? {} : { NewerOn };
+    const Places = [...others, { ...place, ...note, Users, NodeID: To, UsedAt: At }];
     tx.update("volume", {
       ...rest,
       ...backupsFollow(volume, From, To),

@@ -1,22 +1,17 @@
 import { FleetError } from "../../base/errors.ts";
 import { printableSentence } from "../../base/printable.ts";
-import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
+import { dataNames, dataTitle } from "../../model/task_data.ts";
+import { isOnNode } from "../../model/task_transitions.ts";
 import type { View } from "../../model/view.ts";
-import { isVolumeName, localVolumes } from "../../model/volume.ts";
-import type { Volume, VolumePlace, VolumeUser } from "../../model/volume.ts";
-import { hasCopyOf, homeIn } from "../volumes/home.ts";
-import { nameOfNode } from "../volumes/reasons.ts";
+import type { Volume, VolumePlace } from "../../model/volume.ts";
+import { slotsAtHome } from "../volumes/home.ts";
+import { nameOfNode, nameOfPlace } from "../volumes/reasons.ts";
+import { withPlace } from "../volumes/uses.ts";
 import type { ControlContext } from "./context.ts";
-import { checkManagersKnow } from "./manager_versions.ts";
 import type { ControlArgs } from "./methods.ts";
+import { saveVolume, withoutOrigin, withoutPlace } from "./volume_places.ts";
 
-const STACK_LABEL = "com.docker.stack.namespace";
-/** The maximum number of volumes recorded for one node. */
-const MAX_PER_NODE = 1_000;
-const MAX_VOLUMES = 10_000;
-/** The maximum number of slots recorded as users of a volume on one node. */
-const MAX_USERS = 50;
 const MAX_SENTENCE = 500;
 
 /** Maps each volume name to the running tasks that use the volume on this node. */
@@ -24,161 +19,58 @@ export function runningUsers(view: View, nodeId: string): Map<string, Task[]> {
   const users = new Map<string, Task[]>();
   for (const task of view.tasksOfNode(nodeId)) {
     if (task.Status.State !== "running") continue;
-    for (const name of localVolumes(task)) users.set(name, [...users.get(name) ?? [], task]);
+    for (const name of dataNames(task)) users.set(name, [...users.get(name) ?? [], task]);
   }
   return users;
 }
 
-/**
- * Records which volumes a node has, and which slots use them. Drops the node's entries for volumes
- * that it no longer has.
- */
-export function reportVolumes(
-  context: ControlContext,
-  { nodeId, volumes }: ControlArgs<"volume.report">,
-): null {
-  const { tx } = context;
-  if (!tx.get("node", nodeId)) return null;
-  checkManagersKnow(tx, "volumes");
-  const names = new Set(volumes.filter(isVolumeName).slice(0, MAX_PER_NODE));
-  const users = runningUsers(tx, nodeId);
-  for (const volume of [...tx.all("volume")]) {
-    if (!names.has(volume.ID) && volume.Places.some(({ NodeID }) => NodeID === nodeId)) {
-      dropPlace(context, volume, nodeId);
-    }
-  }
-  for (const name of names) {
-    const volume = tx.get("volume", name);
-    if (!volume && tx.count("volume") >= MAX_VOLUMES) continue;
-    const before = volume?.Places.find(({ NodeID }) => NodeID === nodeId);
-    const place = seen(context, volume, before ?? { NodeID: nodeId }, users.get(name) ?? []);
-    if (volume && before && JSON.stringify(before) === JSON.stringify(place)) continue;
-    const others = (volume?.Places ?? []).filter(({ NodeID }) => NodeID !== nodeId);
-    const Places = [...others, place];
-    if (volume) tx.update("volume", { ...volume, Places });
-    else tx.create("volume", { ID: name, Places });
-  }
-  return null;
-}
-
-/**
- * Returns `place` (the record of the volume's data on one node) with the slots of `tasks` added as
- * users. If one of these slots had been using data on another node, sets `NewerOn` to the id of the
- * other node.
- */
-function seen(
-  { tx }: ControlContext,
-  volume: Volume | undefined,
-  place: VolumePlace,
-  tasks: readonly Task[],
-): VolumePlace {
-  const known = place.Users ?? [];
-  const users = tasks.map((task): VolumeUser => {
-    const stack = task.ServiceAnnotations?.Labels?.[STACK_LABEL];
-    return {
-      Slot: slotName(task),
-      At: task.RunningAt ?? task.Status.AppliedAt ?? "",
-      ...(stack ? { Stack: stack } : {}),
-    };
-  }).filter(({ Slot, At }) => !known.some((user) => user.Slot === Slot && user.At >= At))
-    .sort((a, b) => a.At < b.At ? -1 : 1);
-  if (users.length === 0) return place;
-  const newer = tasks.flatMap((task) => {
-    const home = volume && task.Slot !== undefined ? homeIn(tx, volume, slotName(task)) : undefined;
-    return home && home.nodeId !== place.NodeID && home.usedAt !== "" ? [home.nodeId] : [];
-  })[0];
-  return {
-    ...place,
-    UsedAt: users.at(-1)!.At,
-    Users: [
-      ...known.filter(({ Slot }) => !users.some((user) => user.Slot === Slot)),
-      ...users,
-    ].slice(-MAX_USERS),
-    ...(newer === undefined ? {} : { NewerOn: newer }),
-  };
-}
-
-function dropPlace({ tx }: ControlContext, volume: Volume, nodeId: string): void {
-  const Places = volume.Places.filter(({ NodeID }) => NodeID !== nodeId).map((place) => {
-    const { NewerOn, ...rest } = place;
-    return NewerOn === nodeId ? rest : place;
-  });
-  const isOver = Places.length === 0 && !volume.CopyPlan && !volume.Move &&
-    !(volume.Copies?.length) && !volume.BackupPlan && !volume.Job;
-  if (isOver) tx.remove("volume", volume.ID);
-  else {
-    // Clear `BackupOf`, because the existing backups belong to the data that was removed. A new
-    // volume with the same name will hold unrelated data.
-    const BackupOf = volume.BackupOf === nodeId ? { BackupOf: "" } : {};
-    // A standby copy's `From` names the node with the original data. Clear `From` in two cases:
-    // - It names the dropped node.
-    // - It names a node that is no longer in the cluster, and no node has the volume any more.
-    const isGone = (id: string) => id === nodeId || (Places.length === 0 && !tx.get("node", id));
-    const Copies = (volume.Copies ?? []).map((copy) =>
-      isGone(copy.From) ? { ...copy, From: "" } : copy
-    );
-    tx.update("volume", { ...volume, ...BackupOf, Places, ...(volume.Copies ? { Copies } : {}) });
-  }
-}
-
 export function forgetVolume(
-  context: ControlContext,
+  { tx }: ControlContext,
   { name, nodeId }: ControlArgs<"volume.forget">,
 ): null {
-  const volume = context.tx.get("volume", name);
+  const volume = tx.get("volume", name);
   if (!volume) return null;
   // Once a user has removed the volume from its last node, drop its backup and copy plans.
   const { BackupPlan: _, CopyPlan: __, ...rest } = volume;
-  dropPlace(context, volume.Places.length > 1 ? volume : rest, nodeId);
+  saveVolume(tx, withoutPlace(volume.Places.length > 1 ? volume : rest, nodeId));
   return null;
 }
 
-/** Drops the records of the volume data on a node that was removed from the cluster. */
-export function forgetNode(context: ControlContext, nodeId: string): void {
-  for (const volume of [...context.tx.all("volume")]) {
-    const { Copies = [] } = volume;
-    const rest = Copies.filter(({ NodeID }) => NodeID !== nodeId);
-    if (rest.length < Copies.length) {
-      context.tx.update("volume", { ...volume, Copies: rest });
-    }
-    const now = context.tx.get("volume", volume.ID)!;
-    // If another node has a standby copy of the removed node's data, keep the removed node in
-    // `Places`. Tasks then wait for the copy to take over, instead of starting with an empty
-    // volume.
-    const isHere = now.Places.some(({ NodeID }) => NodeID === nodeId);
-    if (isHere && !hasCopyOf(now, nodeId)) dropPlace(context, now, nodeId);
-  }
-}
-
 /**
- * Lets waiting tasks start without their old data. The old data is not deleted from its node. The
- * tasks will still prefer their new data, because it was used more recently.
+ * Lets waiting tasks start without their old data, which stays on its node. If some of the volume's
+ * data is lost, only that data is given up. Also drops the notes about data that is in use.
  */
 export function resetVolume(
   { tx }: ControlContext,
   { name }: ControlArgs<"volume.reset">,
 ): null {
-  const volume = findVolume(tx, name);
-  const Places = volume.Places.flatMap((place): VolumePlace[] => {
-    if (!runningUsers(tx, place.NodeID).has(name) || isAway(tx, place.NodeID)) return [];
-    const { NewerOn: _, FromCopy: __, ...rest } = place;
-    return [rest];
-  });
-  // If a standby copy has an empty `From`, the original data is lost and tasks wait for the copy to
-  // take over. To end that wait, set `From` to the node that holds the copy.
-  const Copies = (volume.Copies ?? []).map((copy) =>
-    copy.From === "" ? { ...copy, From: copy.NodeID } : copy
+  const found = findVolume(tx, name);
+  const places = found.Places.filter(({ Shared, Dismissed }) => !Shared && !Dismissed);
+  const isUsed = ({ NodeID }: VolumePlace) =>
+    [...tx.tasksOfNode(NodeID)].some((task) => isOnNode(task.Status.State) && mounts(task, name));
+  const lost = places.filter((place) =>
+    isAway(tx, place.NodeID) || (place.GoneAt && !isUsed(place)) || place.Adopting
   );
-  tx.update("volume", { ...volume, Places, ...(volume.Copies ? { Copies } : {}) });
+  const isWaited = lost.length === 0 && [...tx.waitingTasks()].some((task) => mounts(task, name));
+  let volume = found;
+  for (const { NodeID, GoneAt } of isWaited ? places.filter((place) => !isUsed(place)) : lost) {
+    volume = GoneAt
+      ? withoutPlace(volume, NodeID)
+      : withPlace(withoutOrigin(volume, NodeID), { NodeID, Dismissed: true });
+  }
+  const Places = volume.Places.map(({ NewerOn: _, FromCopy: __, AnewAt: ___, ...rest }) => rest);
+  saveVolume(tx, withoutOrigin({ ...volume, Places }, ""));
   return null;
 }
+
+const mounts = (task: Task, name: string) => dataNames(task).includes(name);
 
 export function findVolume(view: View, name: string): Volume {
   const volume = view.get("volume", name);
   if (volume) return volume;
   throw new FleetError(
     "not-found",
-    `no node has data of volume ${name}: see fleet volume ls`,
+    `no node has data of ${dataTitle(name)}: see fleet volume ls`,
   );
 }
 
@@ -194,19 +86,18 @@ export function choosePlace(
   nodeId: string | undefined,
   flag: string,
 ): VolumePlace {
-  const places = volume.Places.filter(({ NodeID }) => view.get("node", NodeID) !== undefined);
+  const places = volume.Places.filter(({ Shared }) => !Shared);
   if (nodeId !== undefined) {
     const place = places.find(({ NodeID }) => NodeID === nodeId);
     if (place) return place;
     throw new FleetError("not-found", `${nameOfNode(view, nodeId)} has no volume ${volume.ID}`);
   }
   const used = places.filter(({ NodeID }) => runningUsers(view, NodeID).has(volume.ID));
-  const [first, ...others] = used.length > 0 ? used : places;
+  const homes = places.filter(({ NodeID }) => slotsAtHome(volume, NodeID).length > 0);
+  const [first, ...others] = [used, homes].find(({ length }) => length > 0) ?? places;
   if (!first) throw new FleetError("not-found", `no node has data of volume ${volume.ID}`);
   if (others.length > 0) {
-    const names = [first, ...others].map(({ NodeID }) => nameOfNode(view, NodeID)).sort().join(
-      ", ",
-    );
+    const names = [first, ...others].map((place) => nameOfPlace(view, place)).sort().join(", ");
     throw new FleetError(
       "invalid",
       `volume ${volume.ID} has different data on ${names}: name one with ${flag}`,
@@ -227,3 +118,12 @@ export const storedSentence = (text: string) => printableSentence(text).slice(0,
 
 export const isAway = (view: View, nodeId: string) =>
   view.get("node", nodeId)?.Status.State !== "ready";
+
+/**
+ * Returns the place without what describes its folder. A move, a restore or a take-over gives the
+ * data a new folder, and the node's next report describes that one.
+ */
+export function inNewFolder(place: VolumePlace): VolumePlace {
+  const { Birth: _, GoneAt: __, NodeName: ___, Dismissed: ____, ...rest } = place;
+  return rest;
+}

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { controlContext } from "../../../tests/support/control_context.ts";
 import type { Node } from "../../model/node.ts";
-import { reportVolumes } from "./volumes.ts";
+import { reportVolumes } from "./volume_reports.ts";
 
 Deno.test("a full table of volumes takes no new name, but still records where known volumes are", () => {
   const context = controlContext();

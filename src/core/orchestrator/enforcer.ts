@@ -6,7 +6,7 @@ import { DATA_MOVES, REJECTED_BY_ENFORCER } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { assertTransition, isOnNode } from "../../model/task_transitions.ts";
 import type { Change, View } from "../../model/view.ts";
-import { switching } from "../volumes/home.ts";
+import { mustLeaveData } from "../volumes/switching.ts";
 import { isDirty } from "./dirty.ts";
 import { outcomeOf } from "./outcome.ts";
 import type { Outcome, Situation } from "./outcome.ts";
@@ -52,7 +52,7 @@ export function enforce(situation: Situation, nodeId: string): Outcome {
  */
 function leavingWithData(view: View, nodeId: string): ReadonlySet<Task> {
   const isLeaving = (task: Task) =>
-    isWanted(task) && isOnNode(task.Status.State) && switching(view, task) !== undefined;
+    isWanted(task) && isOnNode(task.Status.State) && mustLeaveData(view, task);
   return new Set([...view.tasksOfNode(nodeId)].filter(isLeaving));
 }
 

@@ -1,5 +1,6 @@
 import { replicasOf } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
+import { writtenSources } from "../../model/task_data.ts";
 import { isOutdated } from "./dirty.ts";
 import type { Draft } from "./draft.ts";
 import { isRelocating } from "./relocate.ts";
@@ -78,7 +79,8 @@ const NO_PAST = { tasks: [] };
  * Selects the slots to remove when scaling down, so that the nodes stay evenly loaded (as in
  * SwarmKit). Slots without a node are removed first. After that, slots are taken from the nodes
  * that have the most. Within a node, slots that are not running go first, then those with the
- * highest slot number.
+ * highest slot number. If replicas have data, the lowest slots always stay, so that the service
+ * keeps the same data however it is scaled.
  */
 function chooseSurplus(
   draft: Draft,
@@ -86,6 +88,7 @@ function chooseSurplus(
   replicas: number,
 ): readonly SlotState[] {
   if (inUse.length <= replicas) return [];
+  if (writtenSources(draft.service.Spec.TaskTemplate).length > 0) return inUse.slice(replicas);
   const { view } = draft.situation;
   const placed = inUse.map((slot) => {
     const task = slot.live.find(({ Status }) => Status.State === "running") ?? slot.live[0] ??

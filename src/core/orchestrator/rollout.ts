@@ -1,6 +1,7 @@
 import { timeMs } from "../../model/meta.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
+import { writtenSources } from "../../model/task_data.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
 import type { Draft } from "./draft.ts";
 import type { Place } from "./new_task.ts";
@@ -161,6 +162,8 @@ export interface Pace {
   /** Milliseconds between the moment a slot's replacement is running and the next slot's update. */
   readonly delayMs: number;
   readonly startFirst: boolean;
+  /** Whether the service's own update settings say start-first. */
+  readonly isSetByPerson: boolean;
 }
 
 /**
@@ -257,11 +260,16 @@ function begin(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean {
 }
 
 /**
- * Whether the new task starts before the old one stops. Rebalancing is always start-first; updates
- * and drains follow the update settings.
+ * Whether the new task starts before the old one stops. Rebalancing and restarts prefer that, and
+ * updates and drains follow the update settings. If the old and the new task could write to the
+ * same data, only these settings can choose start-first.
  */
 function startsFirst(draft: Draft, { stale, outdated }: Stage, pace: Pace): boolean {
-  return pace.startFirst || (!outdated && stale.some((task) => isRelocating(draft, task)));
+  const isWished = pace.startFirst ||
+    (!outdated && stale.some((task) => isRelocating(draft, task)));
+  if (!isWished || pace.isSetByPerson) return isWished;
+  const specs = [draft.service.Spec.TaskTemplate, ...stale.map(({ Spec }) => Spec)];
+  return specs.every((spec) => writtenSources(spec).length === 0);
 }
 
 /** Creates a task that starts at once, alongside the old task that is still serving. */

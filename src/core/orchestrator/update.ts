@@ -46,7 +46,7 @@ export function planUpdate(
     state === "rollback_completed";
   const config = updateConfigOf(draft.service.Spec, rollback);
   const order = state === "updating" ? draft.service.UpdateStatus?.Order : undefined;
-  const pace = paceOf(order === undefined ? config : { ...config, Order: order });
+  const pace = paceOf(config, order ?? config.Order);
   if (state === "paused" || state === "rollback_paused") {
     for (const stage of stages) withdraw(draft, stage);
     advance(draft, stages.filter((stage) => stage.misplaced), pace, placeOfSlot);
@@ -73,11 +73,12 @@ function isOpen(draft: Draft, stage: Stage): boolean {
   return stage.outdated && (stage.fresh.length > 0 || isAhead(draft, stage));
 }
 
-function paceOf(config: Config): Pace {
+function paceOf(config: Config, order: string): Pace {
   return {
     parallelism: config.Parallelism === 0 ? Infinity : config.Parallelism,
     delayMs: config.Delay / NS_PER_MS,
-    startFirst: config.Order === "start-first",
+    startFirst: order === "start-first",
+    isSetByPerson: config.Order === "start-first",
   };
 }
 

@@ -1,119 +1,178 @@
-import type { Task } from "../../model/task.ts";
-import { isOnNode } from "../../model/task_transitions.ts";
-import type { View } from "../../model/view.ts";
-import { localVolumes } from "../../model/volume.ts";
-import type { Volume } from "../../model/volume.ts";
-import { restoredNext } from "../volumes/backup_state.ts";
-import { homesOf, isOnlyCopied, staysWithData, switching } from "../volumes/home.ts";
-import type { Home } from "../volumes/home.ts";
-import { apart, nameOfNode, waitsForData } from "../volumes/reasons.ts";
-import type { PlacementGroup } from "./group.ts";
-import type { Placed } from "./group.ts";
-import { MANY_FAILURES, versionKey } from "./node_info.ts";
-
 /**
- * Places a task on the node that holds its volume data. If the task cannot start there,
- * `staysWithData` decides whether it waits or goes elsewhere. Returns the reason if the task has to
- * wait.
- * @param pass the current scheduling pass, with the placements that it has made so far. `view` does
- * not show these placements yet.
+ * Decides where a task with data starts. Every task of a replicated service or job gets its node
+ * here, whether a restart, an update, a drain or a lost node has caused it.
  */
-export function placeWithData(
-  view: View,
-  group: PlacementGroup,
-  task: Task,
-  pass: { readonly nowMs: number; readonly placed: readonly Placed[] },
-): Placed | string {
+import type { Node } from "../../model/node.ts";
+import type { Task } from "../../model/task.ts";
+import { dataNames, dataTitle } from "../../model/task_data.ts";
+import type { View } from "../../model/view.ts";
+import type { VolumePlace } from "../../model/volume.ts";
+import { restoredNext } from "../volumes/backup_state.ts";
+import { bundleOf, stackSettlesMs } from "../volumes/bundle.ts";
+import { isOnlyCopied } from "../volumes/home.ts";
+import { awaitsLook } from "../volumes/looks.ts";
+import { obstacle } from "../volumes/obstacles.ts";
+import { apart, waitsForData, waitsForSibling, waitsForWork } from "../volumes/reasons.ts";
+import { switching } from "../volumes/switching.ts";
+import { dataOf, staysWithData } from "../volumes/task_data.ts";
+import type { TaskData } from "../volumes/task_data.ts";
+import { MAX_RECORDED_SLOT } from "../volumes/uses.ts";
+import { mayJoin, mayLeave, siblingsOf, whereaboutsOf } from "../volumes/whereabouts.ts";
+import type { Whereabouts } from "../volumes/whereabouts.ts";
+import type { Claims } from "./claims.ts";
+import type { Placed, PlacementGroup } from "./group.ts";
+
+/** The task waits for a moment, and needs no reason. A change or `untilMs` ends the wait. */
+export interface Later {
+  readonly untilMs: number;
+}
+
+interface Pass {
+  readonly view: View;
+  readonly group: PlacementGroup;
+  readonly claims: Claims;
+  readonly nowMs: number;
+}
+
+/** Places a task on the node that holds its data. Returns the reason if the task has to wait. */
+export function placeWithData(task: Task, pass: Pass): Placed | Later | string {
+  const { view, group } = pass;
   if (!task.Spec.ContainerSpec?.Mounts?.length) return group.place(task);
-  const placed = chosenPlace(view, group, task, pass);
-  if (typeof placed === "string") return placed;
+  const busy = busyData(view, task);
+  if (busy !== undefined) return busy;
+  if (task.Slot === undefined) return group.place(task);
+  if (awaitsLook(view, task) && pass.claims.isPossible) return { untilMs: Infinity };
+  const placed = chosenPlace(task, pass);
+  if (typeof placed === "string" || "untilMs" in placed) return placed;
   // Even a new replica, which has no data yet, must wait while the volume on its chosen node is
   // being moved, backed up or restored.
-  const moving = switching(view, { ...task, NodeID: placed.info.node.ID });
-  return moving ? waitsForMove(view, moving) : placed;
+  return busyData(view, { ...task, NodeID: placed.info.node.ID }) ?? placed;
 }
 
-function chosenPlace(
-  view: View,
-  group: PlacementGroup,
-  task: Task,
-  { nowMs, placed }: { readonly nowMs: number; readonly placed: readonly Placed[] },
-): Placed | string {
-  const moving = switching(view, task);
-  if (moving) return waitsForMove(view, moving);
-  const next = restoredNext(
-    localVolumes(task).flatMap((name) => view.get("volume", name) ?? []),
+function busyData(view: View, task: Task): string | undefined {
+  const volumes = dataNames(task).flatMap((name) => view.get("volume", name) ?? []);
+  const busy = switching(view, task) ?? restoredNext(volumes);
+  if (busy) return waitsForWork(view, busy);
+  const gone = volumes.find(isOnlyCopied);
+  return gone && `waits for the copy of ${dataTitle(gone.ID)}, whose data is gone`;
+}
+
+function chosenPlace(task: Task, pass: Pass): Placed | Later | string {
+  const { view, claims, nowMs } = pass;
+  const all = dataOf(view, task);
+  const found = all.flatMap((data) => whereaboutsOf(view, task, data, claims.get(data.name)) ?? [])
+    .sort((a, b) => Number(b.kind === "own") - Number(a.kind === "own"));
+  const taken = takenPlaces(task, all, pass);
+  const needed = found.filter(({ data }) => data.counts);
+  const [first] = needed;
+  if (first) {
+    const there = besideData(task, needed, taken, pass);
+    if (typeof there !== "string" || !mayStartWithout(view, task, needed)) return there;
+  } else if (all.some(({ counts }) => counts)) {
+    const untilMs = stackSettlesMs(view, task, nowMs);
+    if (untilMs > 0) return { untilMs };
+  }
+  const preferred = found.flatMap(({ places }) => places.map(idOf));
+  return withNewData(task, { preferred, taken, hasOwn: first?.kind === "own" }, pass);
+}
+
+const idOf = ({ NodeID }: VolumePlace) => NodeID;
+
+/** Under `anywhere`, whether the task may start although no node with its data takes it. */
+function mayStartWithout(view: View, task: Task, needed: readonly Whereabouts[]): boolean {
+  const [{ places, kind }] = needed as [Whereabouts];
+  const isSurplus = (place: VolumePlace) =>
+    kind !== "own" && siblingsOf(task, place).length > 0 && !staysWithData(view, task);
+  return places.every((place) => mayLeave(view, task, place.NodeID) || isSurplus(place));
+}
+
+/** Other replicas' data to which the task would write, by node id. */
+type Taken = ReadonlyMap<string, { readonly name: string; readonly place: VolumePlace }>;
+
+function takenPlaces(task: Task, all: readonly TaskData[], { claims }: Pass): Taken {
+  if (task.Slot! > MAX_RECORDED_SLOT) return new Map();
+  return new Map(
+    all.filter(({ counts, isCommon }) => counts && !isCommon).flatMap(({ name }) =>
+      (claims.get(name)?.Places ?? [])
+        .filter((place) => !place.Shared && siblingsOf(task, place).length > 0)
+        .map((place) => [place.NodeID, { name, place }] as const)
+    ),
   );
-  if (next) return waitsForMove(view, next);
-  const gone = localVolumes(task).find((name) => isOnlyCopied(view.get("volume", name)));
-  if (gone !== undefined) return `waits for the copy of volume ${gone}, whose data is gone`;
-  const stays = staysWithData(view, task);
-  const homes = homesOf(view, task);
-  const [home = stays ? sharedHome(view, task, placed) : undefined, ...others] = homes;
-  if (!home || (!home.isOwn && hasSibling(view, task, home.nodeId, placed))) {
-    return group.place(task);
-  }
-  const elsewhere = others.find(({ nodeId }) => nodeId !== home.nodeId);
-  if (stays && elsewhere) return apart(view, [home, elsewhere], nowMs);
-  const there = group.place(task, home.nodeId);
-  if (typeof there === "string") {
-    return stays ? waitsForData(view, home, there, nowMs) : group.place(task);
-  }
-  const fails = there.info.failuresOf(versionKey(task), nowMs) >= MANY_FAILURES;
-  return fails && !stays ? group.place(task) : there;
 }
 
-function waitsForMove(view: View, { ID, Move, Job }: Volume): string {
-  return Move?.Phase === "switch"
-    ? `waits for volume ${ID}, which is being moved to ${nameOfNode(view, Move.To)}`
-    : `waits for the ${Job?.Kind ?? "move"} of volume ${ID}`;
-}
-
-/**
- * True if another replica of the task's service is on the node. When a service starts using an
- * existing volume, only one replica adopts the data. Once that replica is on the volume's node, the
- * scheduler places the other replicas without regard to the volume.
- */
-function hasSibling(
-  view: View,
+/** Places the task on a node that has all of the data in `needed`. */
+function besideData(
   task: Task,
-  nodeId: string,
-  placed: readonly Placed[],
-): boolean {
-  const isSibling = (other: Task) => other.ServiceID === task.ServiceID && other.Slot !== task.Slot;
-  return placed.some((other) => other.info.node.ID === nodeId && isSibling(other.task)) ||
-    [...view.tasksOfService(task.ServiceID ?? "")].some((other) =>
-      other.NodeID === nodeId && isOnNode(other.Status.State) && isSibling(other)
-    );
+  needed: readonly Whereabouts[],
+  taken: Taken,
+  pass: Pass,
+): Placed | string {
+  const { view, group, nowMs } = pass;
+  const [first, ...others] = needed as [Whereabouts, ...Whereabouts[]];
+  const has = ({ places }: Whereabouts, id: string) => places.some((place) => idOf(place) === id);
+  const common = first.places.map(idOf).filter((id) => others.every((other) => has(other, id)));
+  if (common.length === 0) {
+    const [home] = first.places.map(idOf) as [string];
+    const other = others.find((each) => !has(each, home))!;
+    // Under `anywhere`, the task keeps at least the data that it used last.
+    if (!staysWithData(view, task)) return besideData(task, [first], taken, pass);
+    return apart(view, task, [first, other], nowMs);
+  }
+  const goneOn = (id: string) =>
+    needed.find(({ places }) => places.some((place) => idOf(place) === id && place.GoneAt));
+  const isTaken = (id: string) =>
+    first.kind !== "own" && task.JobIteration === undefined && taken.has(id) &&
+    !mayJoin(view, task, taken.get(id)!.place, false);
+  const usable = common.filter((id) => !goneOn(id) && !isTaken(id));
+  if (needed.every(({ kind }) => kind === "spread")) {
+    const placed = group.placeWhere(task, ({ ID }) => usable.includes(ID));
+    if (placed) return placed;
+  }
+  let refusal: string | undefined;
+  for (const id of usable) {
+    const placed = group.place(task, id);
+    if (typeof placed !== "string") return placed;
+    refusal ??= placed;
+  }
+  const nodeId = usable[0] ?? common[0]!;
+  if (isTaken(nodeId)) return waitsForSibling(view, task, taken.get(nodeId)!);
+  const { name } = (goneOn(nodeId) ?? first).data;
+  return waitsForData(view, task, { name, nodeId, refusal: refusal ?? "" }, nowMs);
 }
 
-/**
- * If a task of another service uses the same new volume as `task`, returns the node of that other
- * task. Placing `task` on the same node lets services that are deployed together share the volume's
- * data from the start.
- */
-function sharedHome(view: View, task: Task, placed: readonly Placed[]): Home | undefined {
-  const names = localVolumes(task).filter((name) => !view.get("volume", name));
-  if (names.length === 0) return undefined;
-  const sharedBy = (other: Task) =>
-    other.ServiceID === task.ServiceID
-      ? undefined
-      : localVolumes(other).find((name) => names.includes(name));
-  for (const { task: other, info } of placed) {
-    const volume = sharedBy(other);
-    if (volume !== undefined) return shared(volume, info.node.ID);
-  }
-  for (const other of view.all("task")) {
-    if (other.NodeID === undefined || !isOnNode(other.Status.State)) continue;
-    const volume = sharedBy(other);
-    if (volume !== undefined) return shared(volume, other.NodeID);
-  }
-  return undefined;
+interface Wishes {
+  /** Ids of nodes that have some of the task's data. */
+  readonly preferred: readonly string[];
+  readonly taken: Taken;
+  /** Whether the task leaves its own data behind. */
+  readonly hasOwn: boolean;
 }
 
-const shared = (volume: string, nodeId: string): Home => ({
-  volume,
-  nodeId,
-  isOwn: true,
-  usedAt: "",
-});
+/** Places a task that begins with empty data, away from the data of the other replicas. */
+function withNewData(task: Task, wishes: Wishes, pass: Pass): Placed | string {
+  const { view, group, claims } = pass;
+  const { preferred, taken, hasOwn } = wishes;
+  const { others, names } = bundleOf(view, task);
+  const isFree = ({ ID }: Node) => !taken.has(ID);
+  const suitsAll = (node: Node) =>
+    isFree(node) && others.every((other) => obstacle(view, other, node) === undefined);
+  const near = others.length === 0 ? [] : names.flatMap((name) => claims.get(name)?.Places ?? [])
+    .filter(({ Shared, Dismissed }) => !Shared && !Dismissed).map(idOf);
+  for (const id of new Set([...preferred, ...near])) {
+    const placed = taken.has(id) ? "" : group.place(task, id);
+    if (typeof placed !== "string") return placed;
+  }
+  const placed = group.placeWhere(task, suitsAll) ?? group.placeWhere(task, isFree);
+  if (placed || taken.size === 0) return placed ?? group.place(task);
+  // A node that is only away for now would give the task data of its own.
+  const isAway = (node: Node) =>
+    node.Status.State !== "ready" && (node.Spec.Availability ?? "active") === "active" &&
+    isFree(node) && !preferred.includes(node.ID) && !obstacle(view, task, node);
+  const mayShare = !staysWithData(view, task) || ![...view.all("node")].some(isAway);
+  const isOpen = ({ ID }: Node) =>
+    mayShare && taken.has(ID) && mayJoin(view, task, taken.get(ID)!.place, hasOwn);
+  const beside = group.placeWhere(task, isOpen);
+  if (beside) return beside;
+  const id = group.bestNode(task);
+  return id === undefined ? group.place(task) : waitsForSibling(view, task, taken.get(id)!);
+}

@@ -1,3 +1,4 @@
+import type { Node } from "../../model/node.ts";
 import type { GenericResource } from "../../model/service_spec.ts";
 import { relocatesUntilMs } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
@@ -17,6 +18,8 @@ export interface Placed {
   readonly info: NodeInfo;
   readonly generic: readonly GenericResource[];
 }
+
+type Choice = (tree: SpreadTree) => Candidate | undefined;
 
 /**
  * A group takes at most this share of the nodes from the queue. Ranking all nodes at once costs
@@ -79,26 +82,45 @@ export class PlacementGroup {
    */
   place(task: Task, only?: string): Placed | string {
     if (task.NodeID !== undefined) return this.#confirm(task, task.NodeID);
+    if (only !== undefined) {
+      return this.#take(task, (tree) => this.#preferred(tree, only)) ??
+        this.#explainOne(task, only);
+    }
+    const placed = this.placeWhere(task, () => true);
+    if (placed) return placed;
+    return this.#predecessor(task) ? this.#explain(task) : this.#reason ??= this.#explain(task);
+  }
+
+  /** Like {@link place}, among the nodes that `isAllowed` accepts. Undefined if none has room. */
+  placeWhere(task: Task, isAllowed: (node: Node) => boolean): Placed | undefined {
+    return this.#take(task, (tree) => this.#best(tree, task, isAllowed));
+  }
+
+  /** The id of the node that {@link place} would choose. Places nothing. */
+  bestNode(task: Task): string | undefined {
+    return this.#choose(task, (tree) => this.#best(tree, task, () => true))?.chosen.info.node.ID;
+  }
+
+  #take(task: Task, pick: Choice): Placed | undefined {
+    const { chosen, generic } = this.#choose(task, pick) ?? {};
+    if (!chosen || !generic) return undefined;
+    const placed = { task, info: chosen.info, generic };
+    this.#tree!.changed(chosen, 1, this.#hasRoomAfter(chosen.info, placed));
+    this.#reason = undefined;
+    return placed;
+  }
+
+  #choose(task: Task, pick: Choice): { chosen: Candidate; generic: Placed["generic"] } | undefined {
     const tree = this.#tree ??= this.#plant();
     const old = this.#predecessor(task);
     const beside = old && this.#candidateOf(tree, old.NodeID);
     if (old && beside) this.#discount(tree, beside, task, old, -1);
-    const banned = old && relocatesUntilMs(old, this.#nowMs) > 0 ? old.NodeID : undefined;
-    const chosen = only === undefined
-      ? this.#preferred(tree, task.PreferredNodeID) ?? this.#best(tree, banned)
-      : this.#preferred(tree, only);
+    const chosen = pick(tree);
     // At this point, the old task has not been added back to its node's load. The new task can
     // therefore claim the old task's named resources.
     const generic = chosen?.info.claim(task) ?? [];
     if (old && beside) this.#discount(tree, beside, task, old, 1);
-    if (!chosen) {
-      if (only !== undefined) return this.#explainOne(task, only);
-      return old ? this.#explain(task) : this.#reason ??= this.#explain(task);
-    }
-    const placed = { task, info: chosen.info, generic };
-    tree.changed(chosen, 1, this.#hasRoomAfter(chosen.info, placed));
-    this.#reason = undefined;
-    return placed;
+    return chosen && { chosen, generic };
   }
 
   /** Places a task that already has a node, or returns why the node cannot take it. */
@@ -203,16 +225,20 @@ export class PlacementGroup {
     return candidate && candidate.position >= 0 ? candidate : undefined;
   }
 
-  /**
-   * Returns the best node for a task. `banned` is the id of a node that the task must leave, and
-   * that node is never returned.
-   */
-  #best(tree: SpreadTree, banned: string | undefined): Candidate | undefined {
-    const left = this.#candidateOf(tree, banned);
-    if (!left || left.position < 0) return this.#search(tree);
-    tree.changed(left, 0, false);
-    const best = this.#search(tree);
-    tree.changed(left, 0, true);
+  /** Returns the best allowed node for a task, but never the node that the task must leave. */
+  #best(tree: SpreadTree, task: Task, isAllowed: (node: Node) => boolean): Candidate | undefined {
+    const preferred = this.#preferred(tree, task.PreferredNodeID);
+    if (preferred && isAllowed(preferred.info.node)) return preferred;
+    const old = this.#predecessor(task);
+    const banned = old && relocatesUntilMs(old, this.#nowMs) > 0 ? old.NodeID : undefined;
+    const skipped: Candidate[] = [];
+    let best = this.#search(tree);
+    while (best && (best.info.node.ID === banned || !isAllowed(best.info.node))) {
+      skipped.push(best);
+      tree.changed(best, 0, false);
+      best = this.#search(tree);
+    }
+    for (const candidate of skipped) tree.changed(candidate, 0, true);
     return best;
   }
 

@@ -1,9 +1,11 @@
 import { timeText } from "../../model/meta.ts";
 import { isAwaited } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
+import type { Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import { assertTransition } from "../../model/task_transitions.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
+import { Claims } from "./claims.ts";
 import { waitsFor } from "./dependencies.ts";
 import { placeWithData } from "./data.ts";
 import { PlacementGroup } from "./group.ts";
@@ -73,9 +75,10 @@ export class Scheduler {
         const frees = previous ? isBooked(previous) && !isBooked(task) : isBooked(task);
         if (frees || task.Status.State === "pending") look = true;
         if (this.#dependent && task.Status.State !== previous?.Status.State) look = true;
-      } else if (change.table === "service" && this.#dependent) look = true;
-      else if (change.table === "volume" || change.table === "cluster") {
-        look = this.#pending.size > 0;
+      } else if (change.table === "service") {
+        look ||= this.#dependent || (this.#pending.size > 0 && hasMounts(change.object));
+      } else if (change.table === "volume" || change.table === "cluster") {
+        look ||= this.#pending.size > 0;
       }
     }
     return look;
@@ -149,6 +152,7 @@ export class Scheduler {
         isAwaited(node) && (node.Spec.Availability ?? "active") === "active"
       );
     const placed: Placed[] = [];
+    const claims = new Claims(view, nowMs);
     let wakeAtMs = Infinity;
     this.#dependent = false;
     for (const { tasks } of queue) {
@@ -161,9 +165,12 @@ export class Scheduler {
           wakeAtMs = nowMs;
           break;
         }
-        const result = unready ?? placeWithData(view, group, task, { nowMs, placed });
-        if (typeof result !== "string") {
+        const result = unready ?? placeWithData(task, { view, group, claims, nowMs });
+        if (typeof result !== "string" && "untilMs" in result) {
+          wakeAtMs = Math.min(wakeAtMs, result.untilMs);
+        } else if (typeof result !== "string") {
           const object = assigned(task, result, now);
+          claims.add(object);
           result.info.count(object, 1);
           nodes.changed(result.info);
           placed.push({ ...result, task: object });
@@ -187,6 +194,7 @@ export class Scheduler {
       info.count(task, -1);
       nodes.changed(info);
     }
+    changes.unshift(...claims.changes());
     return wakeAtMs === Infinity ? { changes } : { changes, wakeAtMs };
   }
 
@@ -201,6 +209,11 @@ export function schedule(view: View, nowMs: number): Schedule {
   const scheduler = new Scheduler();
   scheduler.resync(view);
   return scheduler.schedule(view, nowMs);
+}
+
+/** A service's labels and constraints decide where tasks that share its data may start. */
+function hasMounts({ Spec }: Service): boolean {
+  return (Spec.TaskTemplate?.ContainerSpec?.Mounts?.length ?? 0) > 0;
 }
 
 function oldest(tasks: readonly Task[]): string {

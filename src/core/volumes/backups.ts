@@ -4,7 +4,7 @@ import type { Node } from "../../model/node.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import { localVolumes } from "../../model/volume.ts";
+import { dataNames } from "../../model/task_data.ts";
 import type { Volume } from "../../model/volume.ts";
 import { backupLabels, stopsForBackup } from "../../model/volume_backup.ts";
 import { nextBackupMs } from "./backup_state.ts";
@@ -22,7 +22,7 @@ const RETRY_MS = 60 * 60_000;
 export function nodesInUse(view: View, { ID: name, Places }: Volume): string[] {
   const isUsed = (nodeId: string) =>
     [...view.tasksOfNode(nodeId)].some((task) =>
-      ["ready", "running"].includes(task.DesiredState) && localVolumes(task).includes(name)
+      ["ready", "running"].includes(task.DesiredState) && dataNames(task).includes(name)
     );
   return Places.map(({ NodeID }) => NodeID)
     .filter((id) => view.get("node", id) !== undefined && isUsed(id)).sort();
@@ -118,7 +118,7 @@ export function restoreNode(view: View, name: string): string {
   const isReady = (id: string) => view.get("node", id)?.Status.State === "ready";
   const wanted = [...view.all("task")].filter((task) =>
     task.NodeID !== undefined && isReady(task.NodeID) && isOnNode(task.Status.State) &&
-    task.DesiredState === "running" && localVolumes(task).includes(name)
+    task.DesiredState === "running" && dataNames(task).includes(name)
   ).map(({ NodeID }) => NodeID!);
   const places = (view.get("volume", name)?.Places ?? []).filter(({ NodeID }) => isReady(NodeID))
     .toSorted((a, b) => (a.UsedAt ?? "") > (b.UsedAt ?? "") ? -1 : 1).map(({ NodeID }) => NodeID);

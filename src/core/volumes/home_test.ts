@@ -9,7 +9,8 @@ import { timeText } from "../../model/meta.ts";
 import type { Node } from "../../model/node.ts";
 import type { Task } from "../../model/task.ts";
 import type { Change } from "../../model/view.ts";
-import { dueCopies, dueTakeOvers, unwantedCopies } from "./copies.ts";
+import { dueCopies, unwantedCopies } from "./copies.ts";
+import { dueTakeOvers as dueSets } from "./take_overs.ts";
 import { dataNote, waitsForData } from "./reasons.ts";
 
 const NOW = Date.UTC(2026, 0, 1, 14, 2);
@@ -584,3 +585,9 @@ Deno.test("a service whose volumes are restored together starts when all are the
   world.apply(...schedule(world.store, world.nowMs).changes);
   assert.equal(world.store.get("task", "both")?.Status.Err, "waits for the restore of volume mail");
 });
+
+function dueTakeOvers(store: MemoryStore, nowMs: number) {
+  return dueSets(store, nowMs).flatMap(({ set, nodeId }) =>
+    set.names.map((volume) => ({ volume, nodeId }))
+  );
+}

@@ -2,14 +2,18 @@ import { nodeName } from "../../model/node.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
-import { localVolumes } from "../../model/volume.ts";
+import { cleanPath, dataNames, isFolder } from "../../model/task_data.ts";
 import type { ListedVolume } from "../../model/volume_list.ts";
 import { backupTrouble, goodBackup } from "./backup_state.ts";
-import { dataNote, nameOfNode } from "./reasons.ts";
+import { copiedSets } from "./copied_sets.ts";
+import { slotsAtHome } from "./home.ts";
+import { dataNote, nameOfNode, nameOfPlace } from "./reasons.ts";
+import { dataOf, nextTaskOf } from "./task_data.ts";
 
 /** Lists the volumes. A volume has one row for each node that holds data for it. */
 export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
   const rows: ListedVolume[] = [];
+  const sets = copiedSets(view);
   for (const volume of [...view.all("volume")].sort((a, b) => a.ID < b.ID ? -1 : 1)) {
     const { ID: Name, Copies = [], CopyPlan, CopyProblem, Move, LastMove } = volume;
     const backup = goodBackup(volume);
@@ -22,15 +26,19 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
       ...(CopyProblem === undefined ? {} : { CopyProblem }),
       ...(LastMove ? { LastMove } : {}),
     };
-    for (const place of volume.Places) {
+    for (const place of volume.Places.filter(({ Shared }) => !Shared)) {
+      const plan = sets.find(({ names, from }) => from === place.NodeID && names.includes(Name))
+        ?.plan;
       const tasks = tasksWith(view, place.NodeID, Name);
       const node = view.get("node", place.NodeID);
       const [note] = tasks.flatMap((task) => dataNote(view, task) ?? []);
       rows.push({
         ...shared,
-        Node: nameOfNode(view, place.NodeID),
+        ...(plan ? { CopyPlan: plan } : {}),
+        Node: nameOfPlace(view, place),
         NodeID: place.NodeID,
-        Available: node?.Status.State === "ready",
+        Available: node?.Status.State === "ready" && !place.GoneAt,
+        Slots: slotsAtHome(volume, place.NodeID).filter((slot) => needs(view, slot, Name)).sort(),
         Tasks: tasks.map(slotName).sort(),
         ...(tasks.some(({ Slot }) => Slot === undefined) ? { Fixed: true } : {}),
         ...(place.UsedAt === undefined ? {} : { UsedAt: place.UsedAt }),
@@ -49,9 +57,14 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
   return rows;
 }
 
+const needs = (view: View, slot: string, name: string): boolean => {
+  const task = nextTaskOf(view, slot);
+  return task !== undefined && dataOf(view, task).some((data) => data.name === name);
+};
+
 export function tasksWith(view: View, nodeId: string, name: string): Task[] {
   return [...view.tasksOfNode(nodeId)].filter((task) =>
-    task.Status.State === "running" && localVolumes(task).includes(name)
+    task.Status.State === "running" && dataNames(task).includes(name)
   );
 }
 
@@ -62,7 +75,9 @@ export function servicesWith(view: View, name: string): string[] {
   return [...view.all("service")].filter(({ Spec, PreviousSpec, ID }) => {
     const sources = [Spec, PreviousSpec]
       .flatMap((spec) => spec?.TaskTemplate?.ContainerSpec?.Mounts ?? [])
-      .flatMap(({ Type, Source = "" }) => Type === "volume" ? [Source] : []);
+      .flatMap(({ Type, Source = "" }) =>
+        Type === "tmpfs" ? [] : [isFolder(Source) ? cleanPath(Source) : Source]
+      );
     // A mount source can be a template, such as `data-{{.Task.Slot}}`, which cannot be compared
     // with the volume's name. In that case, check whether the service's tasks have used the volume.
     const isUser = users.includes(Spec.Name ?? ID);

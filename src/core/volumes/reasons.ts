@@ -1,19 +1,28 @@
+/** What people are told about a task's data. Every command in these sentences works right now. */
 import { shellWord } from "../../base/shell_words.ts";
 import { timeMs } from "../../model/meta.ts";
 import { isAwaited, nodeName } from "../../model/node.ts";
+import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
+import { dataNames, dataTitle, isFolder } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
-import { localVolumes } from "../../model/volume.ts";
-import { usableCopy } from "./copies.ts";
-import type { Home } from "./home.ts";
+import { SHARED_DATA_LABEL } from "../../model/volume.ts";
+import type { Volume, VolumePlace } from "../../model/volume.ts";
+import { goodBackup } from "./backup_state.ts";
+import { copiedSetOf, copiesOn } from "./copied_sets.ts";
+import { placeOn } from "./home.ts";
+import { obstacle } from "./obstacles.ts";
+import { usableCopy } from "./take_overs.ts";
+import { dataOf, serviceOfSlot } from "./task_data.ts";
+import { siblingsOf } from "./whereabouts.ts";
+import type { Whereabouts } from "./whereabouts.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
 
 /** Formats a time as `14:02 UTC`, preceded by the date if the time is at least a day ago. */
 function clockText(time: string, nowMs: number): string {
-  const [date = "", clock = ""] = time.split("T");
-  const minute = `${clock.slice(0, 5)} UTC`;
-  return nowMs - timeMs(time) < DAY_MS ? minute : `${date} ${minute}`;
+  const minute = `${time.slice(11, 16)} UTC`;
+  return nowMs - timeMs(time) < DAY_MS ? minute : `${time.slice(0, 10)} ${minute}`;
 }
 
 export function nameOfNode(view: View, id: string): string {
@@ -21,84 +30,185 @@ export function nameOfNode(view: View, id: string): string {
   return node ? nodeName(node) : id;
 }
 
-/**
- * Returns a message that explains why a task is waiting for its volume, and what the user can do.
- * `refusal` is the reason why the node that holds the volume cannot take the task now.
- */
-export function waitsForData(
-  view: View,
-  { volume, nodeId }: Home,
-  refusal: string,
-  nowMs: number,
-): string {
+/** Like {@link nameOfNode}, but also knows the names of removed nodes. */
+export const nameOfPlace = (view: View, { NodeID, NodeName }: VolumePlace): string =>
+  NodeName ?? nameOfNode(view, NodeID);
+
+/** Explains why a task waits for data that is being moved, backed up, restored or taken over. */
+export function waitsForWork(view: View, { ID, Move, Job, Places }: Volume): string {
+  if (Move?.Phase === "switch") {
+    return `waits for ${dataTitle(ID)}, which is being moved to ${nameOfNode(view, Move.To)}`;
+  }
+  const work = Places.some(({ Adopting }) => Adopting) ? "copy" : Job?.Kind ?? "move";
+  return `waits for the ${work} of ${dataTitle(ID)}`;
+}
+
+/** Data on a node that cannot take a task. `refusal` is the scheduler's reason. */
+interface Blocked {
+  readonly name: string;
+  readonly nodeId: string;
+  readonly refusal: string;
+}
+
+/** Explains why a task is waiting for its data, and what the user can do. */
+export function waitsForData(view: View, task: Task, blocked: Blocked, nowMs: number): string {
+  const { name, nodeId, refusal } = blocked;
   const node = view.get("node", nodeId);
-  const name = nameOfNode(view, nodeId);
-  const word = shellWord(volume);
-  const waits = `waits for volume ${volume} on ${name}`;
-  if (!node) return waits;
-  const availability = node.Spec.Availability ?? "active";
+  const place = placeOn(view.get("volume", name), nodeId) ?? { NodeID: nodeId };
+  const waits = `waits for ${dataTitle(name)} on ${nameOfPlace(view, place)}`;
+  const lost = (why: string) => [`${waits}, ${why}`, ...waysOut(view, task, blocked, nowMs)];
+  if (!node) return lost("which was removed from the cluster").join("; ");
   if (isAwaited(node)) return `${waits}, which has not reported yet`;
   if (node.Status.State !== "ready") {
     const since = node.DownSince === undefined ? "" : ` since ${clockText(node.DownSince, nowMs)}`;
-    return `${waits}, which is ${node.Status.State}${since}; ${
-      takeOver(view, volume, nowMs)
-    }start empty: fleet volume reset ${word}`;
+    return lost(`which is ${node.Status.State}${since}`).join("; ");
   }
-  if (availability !== "active") {
-    return `${waits}, which takes no tasks (${availability}): fleet volume move ${word} NODE`;
+  if (place.GoneAt) {
+    return lost(`where it is missing since ${clockText(place.GoneAt, nowMs)}`).join("; ");
   }
-  return `${waits}: ${refusal}`;
+  const availability = node.Spec.Availability ?? "active";
+  const why = availability === "active"
+    ? obstacle(view, task, node)
+    : `which takes no tasks (${availability})`;
+  if (why === undefined || place.Shared) return `${waits}: ${refusal}`;
+  const move = moveCommand(view, name, nodeId, "NODE");
+  return `${waits}, ${availability === "active" ? "but " : ""}${why}: ${move}`;
+}
+
+/** Names the source only if the volume has data on several nodes. */
+function moveCommand(view: View, name: string, from: string, to: string): string {
+  const source = (view.get("volume", name)?.Places.length ?? 0) > 1
+    ? `--from ${shellWord(nameOfNode(view, from))} `
+    : "";
+  return `fleet volume move ${source}${shellWord(name)} ${to}`;
+}
+
+/** The ways to go on without the lost data. The way that loses least comes first. */
+function waysOut(view: View, task: Task, { name, nodeId }: Blocked, nowMs: number): string[] {
+  const isReady = view.get("node", nodeId)?.Status.State === "ready";
+  const lost = dataOf(view, task).filter(({ counts }) => counts).flatMap((data) => {
+    const volume = view.get("volume", data.name);
+    const place = placeOn(volume, nodeId);
+    return place && !place.Shared && !place.Dismissed && (!isReady || place.GoneAt)
+      ? [volume!]
+      : [];
+  });
+  const ways: { readonly at: string; readonly text: string }[] = [];
+  const set = copiedSetOf(view, name, nodeId);
+  const copy = set && usableCopy(view, set);
+  if (copy) {
+    const what = copy.isOneMoment ? "the copy of" : "copies of different times since";
+    const text = `start from ${what} ${clockText(copy.at, nowMs)} on ${
+      nameOfNode(view, copy.nodeId)
+    }: fleet volume use-copy ${shellWord(name)}`;
+    ways.push({ at: copy.at, text });
+  }
+  const saved = lost.find(goodBackup);
+  if (saved) {
+    const { At: at } = goodBackup(saved)!;
+    const command = `fleet volume restore ${shellWord(saved.ID)}`;
+    ways.push({ at, text: `restore the backup of ${clockText(at, nowMs)}: ${command}` });
+  }
+  const texts = ways.sort((a, b) => a.at > b.at ? -1 : 1).map(({ text }) => text);
+  const reset = (names: readonly string[]) =>
+    `fleet volume reset ${names.map(shellWord).join(" ")}`;
+  const uncopied = set && !copy ? withoutCopy(view, set.names, nodeId) : [];
+  if (uncopied.length > 0 && uncopied.length < set!.names.length) {
+    const names = uncopied.join(", ");
+    return [...texts, `start from the copy, with ${names} empty: ${reset(uncopied)}`];
+  }
+  return [...texts, `start empty: ${reset(lost.length > 0 ? lost.map(({ ID }) => ID) : [name])}`];
+}
+
+function withoutCopy(view: View, names: readonly string[], from: string): string[] {
+  return names.filter((name) =>
+    ![...view.all("node")].some(({ ID }) => copiesOn(view, { names: [name], from }, ID)[0])
+  );
 }
 
 /** Explains why a task is waiting when its volumes are on different nodes. */
-export function apart(view: View, [home, other]: readonly [Home, Home], nowMs: number): string {
-  const lost = [other, home].find(({ nodeId }) =>
-    view.get("node", nodeId)?.Status.State !== "ready"
+export function apart(
+  view: View,
+  task: Task,
+  both: readonly [Whereabouts, Whereabouts],
+  nowMs: number,
+): string {
+  const [home, other] = both.map(({ data: { name }, places }) => ({
+    name,
+    nodeId: places[0]!.NodeID,
+    refusal: "",
+    isGone: places[0]!.GoneAt !== undefined,
+  })) as [Blocked & { isGone: boolean }, Blocked & { isGone: boolean }];
+  const lost = [other, home].find(({ nodeId, isGone }) =>
+    isGone || view.get("node", nodeId)?.Status.State !== "ready"
   );
-  if (lost) return waitsForData(view, lost, "", nowMs);
+  if (lost) return waitsForData(view, task, lost, nowMs);
   const here = nameOfNode(view, home.nodeId);
-  return `its volumes are on different nodes (${home.volume} on ${here}, ${other.volume} on ${
+  return `its volumes are on different nodes (${home.name} on ${here}, ${other.name} on ${
     nameOfNode(view, other.nodeId)
-  }): fleet volume move ${shellWord(other.volume)} ${shellWord(here)}`;
+  }): ${moveCommand(view, other.name, other.nodeId, shellWord(here))}`;
 }
 
-function takeOver(view: View, name: string, nowMs: number): string {
-  const volume = view.get("volume", name);
-  const copy = volume && usableCopy(view, volume);
-  if (!copy) return "";
-  const place = nameOfNode(view, copy.NodeID);
-  return `start from the copy of ${clockText(copy.At, nowMs)} on ${place}: fleet volume use-copy ${
-    shellWord(name)
-  }; `;
+/** Explains why a replica waits although a node could take it: another replica's data is there. */
+export function waitsForSibling(
+  view: View,
+  task: Task,
+  { name, place }: { readonly name: string; readonly place: VolumePlace },
+): string {
+  const [{ Slot: sibling = "" } = {}] = siblingsOf(task, place);
+  const label = shellWord(`${SHARED_DATA_LABEL}=${name}`);
+  return `waits for a node of its own, because ${dataTitle(name)} on ${
+    nameOfPlace(view, place)
+  } has the data of ${sibling}; if replicas may write to the same files${
+    isFolder(name) ? " and all nodes have them" : ""
+  }: fleet service update --label-add ${label} ${shellWord(serviceOfSlot(slotName(task)))}`;
 }
 
 /**
- * Returns a warning if a running task started without a volume's newest data, or started from a
- * copy because the original data was lost. Otherwise returns undefined.
+ * Returns a warning if a running task started without its newest data, or from a copy, or with a
+ * volume that was made anew. Otherwise returns undefined.
  */
 export function dataNote(view: View, task: Task): string | undefined {
   if (task.NodeID === undefined || task.Status.State !== "running") return undefined;
-  for (const name of localVolumes(task)) {
-    const place = view.get("volume", name)?.Places.find(({ NodeID }) => NodeID === task.NodeID);
-    const word = shellWord(name);
-    if (place?.NewerOn !== undefined && view.get("node", place.NewerOn)) {
-      const [from, here] = [place.NewerOn, task.NodeID].map((id) => nameOfNode(view, id));
-      return `started without the data of volume ${name}, which is on ${from}: fleet volume move --from ${
-        shellWord(from!)
-      } ${word} ${shellWord(here!)}`;
-    }
-    if (place?.FromCopy) {
-      const { At, LostAt } = place.FromCopy;
-      const lost = LostAt === undefined ? undefined : timeMs(LostAt) - timeMs(At);
-      return `volume ${name} is a copy of ${At.slice(0, 19).replace("T", " ")} UTC${
-        lost === undefined || lost < 0 ? "" : `, ${ageText(lost)} older than what was lost`
-      }`;
-    }
+  for (const name of dataNames(task)) {
+    const volume = view.get("volume", name);
+    const place = placeOn(volume, task.NodeID);
+    const note = place && placeNote(view, volume!, place);
+    if (note !== undefined) return note;
   }
   return undefined;
 }
 
+const secondText = (time: string) => `${time.slice(0, 19).replace("T", " ")} UTC`;
+
+function placeNote(view: View, volume: Volume, place: VolumePlace): string | undefined {
+  const [title, word] = [dataTitle(volume.ID), shellWord(volume.ID)];
+  const backup = goodBackup(volume);
+  const restore = backup
+    ? `; the backup of ${
+      secondText(backup.At)
+    } replaces the present data: fleet volume restore ${word}`
+    : "";
+  const left = placeOn(volume, place.NewerOn ?? "");
+  if (left) {
+    const [from, here] = [left, place].map((each) => nameOfPlace(view, each)) as [string, string];
+    const started = `started without the data of ${title}, which is on ${from}`;
+    const state = view.get("node", left.NodeID)?.Status.State ?? "removed";
+    if (state !== "ready") return `${started} (${state})${restore}`;
+    return `${started}: fleet volume move --from ${shellWord(from)} ${word} ${shellWord(here)}`;
+  }
+  if (place.GoneAt) return `${title} is missing since ${secondText(place.GoneAt)}${restore}`;
+  if (place.AnewAt) return `${title} was made anew before ${secondText(place.AnewAt)}${restore}`;
+  if (!place.FromCopy) return undefined;
+  const { At, LostAt } = place.FromCopy;
+  const lostMs = LostAt === undefined ? -1 : timeMs(LostAt) - timeMs(At);
+  return `${title} is a copy of ${secondText(At)}${
+    lostMs < 0 ? "" : `, up to ${ageText(lostMs)} older than what was lost`
+  }`;
+}
+
+/** Rounds up, because the text is an upper limit. */
 function ageText(ms: number): string {
-  const seconds = Math.round(ms / 1000);
-  return seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
+  const seconds = Math.ceil(ms / 1000);
+  return seconds < 600 ? `${seconds} s` : `${Math.ceil(seconds / 60)} min`;
 }

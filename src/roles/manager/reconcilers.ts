@@ -7,7 +7,7 @@ import { orchestrate } from "../../core/orchestrator/orchestrate.ts";
 import { reap } from "../../core/orchestrator/reaper.ts";
 import { isGone, isLive } from "../../core/orchestrator/slots.ts";
 import { forgetSuperseded } from "../../core/orchestrator/superseded.ts";
-import { switching } from "../../core/volumes/home.ts";
+import { mustLeaveData } from "../../core/volumes/switching.ts";
 import { Scheduler } from "../../core/scheduler/scheduler.ts";
 import { rotateRoot } from "../../core/pki/root_rotation.ts";
 import type { RotationTools } from "../../core/pki/root_rotation.ts";
@@ -91,10 +91,13 @@ export function enforcerReconciler(random: Random): Reconciler {
       if (change.table === "volume" && change.object.Job?.Phase === "stop") {
         for (const { ID } of view.all("node")) yield ID;
       }
+      if (change.table === "volume" && change.object.Places.some(({ Adopting }) => Adopting)) {
+        for (const { NodeID } of change.object.Places) yield NodeID;
+      }
       // A task can be assigned just before a move, backup or restore makes its volume unusable.
       // Run the enforcer for the task's node again, so that the task does not start.
       if (change.table === "task" && change.object.Status.State === "assigned") {
-        if (switching(view, change.object)) yield change.object.NodeID!;
+        if (mustLeaveData(view, change.object)) yield change.object.NodeID!;
       }
       if (change.table !== "node" || change.op === "remove") return;
       if (concernsEnforcer(change.object, change.previous)) yield change.object.ID;

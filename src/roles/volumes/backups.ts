@@ -16,7 +16,7 @@ import type { Infer } from "../../model/json.ts";
 import { timeMs } from "../../model/meta.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import { localVolumes } from "../../model/volume.ts";
+import { dataNames } from "../../model/task_data.ts";
 import type { Volume } from "../../model/volume.ts";
 import { accessOf, LOCKED_WORDS } from "../../model/volume_backup.ts";
 import type {
@@ -91,7 +91,7 @@ const hostsOf = (view: View): string[] =>
  * this node.
  */
 function graceMs(view: View, name: string, nodeId: string): number {
-  const periods = [...view.tasksOfNode(nodeId)].filter((task) => localVolumes(task).includes(name))
+  const periods = [...view.tasksOfNode(nodeId)].filter((task) => dataNames(task).includes(name))
     .map(({ Spec }) => (Spec.ContainerSpec?.StopGracePeriod ?? 0) / NS_PER_MS);
   return Math.max(0, ...periods);
 }

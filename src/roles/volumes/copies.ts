@@ -1,6 +1,6 @@
 import { untilBeat } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { dueCopies, dueTakeOvers, unwantedCopies } from "../../core/volumes/copies.ts";
+import { dueCopies, unwantedCopies } from "../../core/volumes/copies.ts";
 import type { DueCopy } from "../../core/volumes/copies.ts";
 import { nodeName } from "../../model/node.ts";
 import { timeText } from "../../model/meta.ts";
@@ -18,7 +18,6 @@ const RETRY_MS = 60_000;
 const MAX_FAILURES = 1_000;
 /** If a copy pass takes longer than this, another pass runs before the containers are frozen. */
 const LONG_MS = 3_000;
-const TAKE_OVER_TIMEOUT_MS = 10 * 60_000;
 
 /**
  * Keeps copies of volumes on other nodes. If a volume's data is lost, one of the copies replaces
@@ -46,17 +45,14 @@ export class VolumeCopies {
 
   #look(signal: AbortSignal): void {
     const { store, clock } = this.#work.options;
-    for (const { volume, nodeId } of dueTakeOvers(store, clock.now())) {
-      this.#once(`${volume} take-over`, () => this.#takeOver(volume, nodeId, signal));
-    }
     for (const { volume, nodeId } of unwantedCopies(store)) {
       this.#once(`${volume} drop`, () => this.#drop(volume, nodeId, signal));
     }
     for (const copy of dueCopies(store, clock.now())) {
       if (this.#busy.size >= MAX_COPYING) return;
-      const key = `${copy.volume} ${copy.to}`;
+      const key = `${copy.names[0]!} ${copy.to}`;
       if ((this.#failed.get(key)?.untilMs ?? 0) > clock.monotonic()) continue;
-      this.#once(copy.volume, () => this.#copy(copy, key, signal));
+      this.#once(copy.names[0]!, () => this.#copy(copy, key, signal));
     }
   }
 
@@ -75,7 +71,7 @@ export class VolumeCopies {
    * First copies the data while the tasks are running, then freezes the containers and copies the
    * remaining changes. The copy is therefore crash-consistent, like a disk after a power cut.
    */
-  async #copy({ volume: name, from, to }: DueCopy, key: string, signal: AbortSignal) {
+  async #copy({ names: [name = ""], from, to }: DueCopy, key: string, signal: AbortSignal) {
     const { clock, perform, store } = this.#work.options;
     const both = { name, from, to, store: "copies" } as const;
     const everyMs = store.get("volume", name)?.CopyPlan?.EveryMs ?? 0;
@@ -112,11 +108,5 @@ export class VolumeCopies {
   async #drop(name: string, nodeId: string, signal: AbortSignal): Promise<void> {
     await this.#work.ask(nodeId, "volume-drop", { name, store: "copies" }, signal);
     await this.#work.options.perform("volume.copied", { name, lost: nodeId });
-  }
-
-  async #takeOver(name: string, nodeId: string, signal: AbortSignal): Promise<void> {
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(TAKE_OVER_TIMEOUT_MS)]);
-    await this.#work.ask(nodeId, "volume-adopt", { name, store: "copies" }, limit);
-    await this.#work.options.perform("volume.take-over", { name, nodeId });
   }
 }

@@ -3,6 +3,7 @@ import { VolumeBackups } from "./backups.ts";
 import { VolumeCopies } from "./copies.ts";
 import { VolumeMoves } from "./moves.ts";
 import { VolumeReports } from "./reports.ts";
+import { TakeOvers } from "./take_overs.ts";
 import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
 
@@ -10,6 +11,8 @@ export function startVolumes(group: Group, options: LeaderVolumesOptions): Volum
   const work = new VolumeWork(options);
   const reports = new VolumeReports(work);
   reports.start(group.signal);
-  for (const Part of [VolumeMoves, VolumeCopies, VolumeBackups]) new Part(work).start(group.signal);
+  for (const Part of [VolumeMoves, VolumeCopies, TakeOvers, VolumeBackups]) {
+    new Part(work).start(group.signal);
+  }
   return reports;
 }

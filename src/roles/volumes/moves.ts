@@ -4,7 +4,7 @@ import { NS_PER_MS } from "../../base/duration.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import { isTemporary, retry } from "../../base/retry.ts";
 import type { Task } from "../../model/task.ts";
-import { localVolumes } from "../../model/volume.ts";
+import { dataNames } from "../../model/task_data.ts";
 import type { VolumeMove } from "../../model/volume.ts";
 import { noteFailure } from "./work.ts";
 import type { Transferred, VolumeWork } from "./work.ts";
@@ -265,7 +265,7 @@ export class VolumeMoves {
 
   #tasksWith(name: string, nodeId: string): Task[] {
     return [...this.#work.options.store.tasksOfNode(nodeId)].filter((task) =>
-      task.Status.State === "running" && localVolumes(task).includes(name)
+      task.Status.State === "running" && dataNames(task).includes(name)
     );
   }
 
@@ -273,7 +273,7 @@ export class VolumeMoves {
   #graceMs({ names, move }: Running): number {
     const tasks = names.flatMap((name) =>
       [move.From, move.To].flatMap((id) => [...this.#work.options.store.tasksOfNode(id)])
-        .filter((task) => localVolumes(task).includes(name))
+        .filter((task) => dataNames(task).includes(name))
     );
     return Math.max(
       0,

@@ -24,13 +24,7 @@ export async function learnOf(backend: Backend, name: string, caller: AbortSigna
     const volumes = await answer.then((found) => resultOf<unknown>(found))
       .then((found) => decodeFromNode(list(str), found, "volumes")).catch(() => undefined);
     if (!volumes) return;
-    // A report replaces the managers' list of the volumes on node `id`. Include the volumes that
-    // the managers already list, because a volume may have arrived on the node after it answered.
-    const { value: known } = await backend.read((view) =>
-      [...view.all("volume")].filter(({ Places }) => Places.some(({ NodeID }) => NodeID === id))
-        .map(({ ID }) => ID)
-    );
-    const args = { nodeId: id, volumes: [...new Set([...known, ...volumes])] };
+    const args = { nodeId: id, volumes, keepsOthers: true };
     await backend.call("volume.report", args, signal);
   }));
 }

@@ -1,10 +1,20 @@
 import type { Hono } from "hono";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import { resultOf } from "../../../base/http/result_lines.ts";
-import { choosePlace } from "../../../core/control/volumes.ts";
-import { usableCopy } from "../../../core/volumes/copies.ts";
-import { listVolumes, nodesWithVolumes, servicesWith } from "../../../core/volumes/listing.ts";
+import { choosePlace, isAway } from "../../../core/control/volumes.ts";
+import { copiedSetOf, sourcesOf } from "../../../core/volumes/copied_sets.ts";
+import { placeOn } from "../../../core/volumes/home.ts";
+import {
+  listVolumes,
+  nodesWithVolumes,
+  servicesWith,
+  tasksWith,
+} from "../../../core/volumes/listing.ts";
 import { nameOfNode } from "../../../core/volumes/reasons.ts";
+import { usableCopy } from "../../../core/volumes/take_overs.ts";
+import type { UsableCopy } from "../../../core/volumes/take_overs.ts";
+import { slotName } from "../../../model/task.ts";
+import { isFolder } from "../../../model/task_data.ts";
 import { int, obj, opt, str } from "../../../model/json.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
@@ -18,6 +28,7 @@ import { learnOf } from "./learn.ts";
 /** How long a request to list volumes waits for the nodes to measure the volumes' sizes. */
 const SIZES_TIMEOUT_MS = 15_000;
 const ADOPT_TIMEOUT_MS = 10 * 60_000;
+const ADOPT_LOOK_MS = 100;
 
 const MoveBody = obj({ From: opt(str), To: opt(str) });
 const UpdateBody = obj({ Copies: opt(int), EveryMs: opt(int), TakeOverMs: opt(int) });
@@ -129,38 +140,39 @@ export function volumeRoutes(app: Hono, backend: Backend): void {
 
   app.post("/fleet/volumes/:name/use-copy", async (c) => {
     const name = c.req.param("name");
-    const volume = await find(name);
-    const { value: copy } = await backend.read((view) => {
-      const running = listVolumes(view, Date.now()).find((row) =>
-        row.Name === name && row.Tasks.length > 0
-      );
-      if (running?.Available) {
+    const { value: copy } = await backend.read((view) => copyToUse(view, foundVolume(view, name)));
+    await backend.call("volume.take-over", { name, nodeId: copy.nodeId }, c.req.raw.signal);
+    const signal = AbortSignal.any([c.req.raw.signal, AbortSignal.timeout(ADOPT_TIMEOUT_MS)]);
+    for (;;) {
+      const volume = await find(name);
+      const place = placeOn(volume, copy.nodeId);
+      if (!place) {
+        throw new FleetError("unavailable", volume.CopyProblem ?? "the copy was given up");
+      }
+      if (!place.Adopting) return c.json({ At: copy.at });
+      if (signal.aborted) {
         throw new FleetError(
-          "conflict",
-          `${running.Tasks.join(", ")} uses the data of volume ${name} on ${running.Node}`,
+          "timeout",
+          `the copy of ${name} is not in place yet: see fleet volume ls`,
         );
       }
-      return usableCopy(view, volume);
-    });
-    if (!copy) {
-      throw new FleetError("not-found", `no node that answers has a copy of volume ${name}`);
+      await new Promise((resolve) => setTimeout(resolve, ADOPT_LOOK_MS));
     }
-    const signal = AbortSignal.any([c.req.raw.signal, AbortSignal.timeout(ADOPT_TIMEOUT_MS)]);
-    await ask(copy.NodeID, "volume-adopt", { name, store: "copies" }, signal);
-    await backend.call("volume.take-over", { name, nodeId: copy.NodeID }, c.req.raw.signal);
-    return c.json({ At: copy.At });
   });
 
   app.delete("/fleet/volumes/:name", async (c) => {
     const name = c.req.param("name");
     const reference = c.req.query("node");
     const { value } = await backend.read((view) => {
-      const nodeId = reference ? lookUp(view, "node", reference).ID : undefined;
       const volume = view.get("volume", name);
-      const place = volume?.Places.length
-        ? choosePlace(view, volume, nodeId, "--node").NodeID
-        : nodeId;
-      return { place, services: servicesWith(view, name) };
+      const removed = volume?.Places.find(({ NodeName }) => reference && NodeName === reference);
+      const nodeId = removed?.NodeID ??
+        (reference ? lookUp(view, "node", reference).ID : undefined);
+      const known = volume?.Places.length ? choosePlace(view, volume, nodeId, "--node") : undefined;
+      const place = known?.NodeID ?? nodeId;
+      // A person's folder is never deleted, and missing data cannot be. Only the record goes.
+      const isOnlyRecord = isFolder(name) || !!known?.GoneAt || !view.get("node", place ?? "");
+      return { place, isOnlyRecord, services: servicesWith(view, name) };
     });
     if (value.services.length > 0 && !looseBoolean(c, "force")) {
       throw new FleetError(
@@ -173,7 +185,7 @@ export function volumeRoutes(app: Hono, backend: Backend): void {
     if (value.place === undefined) {
       throw new FleetError("not-found", `no data of volume ${name} is known: name its node`);
     }
-    await ask(value.place, "volume-remove", { name }, c.req.raw.signal);
+    if (!value.isOnlyRecord) await ask(value.place, "volume-remove", { name }, c.req.raw.signal);
     await backend.call("volume.forget", { name, nodeId: value.place }, c.req.raw.signal);
     return c.body(null, 204);
   });
@@ -188,6 +200,31 @@ export function volumeRoutes(app: Hono, backend: Backend): void {
     }));
     return c.json({ Problems: problems.sort() });
   });
+}
+
+/**
+ * The copy that replaces a volume's data. If replicas have their own data, lost data comes first.
+ * @throws FleetError conflict while tasks use the data; not-found without a copy
+ */
+function copyToUse(view: View, volume: Volume): UsableCopy {
+  const isLost = (id: string) => isAway(view, id) || placeOn(volume, id)?.GoneAt !== undefined;
+  const all = sourcesOf(volume);
+  const sources = all.some(isLost) ? all.filter(isLost) : all;
+  for (const id of sources.filter((id) => !isAway(view, id))) {
+    const tasks = tasksWith(view, id, volume.ID).map(slotName).sort();
+    if (tasks.length === 0) continue;
+    throw new FleetError(
+      "conflict",
+      `${tasks.join(", ")} uses the data of volume ${volume.ID} on ${nameOfNode(view, id)}`,
+    );
+  }
+  const [copy] = sources.flatMap((id) => copiedSetOf(view, volume.ID, id) ?? [])
+    .flatMap((set) => usableCopy(view, set) ?? []);
+  if (copy) return copy;
+  throw new FleetError(
+    "not-found",
+    `no node that answers has a copy of ${volume.ID} and of all other data of its tasks`,
+  );
 }
 
 function foundVolume(view: View, name: string): Volume {

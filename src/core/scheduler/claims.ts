@@ -1,0 +1,59 @@
+import { timeText } from "../../model/meta.ts";
+import type { Task } from "../../model/task.ts";
+import { managerWithout } from "../../model/view.ts";
+import type { Change, View } from "../../model/view.ts";
+import { MAX_VOLUMES } from "../../model/volume.ts";
+import type { Volume } from "../../model/volume.ts";
+import { dataOf } from "../volumes/task_data.ts";
+import { withUse } from "../volumes/uses.ts";
+
+/**
+ * Records which data the tasks of one scheduling pass will use. The records are stored before the
+ * tasks get their nodes, so no task can write to data that the cluster does not know.
+ */
+export class Claims {
+  readonly #view: View;
+  readonly #nowMs: number;
+  readonly #changed = new Map<string, Volume>();
+  #isPossible: boolean | undefined;
+
+  constructor(view: View, nowMs: number) {
+    this.#view = view;
+    this.#nowMs = nowMs;
+  }
+
+  /** False while a manager is too old to store volumes. */
+  get isPossible(): boolean {
+    return this.#isPossible ??= managerWithout(this.#view, "Volumes") === undefined;
+  }
+
+  /** The volume's record, with the claims of this pass. */
+  get(name: string): Volume | undefined {
+    return this.#changed.get(name) ?? this.#view.get("volume", name);
+  }
+
+  /** Records that the task uses its data on its node. */
+  add(task: Task): void {
+    if (task.Slot === undefined) return;
+    for (const data of dataOf(this.#view, task)) {
+      const volume = this.get(data.name) ?? this.#newVolume(data.name);
+      if (!volume || !this.isPossible) continue;
+      const next = withUse(this.#view, volume, { task, data, nowMs: this.#nowMs });
+      if (next !== volume) this.#changed.set(data.name, next);
+    }
+  }
+
+  #newVolume(ID: string): Volume | undefined {
+    if (this.#view.count("volume") + this.#changed.size >= MAX_VOLUMES) return undefined;
+    const now = timeText(this.#nowMs);
+    return { ID, Version: { Index: 0 }, CreatedAt: now, UpdatedAt: now, Places: [] };
+  }
+
+  changes(): Change[] {
+    return [...this.#changed.values()].map((object) => ({
+      op: this.#view.get("volume", object.ID) ? "update" : "create",
+      table: "volume",
+      object,
+    }));
+  }
+}

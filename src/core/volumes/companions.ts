@@ -1,0 +1,65 @@
+import type { Task } from "../../model/task.ts";
+import { slotName } from "../../model/task.ts";
+import { isFolder } from "../../model/task_data.ts";
+import { isTerminal } from "../../model/task_state.ts";
+import { clusterOf } from "../../model/view.ts";
+import type { View } from "../../model/view.ts";
+import { placeOn, slotsAtHome } from "./home.ts";
+import { dataOf, nextTaskOf } from "./task_data.ts";
+
+/**
+ * Returns the volumes and folders on a node that are moved, copied, backed up and restored at one
+ * moment: `name`, and all data that shares a task with it, directly or indirectly. Stopped and
+ * removed services count too. The names are sorted.
+ */
+export function companions(view: View, name: string, nodeId: string): string[] {
+  const isThere = (each: string) => {
+    const place = placeOn(view.get("volume", each), nodeId);
+    return place !== undefined && !place.Shared && !place.Dismissed;
+  };
+  const sets = [
+    ...tasksOn(view, nodeId).map((task) =>
+      dataOf(view, task).filter((data) => data.counts || data.name === name).map((data) =>
+        data.name
+      )
+    ),
+    ...setsOfRemovedServices(view, nodeId),
+  ].map((set) => set.filter(isThere));
+  const found = new Set([name]);
+  for (let before = 0; before < found.size;) {
+    before = found.size;
+    for (const set of sets) {
+      if (set.some((each) => found.has(each))) { for (const each of set) found.add(each); }
+    }
+  }
+  return [...found].sort();
+}
+
+/** Maps each slot whose newest data is on the node to the names of that data. */
+function dataBySlot(view: View, nodeId: string): Map<string, string[]> {
+  const names = new Map<string, string[]>();
+  for (const volume of view.all("volume")) {
+    for (const slot of slotsAtHome(volume, nodeId)) {
+      names.set(slot, [...names.get(slot) ?? [], volume.ID]);
+    }
+  }
+  return names;
+}
+
+/**
+ * The node's tasks that have not ended, and the next task of each other slot whose data is on the
+ * node.
+ */
+export function tasksOn(view: View, nodeId: string): Task[] {
+  const tasks = [...view.tasksOfNode(nodeId)].filter(({ Status }) => !isTerminal(Status.State));
+  const slots = new Set(tasks.map(slotName));
+  const others = [...dataBySlot(view, nodeId).keys()].filter((slot) => !slots.has(slot)).sort();
+  return [...tasks, ...others.flatMap((slot) => nextTaskOf(view, slot) ?? [])];
+}
+
+function setsOfRemovedServices(view: View, nodeId: string): string[][] {
+  const foldersCount = clusterOf(view)?.Policy?.Volumes === "stay";
+  return [...dataBySlot(view, nodeId)]
+    .filter(([slot]) => !nextTaskOf(view, slot))
+    .map(([, names]) => names.filter((name) => foldersCount || !isFolder(name)));
+}

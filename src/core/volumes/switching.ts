@@ -1,0 +1,40 @@
+import { slotName } from "../../model/task.ts";
+import type { Task } from "../../model/task.ts";
+import { dataNames } from "../../model/task_data.ts";
+import type { View } from "../../model/view.ts";
+import type { Volume } from "../../model/volume.ts";
+import { isStopped } from "./backup_state.ts";
+import { homeOf, placeOn } from "./home.ts";
+import { dataOf } from "./task_data.ts";
+import { isLeftBehind } from "./whereabouts.ts";
+
+/**
+ * Returns one of the task's volumes that is off limits for now because of a move, a take-over, a
+ * backup or a restore. Returns undefined if there is no such volume.
+ */
+export function switching(view: View, task: Task): Volume | undefined {
+  for (const name of dataNames(task)) {
+    const volume = view.get("volume", name);
+    if (volume && (isReplaced(volume, task) || isStopped(volume, task))) return volume;
+  }
+  return undefined;
+}
+
+/**
+ * Whether a move or a take-over is replacing the task's data. Replicas on other nodes have their
+ * own data and keep running.
+ */
+function isReplaced(volume: Volume, task: Task): boolean {
+  const nodeId = task.NodeID ?? homeOf(volume, slotName(task))?.NodeID ?? "";
+  const { Move } = volume;
+  if (Move?.Phase === "switch" && (nodeId === Move.From || nodeId === Move.To)) return true;
+  return placeOn(volume, nodeId)?.Adopting === true;
+}
+
+/** Whether a task on a node must stop, because its data is off limits or is elsewhere now. */
+export function mustLeaveData(view: View, task: Task): boolean {
+  return switching(view, task) !== undefined || dataOf(view, task).some(({ name, counts }) => {
+    const volume = view.get("volume", name);
+    return counts && volume !== undefined && isLeftBehind(view, task, volume);
+  });
+}

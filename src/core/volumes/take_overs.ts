@@ -1,0 +1,81 @@
+import { timeMs } from "../../model/meta.ts";
+import { isOnNode } from "../../model/task_transitions.ts";
+import type { View } from "../../model/view.ts";
+import { copiedSets, copiesOn, hasOtherData, momentOf } from "./copied_sets.ts";
+import type { CopiedSet } from "./copied_sets.ts";
+import { placeOn } from "./home.ts";
+import { obstacle, usersOn } from "./obstacles.ts";
+
+/** A machine that has just joined again has this long to report the data that it kept. */
+const REJOIN_MS = 2 * 60_000;
+
+/** The copies on one node that can replace a set's data. */
+export interface UsableCopy {
+  readonly nodeId: string;
+  /** The time of the oldest copy. */
+  readonly at: string;
+  /** False only for copies that a node without `DATA_LEVEL` made one after the other. */
+  readonly isOneMoment: boolean;
+  /** Whether some of the data's tasks may run on the node. Also true if there are no tasks. */
+  readonly mayRun: boolean;
+}
+
+/**
+ * Chooses the node whose copies replace a set's data. The node must be ready, and have a copy of
+ * all the data. Prefers copies of one moment, then the node on which most of the tasks may run, and
+ * then the newest copies.
+ */
+export function usableCopy(view: View, set: CopiedSet): UsableCopy | undefined {
+  const users = usersOn(view, set.names, set.from);
+  const [best] = (view.get("volume", set.names[0]!)?.Copies ?? []).flatMap(({ NodeID: nodeId }) => {
+    const node = view.get("node", nodeId);
+    const copies = copiesOn(view, set, nodeId);
+    if (node?.Status.State !== "ready" || copies.includes(undefined)) return [];
+    if (hasOtherData(view, set, nodeId)) return [];
+    const at = copies.map((copy) => copy!.At).sort()[0]!;
+    const allowed = users.filter((task) => obstacle(view, task, node) === undefined).length;
+    return [{ nodeId, at, isOneMoment: momentOf(copies) !== undefined, allowed }];
+  }).sort((a, b) =>
+    Number(b.isOneMoment) - Number(a.isOneMoment) || b.allowed - a.allowed ||
+    (`${a.at} ${a.nodeId}` > `${b.at} ${b.nodeId}` ? -1 : 1)
+  );
+  if (!best) return undefined;
+  const { allowed, ...copy } = best;
+  return { ...copy, mayRun: allowed > 0 || users.length === 0 };
+}
+
+/** A set whose copies on the node `nodeId` replace its data. */
+export interface TakeOver {
+  readonly set: CopiedSet;
+  readonly nodeId: string;
+}
+
+/** The take-overs that need no person, because the data is lost for good or for too long. */
+export function dueTakeOvers(view: View, nowMs: number): TakeOver[] {
+  return copiedSets(view).flatMap((set) => {
+    const copy = isLostForGood(view, set, nowMs) ? usableCopy(view, set) : undefined;
+    return copy?.isOneMoment && copy.mayRun ? [{ set, nodeId: copy.nodeId }] : [];
+  });
+}
+
+/** Whether the data is gone, or its node was removed or has been down for `TakeOverMs`. */
+export function isLostForGood(view: View, set: CopiedSet, nowMs: number): boolean {
+  const { names, from, plan } = set;
+  const volumes = names.map((name) => view.get("volume", name)!);
+  if (volumes.some(({ Move, Job }) => Move || Job?.Kind === "restore")) return false;
+  const node = view.get("node", from);
+  if (!node) {
+    const name = placeOn(volumes[0], from)?.NodeName ?? "";
+    return ![...view.nodesNamed(name)].some(({ CreatedAt }) =>
+      nowMs - timeMs(CreatedAt) < REJOIN_MS
+    );
+  }
+  if (node.Status.State === "down") {
+    return plan.TakeOverMs > 0 && nowMs - timeMs(node.DownSince) >= plan.TakeOverMs;
+  }
+  // A missing folder may be on a disk that is not mounted yet. And if only a part of the data is
+  // missing, the copy would replace the rest with older data. A person decides both cases.
+  return node.Status.State === "ready" &&
+    volumes.every((volume) => placeOn(volume, from)?.GoneAt && !volume.ID.startsWith("/")) &&
+    !usersOn(view, names, from).some(({ Status }) => isOnNode(Status.State));
+}

@@ -1,0 +1,56 @@
+import { replicasOf } from "../../model/service.ts";
+import { slotName } from "../../model/task.ts";
+import type { Task } from "../../model/task.ts";
+import type { View } from "../../model/view.ts";
+import type { Volume, VolumePlace, VolumeUser } from "../../model/volume.ts";
+import { homeOf, placeOn, timeOfUse } from "./home.ts";
+import { STACK_LABEL } from "./task_data.ts";
+import type { TaskData } from "./task_data.ts";
+
+/** Slots with a higher number are not recorded, so that a volume's record stays small. */
+export const MAX_RECORDED_SLOT = 500;
+/** The maximum number of slots recorded as users of a volume on one node. */
+const MAX_USERS = 2 * MAX_RECORDED_SLOT;
+
+/**
+ * Makes the data on the task's node the home of its slot. Returns `volume` itself if nothing
+ * changes. If the slot leaves other data behind, `NewerOn` names the node with that data.
+ */
+export function withUse(
+  view: View,
+  volume: Volume,
+  { task, data, nowMs }: { readonly task: Task; readonly data: TaskData; readonly nowMs: number },
+): Volume {
+  const [nodeId, slot] = [task.NodeID!, slotName(task)];
+  const home = homeOf(volume, slot);
+  const { Dismissed: _, ...place } = placeOn(volume, nodeId) ?? { NodeID: nodeId } as VolumePlace;
+  if (home?.NodeID === nodeId || place.Shared || (task.Slot ?? 0) > MAX_RECORDED_SLOT) {
+    return volume;
+  }
+  const At = timeOfUse(volume, nowMs);
+  const spec = view.get("service", task.ServiceID ?? "")?.Spec;
+  const stack = task.ServiceAnnotations?.Labels?.[STACK_LABEL];
+  const user: VolumeUser = {
+    Slot: slot,
+    At,
+    ...(stack ? { Stack: stack } : {}),
+    ...(spec ? { Replicas: replicasOf(spec) } : {}),
+  };
+  // Data that began empty is never the data to bring back, so follow its own `NewerOn`.
+  const left = data.counts && !home?.Shared ? home?.NewerOn ?? home?.NodeID : undefined;
+  const Users = [...(place.Users ?? []).filter(({ Slot }) => Slot !== slot), user];
+  return withPlace(volume, {
+    ...place,
+    UsedAt: At,
+    Users: Users.slice(-MAX_USERS),
+    ...(left === undefined || left === nodeId ? {} : { NewerOn: left }),
+  });
+}
+
+/** Adds the place to the volume, or replaces the volume's place on the same node. */
+export function withPlace(volume: Volume, place: VolumePlace): Volume {
+  const Places = placeOn(volume, place.NodeID)
+    ? volume.Places.map((old) => old.NodeID === place.NodeID ? place : old)
+    : [...volume.Places, place];
+  return { ...volume, Places };
+}

@@ -1,0 +1,134 @@
+/** Where a task's data is, and whose data the task must keep away from. */
+import { isAwaited } from "../../model/node.ts";
+import { servicesMounting } from "../../model/relations.ts";
+import { workingScaling } from "../../model/scaling.ts";
+import { slotName } from "../../model/task.ts";
+import type { Task } from "../../model/task.ts";
+import { commonMounts, isFolder } from "../../model/task_data.ts";
+import type { View } from "../../model/view.ts";
+import type { Volume, VolumePlace, VolumeUser } from "../../model/volume.ts";
+import { homeOf, slotsAtHome } from "./home.ts";
+import { obstacle } from "./obstacles.ts";
+import { isLabelledAnywhere, nextTaskOf, serviceOfSlot, staysWithData } from "./task_data.ts";
+import type { TaskData } from "./task_data.ts";
+
+/** The nodes on which a task finds one of its volumes or folders. */
+export interface Whereabouts {
+  readonly data: TaskData;
+  /** Never empty. The best place comes first. */
+  readonly places: readonly VolumePlace[];
+  /**
+   * - `own`: the slot has used this data.
+   * - `found`: other services use the data, or it was there before.
+   * - `spread`: each of the nodes has the same data.
+   */
+  readonly kind: "own" | "found" | "spread";
+}
+
+/** Finds the task's data. Returns undefined if the task needs new data. */
+export function whereaboutsOf(
+  view: View,
+  task: Task,
+  data: TaskData,
+  volume: Volume | undefined,
+): Whereabouts | undefined {
+  if (!volume) return undefined;
+  const home = homeOf(volume, slotName(task));
+  if (home && !home.Shared) return { data, places: [home], kind: "own" };
+  const known = volume.Places.filter(({ NodeID, NodeName, Dismissed }) => {
+    const node = view.get("node", NodeID);
+    if (Dismissed || (!node && NodeName === undefined)) return false;
+    // Services that are constrained to different nodes can each have a folder with the same path.
+    return !(node && isFolder(volume.ID) && obstacle(view, task, node));
+  }).sort((a, b) => (a.UsedAt ?? "") > (b.UsedAt ?? "") ? -1 : 1);
+  const isSame = known.some(({ Shared }) => Shared) ||
+    (!data.writes && !isWritten(view, volume.ID) && !known.some(isWrittenBefore(view)));
+  const places = isSame
+    ? known.filter(({ Shared, Filled, Users }) => Shared || Filled || !Users?.length)
+    : adoptable(view, task, { data, volume, known });
+  return places.length > 0 ? { data, places, kind: isSame ? "spread" : "found" } : undefined;
+}
+
+const isWritten = (view: View, name: string) =>
+  servicesMounting(view, name).some(({ Spec }) =>
+    commonMounts(Spec.TaskTemplate).some((mount) => mount.name === name && mount.writes)
+  );
+
+/** A removed service may have written to the data. */
+const isWrittenBefore = (view: View) => ({ Users = [] }: VolumePlace) =>
+  Users.some(({ Slot }) => !view.byName("service", serviceOfSlot(Slot)));
+
+/**
+ * The places from which a slot without data may choose: those of existing services, or else the one
+ * that was used last, or else those that no task has used.
+ */
+function adoptable(
+  view: View,
+  task: Task,
+  { data, volume, known }: { data: TaskData; volume: Volume; known: readonly VolumePlace[] },
+): VolumePlace[] {
+  const joins = data.isCommon ||
+    (task.JobIteration !== undefined && known.some(hasOtherService(task)));
+  const free = known.filter((place) => joins || siblingsOf(task, place).length === 0);
+  const homes = free.filter(({ NodeID }) => slotsAtHome(volume, NodeID).length > 0);
+  const inUse = homes.filter(({ NodeID }) =>
+    slotsAtHome(volume, NodeID).some((slot) => view.byName("service", serviceOfSlot(slot)))
+  );
+  const hasSibling = (place: VolumePlace) => Number(siblingsOf(task, place).length > 0);
+  if (inUse.length > 0) return inUse.sort((a, b) => hasSibling(a) - hasSibling(b));
+  return homes.length > 0 ? homes.slice(0, 1) : free.filter(({ Users }) => !Users?.length);
+}
+
+const serviceOfTask = (task: Task) => serviceOfSlot(slotName(task));
+
+const hasOtherService = (task: Task) => ({ Users = [] }: VolumePlace) =>
+  Users.some(({ Slot }) => serviceOfSlot(Slot) !== serviceOfTask(task));
+
+/** The other replicas of the task's service that have used the place. */
+export function siblingsOf(task: Task, { Users = [] }: VolumePlace): VolumeUser[] {
+  const [slot, service] = [slotName(task), serviceOfTask(task)];
+  return Users.filter(({ Slot }) => Slot !== slot && serviceOfSlot(Slot) === service);
+}
+
+/**
+ * Whether the task may start without the data on this node. Under `anywhere` it may if the node is
+ * lost or drained, or if the service's constraints exclude the node.
+ */
+export function mayLeave(view: View, task: Task, nodeId: string): boolean {
+  if (staysWithData(view, task)) return false;
+  const node = view.get("node", nodeId);
+  if (!node) return true;
+  if (isAwaited(node)) return false;
+  return node.Status.State !== "ready" || node.Spec.Availability === "drain" ||
+    obstacle(view, task, node) !== undefined || isLabelledAnywhere(view, task);
+}
+
+/**
+ * Whether the task may write to a place that other replicas use, when no other node can take it.
+ * It may if several replicas share the place already, or if a person asked for more replicas than
+ * there are nodes before the data existed. `hasOwn` is true if the task has data on another node.
+ */
+export function mayJoin(view: View, task: Task, place: VolumePlace, hasOwn: boolean): boolean {
+  const [sibling, ...others] = siblingsOf(task, place);
+  if (!sibling || others.length > 0 || task.JobIteration) return true;
+  if (place.Users!.some(({ Slot }) => Slot === slotName(task))) return true;
+  if (hasOwn) return false;
+  if (task.Slot! <= (sibling.Replicas ?? 0)) return true;
+  const spec = view.get("service", task.ServiceID ?? "")?.Spec;
+  return !staysWithData(view, task) && !(spec && workingScaling(spec));
+}
+
+/**
+ * Whether a move, a restore or a take-over has given the task's slot data on another node. The task
+ * must then stop, or it would write to data that is no longer in use.
+ */
+export function isLeftBehind(view: View, task: Task, volume: Volume): boolean {
+  const slot = slotName(task);
+  const home = homeOf(volume, slot);
+  if (!home || home.Shared || task.NodeID === undefined || home.NodeID === task.NodeID) {
+    return false;
+  }
+  const next = nextTaskOf(view, slot);
+  return home.Users!.find(({ Slot }) => Slot === slot)!.At > task.CreatedAt &&
+    home.NewerOn === undefined && staysWithData(view, next ?? task);
+}

@@ -1,0 +1,133 @@
+/**
+ * The data that a task keeps on its node: local volumes, and folders from bind mounts. The table
+ * `volume` has records of both. A folder's name is its absolute path.
+ */
+import type { Mount } from "./container_spec.ts";
+import type { TaskSpec } from "./service_spec.ts";
+import type { Task } from "./task.ts";
+import { expand } from "./task_template.ts";
+import { isVolumeName } from "./volume.ts";
+
+export interface DataMount {
+  /** A volume's name, or a folder's absolute path. */
+  readonly name: string;
+  /** The path in the container. */
+  readonly target: string;
+  readonly writes: boolean;
+}
+
+const MAX_PATH = 1_024;
+/** Paths that belong to the machine, with everything below them. */
+const SYSTEM_TREES = new RegExp(
+  "^/(dev|proc|sys|run|boot|bin|sbin|lib|lib64|usr(?!/local/)|var/(run|lock|log/journal)|" +
+    "var/lib/(docker|containerd)(?!/volumes/.)|etc/ssl/certs|tmp/\\.X11-unix)(/|$)",
+);
+/** Paths that belong to the machine, although folders below them can hold a service's data. */
+const SYSTEM_PATHS: ReadonlySet<string> = new Set([
+  ...["/", "/etc", "/tmp", "/var", "/var/lib", "/var/log", "/var/tmp"],
+  ...["localtime", "timezone", "hosts", "hostname", "resolv.conf", "machine-id", "os-release"]
+    .map((name) => `/etc/${name}`),
+  ...["passwd", "group", "shadow", "fstab", "mtab"].map((name) => `/etc/${name}`),
+]);
+
+export const isFolder = (name: string): boolean => name.startsWith("/");
+
+/** Whether the text names a volume, or a path on a node that can hold a service's data. */
+export const isDataName = (text: string): boolean =>
+  isVolumeName(text) || (isFolder(text) && text === cleanPath(text) && mayHoldData(text));
+
+function mayHoldData(path: string): boolean {
+  return path.length <= MAX_PATH && !/\p{Cc}|\.sock(et)?$/u.test(path) &&
+    !SYSTEM_PATHS.has(path) && !SYSTEM_TREES.test(path);
+}
+
+/** Removes `.`, `..` and surplus slashes, so that each folder has one name. */
+export function cleanPath(path: string): string {
+  const parts: string[] = [];
+  for (const part of path.split("/")) {
+    if (part === "..") parts.pop();
+    else if (part !== "" && part !== ".") parts.push(part);
+  }
+  return `/${parts.join("/")}`;
+}
+
+/** `volume db_data` or `folder /srv/db`, for messages. */
+export const dataTitle = (name: string): string =>
+  `${isFolder(name) ? "folder" : "volume"} ${name}`;
+
+const isInside = (inner: string, outer: string): boolean => inner.startsWith(`${outer}/`);
+
+/** Whether two names are the same, or one is a folder inside the other. */
+export const overlaps = (a: string, b: string): boolean =>
+  a === b || isInside(a, b) || isInside(b, a);
+
+const NO_NODE = { id: "", hostname: "", architecture: "", os: "" };
+/** Matches placeholders that give each task separate data. */
+const PER_TASK = /\.Task\.(ID|Name)/;
+/** Matches placeholders that give each node separate data, which ties no task to a node. */
+const PER_NODE = /\.Node\./;
+
+/**
+ * The task's volumes and folders that are on the node itself. Leaves out sockets, system files,
+ * volumes of other drivers and network file systems. Only the node can tell whether a folder is on
+ * a network file system.
+ */
+export function dataMounts(task: Task): DataMount[] {
+  return mountsOf(task.Spec, (source) => {
+    try {
+      return expand(source, task, NO_NODE);
+    } catch {
+      // The template is invalid: the node refuses the task and gives the reason.
+      return "";
+    }
+  });
+}
+
+/** The names of {@link dataMounts}. */
+export const dataNames = (task: Task): string[] => dataMounts(task).map(({ name }) => name);
+
+/** Like {@link dataMounts}, for the data that has the same name in all tasks of a service. */
+export function commonMounts(spec: TaskSpec | undefined): DataMount[] {
+  return mountsOf(spec, (source) => source.includes("{{") ? "" : source);
+}
+
+function mountsOf(spec: TaskSpec | undefined, fill: (source: string) => string): DataMount[] {
+  const mounts = spec?.ContainerSpec?.Mounts;
+  if (!mounts?.length) return [];
+  const found = mounts.flatMap((mount): DataMount[] => {
+    const source = localSource(mount);
+    if (PER_TASK.test(source) || PER_NODE.test(source)) return [];
+    const filled = fill(source);
+    const name = isFolder(filled) ? cleanPath(filled) : filled;
+    return isDataName(name) ? [{ name, target: mount.Target ?? "", writes: !mount.ReadOnly }] : [];
+  }).sort((a, b) => Number(b.writes) - Number(a.writes));
+  // A folder inside another of the task's folders is copied and moved as a part of that folder.
+  return found.filter(({ name }, i) =>
+    found.findIndex((other) => other.name === name) === i &&
+    !found.some((other) => other.writes && isInside(name, other.name))
+  );
+}
+
+/** The volume or path that a mount uses on its node; empty if the data is elsewhere. */
+function localSource({ Type = "bind", Source = "", VolumeOptions }: Mount): string {
+  if (Type === "bind") return isFolder(Source) ? Source : "";
+  const { Name: driver = "", Options = {} } = VolumeOptions?.DriverConfig ?? {};
+  if (Type !== "volume" || (driver !== "" && driver !== "local")) return "";
+  if (Object.keys(Options).length === 0) return isFolder(Source) ? "" : Source;
+  const { o = "", device = "" } = Options;
+  return /(^|,)r?bind(,|$)/.test(o) && isFolder(device) ? device : "";
+}
+
+/**
+ * The sources of the mounts to which an old task and its successor would both write. Network file
+ * systems and other drivers count here, because two writers damage a database anywhere.
+ */
+export function writtenSources(spec: TaskSpec | undefined): string[] {
+  return (spec?.ContainerSpec?.Mounts ?? []).flatMap((mount) => {
+    const { Type = "bind", Source = "", ReadOnly, VolumeOptions } = mount;
+    if (ReadOnly || Source === "" || PER_TASK.test(Source)) return [];
+    if (Type === "bind") return mayHoldData(cleanPath(Source)) ? [cleanPath(Source)] : [];
+    const isLasting = Type === "volume" && VolumeOptions?.DriverConfig?.Options?.type !== "tmpfs";
+    return isLasting || Type === "cluster" ? [localSource(mount) || Source] : [];
+  });
+}
