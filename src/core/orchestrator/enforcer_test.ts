@@ -45,7 +45,7 @@ Deno.test("a node loses unfit tasks even while another task leaves for a volume 
   });
   await cluster.settleWithAgents();
   const Move = { ID: "m", From: "n1", To: "n2", Phase: "switch", StartedAt: "" } as const;
-  cluster.write((tx) => tx.create("volume", { ID: "data", Places: [], Move }));
+  cluster.write((tx) => tx.update("volume", { ...tx.get("volume", "data")!, Move }));
   cluster.updateNode("n1", (node) => ({ ...node, Spec: { ...node.Spec, Labels: {} } }));
   cluster.look();
   assert.deepEqual(

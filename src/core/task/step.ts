@@ -30,6 +30,8 @@ export async function step(
     readonly runs?: (status: TaskStatus) => void;
     /** Called before a running task is stopped; resolves once no more traffic is sent to it. */
     readonly drain?: (task: Task, status: TaskStatus, signal: AbortSignal) => Promise<void>;
+    /** Called before a prepared task is started; resolves once the task may use its data. */
+    readonly untilFree?: (task: Task, signal: AbortSignal) => Promise<void>;
   },
 ): Promise<TaskStatus | undefined> {
   const state: TaskState = status.State;
@@ -65,6 +67,7 @@ export async function step(
       });
     case "ready":
       if (compareStates(task.DesiredState, "running") < 0) return undefined;
+      await options.untilFree?.(task, signal);
       return next("starting", "starting");
     case "starting":
       return await attempt(() => controller.start(signal, runs), signal, {

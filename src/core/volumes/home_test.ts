@@ -11,6 +11,7 @@ import type { Task } from "../../model/task.ts";
 import type { Change } from "../../model/view.ts";
 import { dueCopies, unwantedCopies } from "./copies.ts";
 import { dueTakeOvers as dueSets } from "./take_overs.ts";
+import { homeOf } from "./home.ts";
 import { dataNote, waitsForData } from "./reasons.ts";
 
 const NOW = Date.UTC(2026, 0, 1, 14, 2);
@@ -101,6 +102,11 @@ class World {
     this.apply({ op: "update", table: "node", object });
   }
 
+  takeOver(nodeId: string): void {
+    this.call("volume.take-over", { name: "data", nodeId });
+    this.call("volume.taken-over", { names: ["data"], nodeId });
+  }
+
   stay(): void {
     this.apply({
       op: "create",
@@ -163,6 +169,13 @@ Deno.test("without the policy, a task starts elsewhere, and a warning names the 
   assert.notEqual(other, home);
   world.report(other, "data");
   const task = [...world.store.all("task")].find(({ Status }) => Status.State === "running")!;
+  assert.equal(
+    dataNote(world.store, task),
+    `started without the data of volume data, which is on ${home} (down)`,
+    "a move from a lost node would fail",
+  );
+  const lost = world.store.get("node", home)!;
+  world.apply({ op: "update", table: "node", object: { ...lost, Status: { State: "ready" } } });
   assert.equal(
     dataNote(world.store, task),
     `started without the data of volume data, which is on ${home}: fleet volume move --from ${home} data ${other}`,
@@ -250,10 +263,13 @@ Deno.test("copies are made when due, go to one node, and take over when the data
   assert.deepEqual(dueTakeOvers(world.store, world.nowMs + 60_000), [
     { volume: "data", nodeId: due.to },
   ]);
-  world.call("volume.take-over", { name: "data", nodeId: due.to });
+  world.takeOver(due.to);
   assert.equal(world.start("db"), due.to);
   const task = [...world.store.all("task")].find(({ Status }) => Status.State === "running")!;
-  assert.match(dataNote(world.store, task)!, /is a copy of 2026-01-01 14:02:01 UTC, 90 s older/);
+  assert.match(
+    dataNote(world.store, task)!,
+    /is a copy of 2026-01-01 14:02:01 UTC, up to 90 s older/,
+  );
 });
 
 Deno.test("volumes that the same tasks use move together, and to a node that may run them", () => {
@@ -350,7 +366,7 @@ Deno.test("a task whose volume has copies starts from a copy, never with an empt
   world.call("node.remove", { id: home, force: true });
   assert.deepEqual(dueTakeOvers(world.store, world.nowMs), [{ volume: "data", nodeId: due!.to }]);
   assert.deepEqual(unwantedCopies(world.store), []);
-  world.call("volume.take-over", { name: "data", nodeId: due!.to });
+  world.takeOver(due!.to);
   assert.equal(world.start("db"), due!.to);
 });
 
@@ -371,10 +387,10 @@ Deno.test("when the node of a copy in use is lost, too, the next copy takes over
     world.call("node.remove", { id, force: true });
   };
   remove(home);
-  world.call("volume.take-over", { name: "data", nodeId: first! });
+  world.takeOver(first!);
   assert.equal(world.start("db"), first);
   remove(first!);
-  assert.equal(world.start("db"), "waits for the copy of volume data, whose data is gone");
+  assert.match(world.start("db"), /which was removed from the cluster; start from the copy/);
   assert.deepEqual(dueTakeOvers(world.store, world.nowMs), [{ volume: "data", nodeId: second! }]);
 });
 
@@ -489,7 +505,7 @@ Deno.test("a volume's copy stays valid after a move, and takes over when the dat
   world.stopAll();
   world.report(other);
   assert.deepEqual(unwantedCopies(world.store), []);
-  assert.equal(world.start("db"), "waits for the copy of volume data, whose data is gone");
+  assert.match(world.start("db"), /where it is missing since 14:02 UTC; start from the copy/);
   assert.deepEqual(dueTakeOvers(world.store, world.nowMs), [{ volume: "data", nodeId: due!.to }]);
   world.lose(due!.to);
   world.call("volume.reset", { name: "data" });
@@ -505,21 +521,26 @@ Deno.test("a copy takes over only where the service has all its volumes", () => 
   const to = home === "h1" ? "h2" : "h1";
   const Copies = [{ NodeID: to, From: home, At: timeText(NOW), Bytes: 1 }];
   world.apply(
-    { op: "create", table: "volume", object: { ...places("data"), CopyPlan: plan, Copies } },
+    { op: "update", table: "volume", object: { ...places("data"), CopyPlan: plan, Copies } },
     { op: "create", table: "volume", object: places("config") },
   );
   world.lose(home);
   assert.deepEqual(dueTakeOvers(world.store, world.nowMs + 10), []);
-  const lost = { volume: "data", nodeId: home, isOwn: true, usedAt: "" };
-  const reason = () => waitsForData(world.store, lost, "", world.nowMs);
+  const [task] = world.store.all("task");
+  const lost = { name: "data", nodeId: home, refusal: "" };
+  const reason = () => waitsForData(world.store, task!, lost, world.nowMs);
   assert.doesNotMatch(reason(), /use-copy/, "fleet would refuse this command");
+  assert.match(reason(), /with config empty: fleet volume reset config$/);
   const config = world.store.get("volume", "config")!;
   world.apply({ op: "update", table: "volume", object: { ...config, Copies } });
-  assert.deepEqual(dueTakeOvers(world.store, world.nowMs + 10), [{ volume: "data", nodeId: to }]);
+  assert.deepEqual(dueTakeOvers(world.store, world.nowMs + 10), [
+    { volume: "config", nodeId: to },
+    { volume: "data", nodeId: to },
+  ]);
   assert.match(reason(), /fleet volume use-copy data/);
 });
 
-Deno.test("copies of a service's volumes take over on the same node, even if one is older there", () => {
+Deno.test("copies of a service's volumes take over together, and only if they are of one moment", () => {
   const world = new World("h1", "h2", "h3");
   const Users = [{ Slot: "db.1", At: timeText(NOW) }];
   const volume = (ID: string, ages: Record<string, number>): Change => ({
@@ -538,8 +559,11 @@ Deno.test("copies of a service's volumes take over on the same node, even if one
       })),
     },
   });
-  world.apply(volume("config", { h2: 1_000, h3: 60_000 }), volume("data", { h2: 50_000, h3: 0 }));
+  const ages = { h2: 1_000, h3: 60_000 };
+  world.apply(volume("config", ages), volume("data", { h2: 50_000, h3: 0 }));
   world.lose("h1");
+  assert.deepEqual(dueTakeOvers(world.store, world.nowMs + 10), []);
+  world.apply({ ...volume("data", ages), op: "update" } as Change);
   const both = [{ volume: "config", nodeId: "h2" }, { volume: "data", nodeId: "h2" }];
   assert.deepEqual(dueTakeOvers(world.store, world.nowMs + 10), both);
   // Another service shares one of the volumes, and may only run on h3.
@@ -563,7 +587,8 @@ Deno.test("copies of a service's volumes take over on the same node, even if one
   );
   assert.deepEqual(nodes(), ["h2", "h2"]);
   world.call("volume.take-over", { name: "config", nodeId: "h3" });
-  assert.deepEqual(dueTakeOvers(world.store, world.nowMs + 10), [{ volume: "data", nodeId: "h3" }]);
+  assert.deepEqual(dueTakeOvers(world.store, world.nowMs + 10), []);
+  assert.equal(homeOf(world.store.get("volume", "data"), "db.1")?.NodeID, "h3");
 });
 
 Deno.test("a service whose volumes are restored together starts when all are there", () => {

@@ -5,7 +5,7 @@ import type { Logger } from "../../base/log.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import type { Controller } from "../../core/task/controller.ts";
 import { step } from "../../core/task/step.ts";
-import { compareStates } from "../../model/task_state.ts";
+import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 
 /** Pause before a failed step is repeated. */
@@ -26,6 +26,8 @@ export interface TaskManagerOptions {
   readonly onStatus: (status: TaskStatus) => void;
   /** Resolves once it is safe to stop a running task. Implemented in `draining.ts`. */
   readonly drain?: (task: Task, status: TaskStatus, signal: AbortSignal) => Promise<void>;
+  /** Resolves once a prepared task may use its data. Implemented in `last_writers.ts`. */
+  readonly untilFree?: (task: Task, signal: AbortSignal) => Promise<void>;
 }
 
 /** Takes one task through its life cycle, one step after the other. */
@@ -54,6 +56,12 @@ export class TaskManager {
 
   get status(): TaskStatus {
     return this.#status;
+  }
+
+  /** Whether the task must stop, but its program may still run. */
+  get isStopping(): boolean {
+    const { State } = this.#status;
+    return (shallStop(this.#task) || this.#closed) && !isTerminal(State);
   }
 
   /**
@@ -103,7 +111,7 @@ export class TaskManager {
   }
 
   async #run(): Promise<void> {
-    const { controller, clock, logger, drain } = this.#options;
+    const { controller, clock, logger, drain, untilFree } = this.#options;
     while (!this.#closed) {
       if (this.#interrupt.signal.aborted) this.#interrupt = new AbortController();
       this.#changed = false;
@@ -115,6 +123,7 @@ export class TaskManager {
           report: (sentence) => this.#describe(sentence),
           runs: (status) => this.#add(status),
           ...(drain ? { drain } : {}),
+          ...(untilFree ? { untilFree } : {}),
         });
         if (next !== undefined) this.#report(next);
         else await this.#idle();

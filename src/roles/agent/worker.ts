@@ -9,6 +9,7 @@ import type { TaskState } from "../../model/task_state.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import { FileObjects } from "./file_objects.ts";
 import type { FileObject } from "./file_objects.ts";
+import { untilLastWritersEnd } from "./last_writers.ts";
 import { StatusJournal } from "./status_journal.ts";
 import { TaskManager } from "./task_manager.ts";
 import type { TaskStore } from "./task_store.ts";
@@ -46,6 +47,10 @@ export class Worker {
    * change of leader. Each task starts again once the removal of its old container is complete.
    */
   readonly #returning = new Map<string, Task>();
+  /** The task managers of `#removals`. */
+  readonly #removed = new Set<TaskManager>();
+  /** Whether the containers that an earlier agent left without a task are gone. */
+  #isSwept = false;
   /** Tasks that were removed while the disk was full; the next write deletes their rows. */
   readonly #rowsLeft = new Set<string>();
   readonly #stop = new AbortController();
@@ -146,6 +151,7 @@ export class Worker {
         clock,
         logger: logger.with(fields),
         ...(drain ? { drain } : {}),
+        untilFree: this.#untilFree,
         onStatus: (next) => {
           if (next.Err !== undefined) {
             logger.log("info", "task did not succeed", {
@@ -159,6 +165,24 @@ export class Worker {
         },
       }),
     );
+  }
+
+  readonly #untilFree = (task: Task, signal: AbortSignal): Promise<void> =>
+    untilLastWritersEnd(task, {
+      ...this.#options,
+      stopping: () =>
+        [...this.#managers.values(), ...this.#removed].filter(({ isStopping }) => isStopping)
+          .map((manager) => manager.task),
+      hasOrphans: async (inner) => {
+        if (this.#isSwept) return false;
+        const { executor } = this.#options;
+        const ids = await (executor.runningTaskIds?.(inner) ?? executor.taskIds(inner));
+        return !ids.every((id) => this.#isKnown(id));
+      },
+    }, signal);
+
+  #isKnown(id: string): boolean {
+    return this.#managers.has(id) || this.#removals.has(id);
   }
 
   /**
@@ -179,8 +203,10 @@ export class Worker {
     this.#returning.delete(id);
     this.#journal.forget(id);
     if (!manager) return;
+    this.#removed.add(manager);
     const removal = manager.remove(this.#stop.signal).catch(() => {}).then(() => {
       this.#removals.delete(id);
+      this.#removed.delete(manager);
       const task = this.#returning.get(id);
       this.#returning.delete(id);
       if (task && !this.#stop.signal.aborted) this.#start(task, beginning(task));
@@ -204,12 +230,11 @@ export class Worker {
    */
   async sweep(signal: AbortSignal): Promise<void> {
     const { executor, logger } = this.#options;
-    const known = (id: string) => this.#managers.has(id) || this.#removals.has(id);
     const failures: unknown[] = [];
     for (const id of await executor.taskIds(signal)) {
       // Look up the task just before each removal, because new tasks may be assigned while this
       // loop runs.
-      if (known(id)) continue;
+      if (this.#isKnown(id)) continue;
       logger.log("info", "removing a container whose task is gone", { task: id });
       try {
         await executor.removeUnknown(id, signal);
@@ -219,6 +244,7 @@ export class Worker {
       }
     }
     if (failures.length > 0) throw failures[0];
+    this.#isSwept = true;
   }
 
   /** Stops managing all tasks; containers keep running. */

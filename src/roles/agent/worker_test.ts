@@ -305,3 +305,38 @@ Deno.test("tasks that have ended according to the managers are not started", asy
   assert.deepEqual(bench.told, []);
   await bench.worker.close();
 });
+
+const writer = (id: string, Source = "data") =>
+  makeTask(id, { container: { Mounts: [{ Type: "volume", Source, Target: "/data" }] } });
+
+Deno.test("a task starts only after the last writer of its data has stopped", async () => {
+  for (const old of [[wish(writer("old"), "shutdown")], []]) {
+    const bench = new Bench();
+    const stopped = Promise.withResolvers<void>();
+    bench.executor.beforeStop = () => stopped.promise;
+    await bench.assign([writer("old")]);
+    await bench.assign([...old, writer("new"), writer("other", "logs")]);
+    await bench.clock.advance(600_000);
+    assert.deepEqual(bench.executor.running(), ["old", "other"]);
+    stopped.resolve();
+    await bench.clock.advance(1_000);
+    assert.deepEqual(bench.executor.running(), ["new", "other"]);
+  }
+});
+
+Deno.test("a task with data waits for a container that an earlier agent was removing", async () => {
+  const bench = new Bench();
+  bench.executor.programs.set("old", { state: "running", exit: { code: 0 }, starts: 1 });
+  await bench.assign([writer("new"), makeTask("web")]);
+  assert.deepEqual(bench.executor.running(), ["old", "web"]);
+  await bench.worker.sweep(new AbortController().signal);
+  await bench.clock.advance(1_000);
+  assert.deepEqual(bench.executor.running(), ["new", "web"]);
+});
+
+Deno.test("a start-first successor runs beside the task that it replaces", async () => {
+  const bench = new Bench();
+  await bench.assign([writer("old")]);
+  await bench.assign([writer("old"), writer("new")]);
+  assert.deepEqual(bench.executor.running(), ["new", "old"]);
+});

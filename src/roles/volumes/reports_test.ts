@@ -36,7 +36,8 @@ Deno.test("a node's list from before its copy took over does not make the cluste
     const Description = { Hostname: "node2", Volumes: {} };
     tx.create("node", { ID: "node2", Spec: {}, Status: { State: "ready" }, Description } as Node);
     const Copies = [{ NodeID: "node2", From: "lost", At: "2026-01-01T00:00:00Z", Bytes: 1 }];
-    tx.create("volume", { ID: "data", Places: [{ NodeID: "lost" }], Copies });
+    const CopyPlan = { Count: 2, EveryMs: 60_000, TakeOverMs: 0 };
+    tx.create("volume", { ID: "data", Places: [{ NodeID: "lost" }], Copies, CopyPlan });
   });
   const slow = Promise.withResolvers<string[]>();
   const answers: (string[] | Promise<string[]>)[] = [slow.promise, ["data"], []];
@@ -46,6 +47,7 @@ Deno.test("a node's list from before its copy took over does not make the cluste
   new VolumeReports(work).start(leading.signal);
   await clock.settle();
   await call("volume.take-over", { name: "data", nodeId: "node2" });
+  await call("volume.taken-over", { names: ["data"], nodeId: "node2" });
   slow.resolve([]);
   await clock.settle();
   const places = () => store.get("volume", "data")?.Places.map(({ NodeID }) => NodeID);
@@ -53,7 +55,7 @@ Deno.test("a node's list from before its copy took over does not make the cluste
   await clock.advance(60_000);
   assert.deepEqual(places(), ["node2"]);
   await clock.advance(60_000);
-  assert.equal(places(), undefined, "the volume was removed");
+  assert.deepEqual(places(), [], "the volume was removed");
   leading.abort();
 });
 
