@@ -7,6 +7,7 @@ import type {
   TaskRow,
   VolumeRow,
 } from "../src/api/ui/rows.ts";
+import { dataAdvice } from "../src/model/data_advice.ts";
 import type { Role } from "../src/model/roles.ts";
 
 /** A task counts as recovered when it has run this long after a failure. */
@@ -137,6 +138,7 @@ function* ofVolume(
   const own = { places: [{ page: "#/volumes", name: id }], tasks: 0, logOf: "" };
   const nameOf = (node: string) => nodes.find((row) => row.id === node)?.name ?? node;
   for (const { node, data } of without) {
+    const isReady = nodes.some((row) => row.id === data && row.state === "ready");
     yield {
       ...own,
       key: `volume ${id} ${node}`,
@@ -144,8 +146,10 @@ function* ofVolume(
       sentence: `the data of volume ${id} is on ${nameOf(data)}, and its tasks started on ${
         nameOf(node)
       }`,
-      advice: "Move the data there. What was written since then is set aside.",
-      actions: [{
+      advice: isReady
+        ? "Move the data there. What was written since then is set aside."
+        : `Bring ${nameOf(data)} back and move the data then, or restore a backup.`,
+      actions: !isReady ? [] : [{
         label: "Move the data…",
         page: `#/volumes/move/${data}/${encodeURIComponent(id)}?to=${node}`,
         role: "administrator",
@@ -291,6 +295,16 @@ function mending(
   sentence: string,
 ): Pick<Problem, "key" | "title" | "advice" | "actions" | "logOf"> {
   const cause = sentence.replace(IDS, "…");
+  const waits = task.state === "pending" ? dataAdvice(sentence) : undefined;
+  if (waits) {
+    return {
+      key: `data ${waits.problem}`,
+      title: "Tasks wait for their data",
+      advice: waits.advice.replace(/^(?!fleet )./, (first) => first.toUpperCase()),
+      actions: [{ label: "Volumes", page: "#/volumes", role: "viewer" }],
+      logOf: "",
+    };
+  }
   if (task.state === "pending") {
     return {
       key: `pending ${cause}`,

@@ -20,7 +20,9 @@ interface Backups {
 function backupFindings({ Volumes = [] }: Backups): Finding[] {
   const found = Volumes.flatMap(({ Name, Problem, Note }) => {
     const text = Problem ?? Note;
-    const fix = `fleet volume backup ${shellWord(Name)}`;
+    // A backup by hand would make data that began empty the newest snapshot.
+    const isDoubtful = text?.includes("fleet volume restore") ?? false;
+    const fix = `fleet volume ${isDoubtful ? "snapshots" : "backup"} ${shellWord(Name)}`;
     return text === undefined ? [] : [warning(`volume ${Name}`, text, fix)];
   });
   if (found.length > 0 || Volumes.length === 0) return found;

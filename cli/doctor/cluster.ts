@@ -1,8 +1,10 @@
 import { humanDuration } from "../../src/base/duration.ts";
+import { dataAdvice } from "../../src/model/data_advice.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { restartPolicyOf } from "../../src/model/defaults.ts";
 import { isStopped } from "../../src/model/stopped.ts";
 import { compareStates } from "../../src/model/task_state.ts";
+import type { ListedVolume } from "../../src/model/volume_list.ts";
 import type { ApiNode, ApiSchedule, ApiService, ApiTask, FleetInfo } from "../api_types.ts";
 import { hostNameNotes } from "../node/host_names.ts";
 import type { Finding } from "./findings.ts";
@@ -37,9 +39,14 @@ export function quorum(info: Members): Finding {
 
 /**
  * Returns a finding on the state of each node. The finding for node `ownId` never advises starting
- * the agent, because that node's agent has just answered the doctor's requests.
+ * the agent, because that node's agent has just answered the doctor's requests. No finding advises
+ * removing a node with `data` that services need.
  */
-export function nodeStates(nodes: readonly ApiNode[], ownId: string | undefined): Finding[] {
+export function nodeStates(
+  nodes: readonly ApiNode[],
+  ownId: string | undefined,
+  data: readonly ListedVolume[] = [],
+): Finding[] {
   return nodes.map((node) => {
     const name = nodeNameOf(node);
     const { State, Message } = node.Status;
@@ -48,11 +55,15 @@ export function nodeStates(nodes: readonly ApiNode[], ownId: string | undefined)
     const isTwin = nodes.some((other) => other !== node && nodeNameOf(other) === name);
     const reference = isTwin ? node.ID : shellWord(name);
     if (State !== "ready") {
+      const held = data.filter(({ NodeID, Slots = [] }) => NodeID === node.ID && Slots.length > 0)
+        .map(({ Name }) => Name);
       return trouble(
         name,
         `${State}${Message ? `: ${Message}` : ""}`,
         node.ID === ownId
           ? `look at its agent's log: journalctl -u fleet on ${name}`
+          : held.length > 0
+          ? `start its agent (systemctl start fleet): it has the data of ${held.join(", ")}`
           : `start its agent (systemctl start fleet), or fleet node rm --force ${reference}`,
       );
     }
@@ -98,6 +109,8 @@ export function services(
     );
     if (pending.length > 0) {
       const reasons = new Set(pending.map(({ Status }) => Status.Err || Status.Message || "waits"));
+      const [waits] = [...reasons].flatMap((reason) => dataAdvice(reason) ?? []);
+      if (waits) return trouble(Name, waits.problem, waits.advice);
       return trouble(
         Name,
         `${pending.length} of its tasks fit no node: ${

@@ -1,5 +1,6 @@
 import { jsonText } from "../../src/base/printable.ts";
 import { FleetError, messageOf } from "../../src/base/errors.ts";
+import type { Policy } from "../../src/model/cluster.ts";
 import type { ListedVolume } from "../../src/model/volume_list.ts";
 import type { ApiInfo, ApiNode, ApiService, ApiTask } from "../api_types.ts";
 import { ConnectError } from "../client.ts";
@@ -18,7 +19,7 @@ import { examine } from "./health.ts";
 import type { Health } from "./health.ts";
 import { paths } from "./paths.ts";
 import { repos } from "./repos.ts";
-import { volumes } from "./volumes.ts";
+import { volumePolicy, volumes } from "./volumes.ts";
 
 interface Flags {
   readonly format?: string;
@@ -108,11 +109,12 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     ];
   }
   const nodes = await settledNodes(context);
-  const [list, tasks] = await Promise.all([
+  const [list, tasks, { Volumes = [] }] = await Promise.all([
     client.get<ApiService[]>("/services", { query: { status: true } }),
     client.get<ApiTask[]>("/tasks"),
+    client.get<{ Volumes?: ListedVolume[] }>("/fleet/volumes", { query: { brief: true } }),
   ]);
-  found.push(members, ...nodeStates(nodes, Swarm.NodeID), ...hostNames(nodes));
+  found.push(members, ...nodeStates(nodes, Swarm.NodeID, Volumes), ...hostNames(nodes));
   const asked = nodes.flatMap((node) => {
     const isReady = node.Status.State === "ready";
     if (!isReady && node.ID !== Swarm.NodeID) return [];
@@ -131,11 +133,9 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     if (said?.Mtu) mtus.set(node.ID, said.Mtu);
   }
   found.push(...versions(seen), ...services(list, tasks, env.now()));
-  const { Volumes = [] } = await client.get<{ Volumes?: ListedVolume[] }>("/fleet/volumes", {
-    query: { brief: true },
-  });
   found.push(
     ...volumes(Volumes, env.now()),
+    ...volumePolicy(await client.get<Policy>("/fleet/policy")),
     ...await backups(client),
     ...await repos(client),
     ...await domains(client),

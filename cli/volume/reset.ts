@@ -9,7 +9,7 @@ export const verb: Verb = {
         "after",
         "\nTasks that wait for data on a lost node start elsewhere without it. The data on the lost node is not\n" +
           "removed: fleet volume move --from NODE brings it back when the node returns. For data that is in use, only\n" +
-          "notes about newer data and old copies are dropped.",
+          "the notes about it are dropped. A folder is named by its path.",
       )
       .examples("fleet volume reset db_data");
   },

@@ -1,3 +1,4 @@
+import * as v from "valibot";
 import { fnv32 } from "../base/fnv.ts";
 import { bool, int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
@@ -183,7 +184,7 @@ export const NodeData = obj({
   isShared: bool,
   isEmpty: bool,
   /** When the folder was created. A new value shows that the volume was deleted and made anew. */
-  birth: opt(str),
+  birth: opt(v.pipe(str, v.maxLength(64))),
 });
 export type NodeData = Infer<typeof NodeData>;
 

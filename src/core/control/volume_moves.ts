@@ -9,7 +9,7 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { View } from "../../model/view.ts";
 import { companions } from "../volumes/companions.ts";
 import { homeOf, placeOn, slotsAtHome, timeOfUse } from "../volumes/home.ts";
-import { forbiddenOn } from "../volumes/obstacles.ts";
+import { forbiddenOn, moveTarget } from "../volumes/obstacles.ts";
 import { nameOfNode, nameOfPlace } from "../volumes/reasons.ts";
 import { dataOf, nextTaskOf, serviceOfSlot } from "../volumes/task_data.ts";
 import type { ControlContext } from "./context.ts";
@@ -197,29 +197,11 @@ function ownerOn(view: View, name: string, nodeId: string): string | undefined {
   )?.Slot;
 }
 
-/**
- * True if a replica would use the volume's data on `nodeId` at its next start. Other nodes can hold
- * different data under the same volume name.
- */
-function isHome(view: View, name: string, nodeId: string): boolean {
-  return slotsAtHome(findVolume(view, name), nodeId).length > 0;
-}
-
 /** @throws FleetError unavailable if no other node can take the volume's tasks */
 function bestTarget(view: View, name: string, from: string): Node {
-  const load = (id: string) =>
-    [...view.all("volume")].filter(({ Places }) => Places.some(({ NodeID }) => NodeID === id))
-      .length;
-  const [best] = [...view.all("node")].filter((node) =>
-    node.ID !== from && node.Status.State === "ready" &&
-    (node.Spec.Availability ?? "active") === "active" && node.Description?.Volumes !== undefined &&
-    node.Description.Volumes.Problem === undefined &&
-    companions(view, name, from).every((each) =>
-      forbiddenOn(view, each, { from, to: node }) === undefined && !isHome(view, each, node.ID)
-    )
-  ).sort((a, b) => load(a.ID) - load(b.ID) || (nodeName(a) < nodeName(b) ? -1 : 1));
+  const best = moveTarget(view, name, from);
   if (best) return best;
-  throw new FleetError("unavailable", `no other node can take volume ${name} and its tasks`);
+  throw new FleetError("unavailable", `no other node can take ${dataTitle(name)} and its tasks`);
 }
 
 /** The volumes that move together. */

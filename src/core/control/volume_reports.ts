@@ -20,6 +20,8 @@ import { reunited, saveVolume, withoutOrigin, withoutPlace } from "./volume_plac
 
 /** The maximum number of volumes and folders recorded for one node. */
 const MAX_PER_NODE = 1_000;
+/** How long users are told that a volume was made anew. */
+const ANEW_TOLD_MS = 7 * 24 * 60 * 60_000;
 
 /** One node's answer about one volume or folder. */
 interface Sighting {
@@ -110,7 +112,7 @@ function sighted(volume: Volume, sighting: Sighting): Volume {
   if (!place && data.isEmpty && !isInUse) return volume;
   const isUnused = !place?.Users?.length && !volume.CopyPlan && !volume.BackupPlan;
   if (isFolder(volume.ID) && isUnused && !isMounted) return withoutPlace(volume, nodeId);
-  const { GoneAt: _, Shared: __, ...rest } = place ?? { NodeID: nodeId } as VolumePlace;
+  const { GoneAt: _, Shared: __, AnewAt, ...rest } = place ?? { NodeID: nodeId } as VolumePlace;
   if (data.isEmpty && !rest.Filled && isIdle(volume, sighting)) {
     return withoutPlace(volume, nodeId);
   }
@@ -118,6 +120,7 @@ function sighted(volume: Volume, sighting: Sighting): Volume {
     ...rest,
     ...(isExact && !data.isEmpty ? { Filled: true } : {}),
     ...(data.birth ? { Birth: data.birth } : {}),
+    ...(AnewAt && nowMs - timeMs(AnewAt) < ANEW_TOLD_MS ? { AnewAt } : {}),
     ...(isOther && rest.Filled && rest.Users?.length ? { AnewAt: timeText(nowMs) } : {}),
   });
   return isOther && rest.Filled ? withoutOrigin(next, nodeId) : next;

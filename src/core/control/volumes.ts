@@ -1,5 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import { printableSentence } from "../../base/printable.ts";
+import { dataAdvice } from "../../model/data_advice.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames, dataTitle } from "../../model/task_data.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
@@ -39,19 +40,27 @@ export function forgetVolume(
 /**
  * Lets waiting tasks start without their old data, which stays on its node. If some of the volume's
  * data is lost, only that data is given up. Also drops the notes about data that is in use.
+ * @throws FleetError not-found; conflict during a move or a restore
  */
 export function resetVolume(
   { tx }: ControlContext,
   { name }: ControlArgs<"volume.reset">,
 ): null {
   const found = findVolume(tx, name);
+  if (found.Move || found.Job?.Kind === "restore") {
+    throw new FleetError(
+      "conflict",
+      `${dataTitle(name)} is being moved or restored: wait for that`,
+    );
+  }
   const places = found.Places.filter(({ Shared, Dismissed }) => !Shared && !Dismissed);
   const isUsed = ({ NodeID }: VolumePlace) =>
     [...tx.tasksOfNode(NodeID)].some((task) => isOnNode(task.Status.State) && mounts(task, name));
   const lost = places.filter((place) =>
     isAway(tx, place.NodeID) || (place.GoneAt && !isUsed(place)) || place.Adopting
   );
-  const isWaited = lost.length === 0 && [...tx.waitingTasks()].some((task) => mounts(task, name));
+  const isWaited = lost.length === 0 &&
+    [...tx.waitingTasks()].some((task) => mounts(task, name) && dataAdvice(task.Status.Err ?? ""));
   let volume = found;
   for (const { NodeID, GoneAt } of isWaited ? places.filter((place) => !isUsed(place)) : lost) {
     volume = GoneAt

@@ -1,12 +1,9 @@
 import assert from "node:assert/strict";
 import { makeTask } from "../../../tests/support/make_task.ts";
-import { perform } from "../control/perform.ts";
-import type { ControlContext } from "../control/context.ts";
+import { META, NOW, VolumeWorld } from "../../../tests/support/volume_world.ts";
 import { schedule } from "../scheduler/scheduler.ts";
-import { MemoryStore } from "../store/memory_store.ts";
-import { Transaction } from "../store/transaction.ts";
+import type { MemoryStore } from "../store/memory_store.ts";
 import { timeText } from "../../model/meta.ts";
-import type { Node } from "../../model/node.ts";
 import type { Task } from "../../model/task.ts";
 import type { Change } from "../../model/view.ts";
 import { dueCopies, unwantedCopies } from "./copies.ts";
@@ -14,116 +11,8 @@ import { dueTakeOvers as dueSets } from "./take_overs.ts";
 import { homeOf } from "./home.ts";
 import { dataNote, waitsForData } from "./reasons.ts";
 
-const NOW = Date.UTC(2026, 0, 1, 14, 2);
-const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: timeText(NOW) };
-
-/** A small cluster in which the scheduler places the tasks. */
-class World {
-  readonly store = new MemoryStore();
-  nowMs = NOW;
-  #index = 0;
-  #ids = 0;
-
-  constructor(...nodes: string[]) {
-    this.apply(...nodes.map((ID): Change => {
-      const object: Node = {
-        ...META,
-        ID,
-        Spec: {},
-        Role: "worker",
-        Status: { State: "ready" },
-        Description: { Hostname: ID, Volumes: {} },
-      };
-      return { op: "create", table: "node", object };
-    }));
-  }
-
-  apply(...changes: readonly Change[]): void {
-    this.store.apply(++this.#index, changes);
-  }
-
-  call<M extends Parameters<typeof perform>[1]>(
-    method: M,
-    args: Parameters<typeof perform<M>>[2],
-  ): ReturnType<typeof perform<M>> {
-    const tx = new Transaction(this.store, this.nowMs);
-    const newId = () => `id${++this.#ids}`;
-    const context = { tx, nowMs: this.nowMs, newId, managers: [] } as unknown as ControlContext;
-    const result = perform(context, method, args);
-    this.apply(...tx.changes());
-    return result as ReturnType<typeof perform<M>>;
-  }
-
-  /**
-   * Creates a task that mounts a volume. Returns the task's node, or the reason why it is pending.
-   */
-  start(name: string, slot = 1, source = "data"): string {
-    const [service, id] = [`service-of-${name}`, `${name}${slot}-${++this.#ids}`];
-    const { NodeID: _, ...task } = makeTask(id, {
-      ServiceID: service,
-      ServiceAnnotations: { Name: name, Labels: {} },
-      Slot: slot,
-      Status: { State: "pending" },
-      container: { Mounts: [{ Type: "volume", Source: source, Target: "/data" }] },
-    });
-    this.apply({ op: "create", table: "task", object: task });
-    this.apply(...schedule(this.store, this.nowMs).changes);
-    const placed = this.store.get("task", id)!;
-    if (placed.NodeID === undefined) return placed.Status.Err ?? "";
-    this.set(id, "running");
-    this.nowMs += 1_000;
-    return placed.NodeID;
-  }
-
-  set(id: string, State: Task["Status"]["State"]): void {
-    const object = this.store.get("task", id)!;
-    const Status = { ...object.Status, State };
-    this.apply({
-      op: "update",
-      table: "task",
-      object: { ...object, RunningAt: timeText(this.nowMs), Status },
-    });
-  }
-
-  /** Reports the node's volumes, as happens after each start of a task with volumes. */
-  report(nodeId: string, ...volumes: string[]): void {
-    this.call("volume.report", { nodeId, volumes });
-  }
-
-  stopAll(): void {
-    for (const { ID, Status } of [...this.store.all("task")]) {
-      if (Status.State === "running") this.set(ID, "shutdown");
-    }
-  }
-
-  lose(nodeId: string): void {
-    const node = this.store.get("node", nodeId)!;
-    const object = { ...node, Status: { State: "down" as const }, DownSince: timeText(this.nowMs) };
-    this.apply({ op: "update", table: "node", object });
-  }
-
-  takeOver(nodeId: string): void {
-    this.call("volume.take-over", { name: "data", nodeId });
-    this.call("volume.taken-over", { names: ["data"], nodeId });
-  }
-
-  stay(): void {
-    this.apply({
-      op: "create",
-      table: "cluster",
-      object: {
-        ...META,
-        ID: "cluster",
-        Spec: {},
-        RootCA: { CACert: "", JoinTokens: { Worker: "", Manager: "" } },
-        Policy: { Volumes: "stay" },
-      },
-    });
-  }
-}
-
 Deno.test("a task returns to the node with its data, also when others are emptier", () => {
-  const world = new World("h1", "h2", "h3");
+  const world = new VolumeWorld("h1", "h2", "h3");
   const home = world.start("db");
   world.report(home, "data");
   world.stopAll();
@@ -133,7 +22,7 @@ Deno.test("a task returns to the node with its data, also when others are emptie
 });
 
 Deno.test("each replica has data of its own", () => {
-  const world = new World("h1", "h2");
+  const world = new VolumeWorld("h1", "h2");
   world.stay();
   const [first, second] = [world.start("db", 1), world.start("db", 2)];
   assert.notEqual(first, second);
@@ -143,7 +32,7 @@ Deno.test("each replica has data of its own", () => {
 });
 
 Deno.test("with the policy, a task waits for its data, and starts empty only on request", () => {
-  const world = new World("h1", "h2");
+  const world = new VolumeWorld("h1", "h2");
   world.stay();
   const home = world.start("db");
   world.report(home, "data");
@@ -160,7 +49,7 @@ Deno.test("with the policy, a task waits for its data, and starts empty only on 
 });
 
 Deno.test("without the policy, a task starts elsewhere, and a warning names the node with its data", () => {
-  const world = new World("h1", "h2");
+  const world = new VolumeWorld("h1", "h2");
   const home = world.start("db");
   world.report(home, "data");
   world.lose(home);
@@ -185,7 +74,7 @@ Deno.test("without the policy, a task starts elsewhere, and a warning names the 
 });
 
 Deno.test("shared volumes, and those of other drivers, do not bind a task to a node", () => {
-  const world = new World("h1", "h2");
+  const world = new VolumeWorld("h1", "h2");
   world.stay();
   const mounts = (Options: Record<string, string>) => ({
     Mounts: [{
@@ -211,7 +100,7 @@ Deno.test("shared volumes, and those of other drivers, do not bind a task to a n
 });
 
 Deno.test("no task can use a volume while its data is moved; afterwards tasks start on the new node", () => {
-  const world = new World("h1", "h2");
+  const world = new VolumeWorld("h1", "h2");
   const home = world.start("db");
   const other = home === "h1" ? "h2" : "h1";
   world.report(home, "data");
@@ -236,7 +125,7 @@ Deno.test("no task can use a volume while its data is moved; afterwards tasks st
 });
 
 Deno.test("copies are made when due, go to one node, and take over when the data is lost", () => {
-  const world = new World("h1", "h2", "h3");
+  const world = new VolumeWorld("h1", "h2", "h3");
   const home = world.start("db");
   world.report(home, "data");
   world.call("volume.update", { name: "data", plan: { Count: 2, TakeOverMs: 60_000 } });
@@ -273,7 +162,7 @@ Deno.test("copies are made when due, go to one node, and take over when the data
 });
 
 Deno.test("volumes that the same tasks use move together, and to a node that may run them", () => {
-  const world = new World("h1", "h2", "h3");
+  const world = new VolumeWorld("h1", "h2", "h3");
   const home = world.start("db");
   const id = world.store.all("task")[Symbol.iterator]().next().value!.ID;
   const task = world.store.get("task", id)!;
@@ -299,14 +188,14 @@ Deno.test("volumes that the same tasks use move together, and to a node that may
 });
 
 Deno.test("replicas of a new service do not share data that was there before", () => {
-  const world = new World("h1", "h2", "h3");
+  const world = new VolumeWorld("h1", "h2", "h3");
   for (const node of ["h1", "h2", "h3"]) world.report(node, "data");
   const places = [1, 2, 3].map((slot) => world.start("db", slot));
   assert.equal(new Set(places).size, 3, places.join());
 });
 
 Deno.test("a slot returns to the data that it used last, whatever others did with its older data", () => {
-  const world = new World("h1", "h2");
+  const world = new VolumeWorld("h1", "h2");
   const first = world.start("db", 1);
   const second = first === "h1" ? "h2" : "h1";
   world.report(first, "data");
@@ -323,7 +212,7 @@ Deno.test("a slot returns to the data that it used last, whatever others did wit
 });
 
 Deno.test("a copy does not take over on a node where the volume's tasks may not run", () => {
-  const world = new World("h1", "h2");
+  const world = new VolumeWorld("h1", "h2");
   const home = world.start("db");
   world.report(home, "data");
   world.call("volume.update", { name: "data", plan: { Count: 2, TakeOverMs: 60_000 } });
@@ -351,7 +240,7 @@ Deno.test("a copy does not take over on a node where the volume's tasks may not 
 });
 
 Deno.test("a task whose volume has copies starts from a copy, never with an empty volume", () => {
-  const world = new World("h1", "h2", "h3");
+  const world = new VolumeWorld("h1", "h2", "h3");
   const home = world.start("db");
   world.report(home, "data");
   world.call("volume.update", { name: "data", plan: { Count: 2, TakeOverMs: 0 } });
@@ -371,7 +260,7 @@ Deno.test("a task whose volume has copies starts from a copy, never with an empt
 });
 
 Deno.test("when the node of a copy in use is lost, too, the next copy takes over", () => {
-  const world = new World("h1", "h2", "h3", "h4");
+  const world = new VolumeWorld("h1", "h2", "h3", "h4");
   world.stay();
   const home = world.start("db");
   world.report(home, "data");
@@ -396,7 +285,7 @@ Deno.test("when the node of a copy in use is lost, too, the next copy takes over
 
 Deno.test("a misspelt label does not make a service start without its data", () => {
   const startsWith = (value: string) => {
-    const world = new World("h1", "h2");
+    const world = new VolumeWorld("h1", "h2");
     world.stay();
     const Spec = { Name: "db", Labels: { "io.fleet.volumes": value } };
     const object = { ...META, ID: "service-of-db", Spec };
@@ -412,7 +301,7 @@ Deno.test("a misspelt label does not make a service start without its data", () 
 });
 
 Deno.test("a move does not replace the data of a replica that is just restarting", () => {
-  const world = new World("h1", "h2");
+  const world = new VolumeWorld("h1", "h2");
   const [first, second] = [world.start("db", 1), world.start("db", 2)];
   for (const node of [first, second]) world.report(node, "data");
   const running = [...world.store.all("task")].find(({ Slot }) => Slot === 2)!;
@@ -426,7 +315,7 @@ Deno.test("a move does not replace the data of a replica that is just restarting
 });
 
 Deno.test("after a reset, a task starts empty although there is a copy, and the copy is kept", () => {
-  const world = new World("h1", "h2", "h3");
+  const world = new VolumeWorld("h1", "h2", "h3");
   const home = world.start("db");
   world.report(home, "data");
   world.call("volume.update", { name: "data", plan: { Count: 2, TakeOverMs: 0 } });
@@ -448,7 +337,7 @@ Deno.test("after a reset, a task starts empty although there is a copy, and the 
 });
 
 Deno.test("a move needs rsync on both nodes, and says so before it begins", () => {
-  const world = new World("h1", "h2", "h3");
+  const world = new VolumeWorld("h1", "h2", "h3");
   const home = world.start("db");
   world.report(home, "data");
   const [without, other] = ["h1", "h2", "h3"].filter((node) => node !== home);
@@ -472,7 +361,7 @@ Deno.test("a move needs rsync on both nodes, and says so before it begins", () =
 });
 
 Deno.test("moves choose no node with another replica's data, and respect backups", () => {
-  const world = new World("h1", "h2", "h3");
+  const world = new VolumeWorld("h1", "h2", "h3");
   const [first, second] = [world.start("db", 1), world.start("db", 2)];
   for (const node of [first, second]) world.report(node, "data");
   const free = ["h1", "h2", "h3"].find((node) => node !== first && node !== second);
@@ -490,7 +379,7 @@ Deno.test("moves choose no node with another replica's data, and respect backups
 });
 
 Deno.test("a volume's copy stays valid after a move, and takes over when the data is gone", () => {
-  const world = new World("h1", "h2", "h3");
+  const world = new VolumeWorld("h1", "h2", "h3");
   const home = world.start("db");
   world.report(home, "data");
   world.call("volume.update", { name: "data", plan: { Count: 2 } });
@@ -513,7 +402,7 @@ Deno.test("a volume's copy stays valid after a move, and takes over when the dat
 });
 
 Deno.test("a copy takes over only where the service has all its volumes", () => {
-  const world = new World("h1", "h2", "h3");
+  const world = new VolumeWorld("h1", "h2", "h3");
   const home = world.start("db");
   const Users = [{ Slot: "db.1", At: timeText(NOW) }];
   const places = (ID: string) => ({ ...META, ID, Places: [{ NodeID: home, UsedAt: "1", Users }] });
@@ -541,7 +430,7 @@ Deno.test("a copy takes over only where the service has all its volumes", () => 
 });
 
 Deno.test("copies of a service's volumes take over together, and only if they are of one moment", () => {
-  const world = new World("h1", "h2", "h3");
+  const world = new VolumeWorld("h1", "h2", "h3");
   const Users = [{ Slot: "db.1", At: timeText(NOW) }];
   const volume = (ID: string, ages: Record<string, number>): Change => ({
     op: "create",
@@ -592,7 +481,7 @@ Deno.test("copies of a service's volumes take over together, and only if they ar
 });
 
 Deno.test("a service whose volumes are restored together starts when all are there", () => {
-  const world = new World("h1");
+  const world = new VolumeWorld("h1");
   const Job = { ID: "j", Kind: "restore", Phase: "run", NodeID: "h1", StartedAt: timeText(NOW) };
   const LastRestore = { ID: "k", NodeID: "h1", At: timeText(NOW + 1) };
   const volume = (ID: string, more: object): Change => ({

@@ -1,10 +1,12 @@
 import { matches, parseConstraints } from "../../model/constraint.ts";
+import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
-import { tasksOn } from "./companions.ts";
+import { companions, tasksOn } from "./companions.ts";
+import { placeOn, slotsAtHome } from "./home.ts";
 
 /**
  * Checks whether all tasks that use the volume on node `from` could run on node `to`. Returns the
@@ -39,4 +41,21 @@ export function obstacle(view: View, task: Task, to: Node): string | undefined {
     .find((constraint) => !matches(constraint, to));
   return wrong &&
     `${slotName(task)} needs a node with ${wrong.key}${wrong.equal ? "==" : "!="}${wrong.value}`;
+}
+
+/**
+ * The best node to move a volume to: one that can run the volume's tasks, has no other slot's data
+ * under the same names, and has the fewest volumes.
+ */
+export function moveTarget(view: View, name: string, from: string): Node | undefined {
+  const names = companions(view, name, from);
+  const users = usersOn(view, names, from);
+  const load = (id: string) => [...view.all("volume")].filter((each) => placeOn(each, id)).length;
+  return [...view.all("node")].filter((node) =>
+    node.ID !== from && node.Status.State === "ready" &&
+    (node.Spec.Availability ?? "active") === "active" && node.Description?.Volumes !== undefined &&
+    node.Description.Volumes.Problem === undefined &&
+    users.every((task) => obstacle(view, task, node) === undefined) &&
+    names.every((each) => slotsAtHome(view.get("volume", each)!, node.ID).length === 0)
+  ).sort((a, b) => load(a.ID) - load(b.ID) || (nodeName(a) < nodeName(b) ? -1 : 1))[0];
 }

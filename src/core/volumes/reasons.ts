@@ -11,7 +11,7 @@ import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { goodBackup } from "./backup_state.ts";
 import { copiedSetOf, copiesOn } from "./copied_sets.ts";
 import { placeOn } from "./home.ts";
-import { obstacle } from "./obstacles.ts";
+import { moveTarget, obstacle } from "./obstacles.ts";
 import { usableCopy } from "./take_overs.ts";
 import { dataOf, serviceOfSlot } from "./task_data.ts";
 import { siblingsOf } from "./whereabouts.ts";
@@ -71,8 +71,11 @@ export function waitsForData(view: View, task: Task, blocked: Blocked, nowMs: nu
     ? obstacle(view, task, node)
     : `which takes no tasks (${availability})`;
   if (why === undefined || place.Shared) return `${waits}: ${refusal}`;
-  const move = moveCommand(view, name, nodeId, "NODE");
-  return `${waits}, ${availability === "active" ? "but " : ""}${why}: ${move}`;
+  const target = moveTarget(view, name, nodeId);
+  const problem = `${waits}, ${availability === "active" ? "but " : ""}${why}`;
+  if (target) return `${problem}: ${moveCommand(view, name, nodeId, shellWord(nodeName(target)))}`;
+  if (availability === "active") return problem;
+  return `${problem}: fleet node update --availability active ${shellWord(nodeName(node))}`;
 }
 
 /** Names the source only if the volume has data on several nodes. */
@@ -198,7 +201,10 @@ function placeNote(view: View, volume: Volume, place: VolumePlace): string | und
     return `${started}: fleet volume move --from ${shellWord(from)} ${word} ${shellWord(here)}`;
   }
   if (place.GoneAt) return `${title} is missing since ${secondText(place.GoneAt)}${restore}`;
-  if (place.AnewAt) return `${title} was made anew before ${secondText(place.AnewAt)}${restore}`;
+  if (place.AnewAt) {
+    const anew = `${title} was made anew before ${secondText(place.AnewAt)}`;
+    return backup ? `${anew}, and backups have the old data: fleet volume snapshots ${word}` : anew;
+  }
   if (!place.FromCopy) return undefined;
   const { At, LostAt } = place.FromCopy;
   const lostMs = LostAt === undefined ? -1 : timeMs(LostAt) - timeMs(At);

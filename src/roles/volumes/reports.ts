@@ -45,6 +45,8 @@ export class VolumeReports {
   readonly #waiting = new Set<string>();
   /** When each node last sent a fingerprint. Each poll drops the entries that are too old. */
   readonly #toldAt = new Map<string, number>();
+  /** The pending tasks that have mounts. */
+  readonly #pendingIds = new Set<string>();
   #asked = 0;
   /** Whether a look for pending tasks runs, and whether another must follow it. */
   #look: "none" | "runs" | "again" = "none";
@@ -55,6 +57,9 @@ export class VolumeReports {
 
   start(signal: AbortSignal): void {
     const { store, clock } = this.#work.options;
+    for (const task of store.waitingTasks()) {
+      if (isPendingWithMounts(task)) this.#pendingIds.add(task.ID);
+    }
     const unsubscribe = store.onApply((changes) => {
       for (const change of changes) this.#note(change);
       if (changes.some(concernsLooks)) this.#maybeLook(signal);
@@ -115,7 +120,9 @@ export class VolumeReports {
         JSON.stringify(previous.Description?.Volumes) !== JSON.stringify(Description?.Volumes);
       if (Status.State === "ready" && isBack) this.#waiting.add(ID);
     } else if (change.table === "task") {
-      const { Status, NodeID } = change.object;
+      const { ID, Status, NodeID } = change.object;
+      if (change.op !== "remove" && isPendingWithMounts(change.object)) this.#pendingIds.add(ID);
+      else this.#pendingIds.delete(ID);
       const starts = Status.State === "running" && change.previous?.Status.State !== "running";
       if (starts && NodeID !== undefined && dataNames(change.object).length > 0) {
         this.#waiting.add(NodeID);
@@ -163,7 +170,7 @@ export class VolumeReports {
   }
 
   #pending(): Task[] {
-    return [...this.#work.options.store.waitingTasks()].filter(isPendingWithMounts);
+    return [...this.#pendingIds].flatMap((id) => this.#work.options.store.get("task", id) ?? []);
   }
 
   async #askAll(nodes: string[], signal: AbortSignal): Promise<void> {
