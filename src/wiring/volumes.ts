@@ -9,7 +9,8 @@ import { NodeVolumes } from "../adapters/volumes/node_volumes.ts";
 import type { Quiet } from "../adapters/volumes/node_volumes.ts";
 import type { Store } from "../adapters/volumes/received_data.ts";
 import type { VolumeSupport } from "../model/node.ts";
-import { isVolumeName } from "../model/volume.ts";
+import { isDataName } from "../model/task_data.ts";
+import { DATA_LEVEL } from "../model/volume.ts";
 import { backupSupport, OwnBackups } from "./volume_backups.ts";
 
 const PROGRESS_MS = 1_000;
@@ -53,9 +54,10 @@ export class OwnVolumes {
    */
   support(): VolumeSupport {
     const missing = missingOf(programsOf("agent").filter(({ name }) => name === "rsync"));
-    if (missing.length === 0) return backupSupport();
+    const support = { ...backupSupport(), Level: DATA_LEVEL };
+    if (missing.length === 0) return support;
     const Problem = `rsync is not installed: ${installCommand(missing, machineFamily())}`;
-    return { Problem, ...backupSupport() };
+    return { Problem, ...support };
   }
 
   /**
@@ -66,13 +68,17 @@ export class OwnVolumes {
     const volumes = this.#volumes;
     const name = () => {
       const given = query.get("name") ?? "";
-      if (isVolumeName(given)) return given;
-      throw new FleetError("invalid", `"${given}" is not a volume name`);
+      if (isDataName(given)) return given;
+      throw new FleetError("invalid", `"${given}" is neither a volume name nor a folder for data`);
     };
     const store = () => oneOf(STORES, query.get("store"));
     switch (path) {
       case "volumes":
         return resultLines(() => volumes.withData(signal));
+      case "data":
+        return resultLines(() =>
+          volumes.describe(JSON.parse(query.get("folders") ?? "[]") as string[], signal)
+        );
       case "volume-sizes":
         return resultLines(async () => {
           const [Volumes, Aside] = await Promise.all([
@@ -122,7 +128,13 @@ export class OwnVolumes {
       case "volume-adopt":
         return resultLines(() => {
           const labels = JSON.parse(query.get("labels") ?? "{}") as Record<string, string>;
-          return volumes.received.adopt(name(), store(), labels, signal);
+          return volumes.received.adopt(
+            name(),
+            store(),
+            labels,
+            signal,
+            query.get("at") ?? undefined,
+          );
         });
       case "volume-flush":
         return resultLines(() => volumes.flush(name(), signal));

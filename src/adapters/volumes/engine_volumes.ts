@@ -1,9 +1,9 @@
 import { dirname } from "node:path";
 import { FleetError } from "../../base/errors.ts";
+import { cleanPath, isFolder } from "../../model/task_data.ts";
 import { isAnonymous, isVolumeName } from "../../model/volume.ts";
 import { engineCall, EngineError, engineJson, filtersQuery } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
-import { LABEL } from "../docker/labels.ts";
 
 /** A volume of the local driver, whose data is in a folder on this machine. */
 export interface LocalVolume {
@@ -11,6 +11,23 @@ export interface LocalVolume {
   readonly folder: string;
   readonly createdAt: string;
   readonly labels: Readonly<Record<string, string>>;
+  /** True if a person chose the folder: for a bind mount, or a volume with the option `o=bind`. */
+  readonly isBound: boolean;
+}
+
+export interface ListedContainer {
+  readonly Id: string;
+  readonly Names?: readonly string[];
+  readonly State?: string;
+  readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly Mounts?:
+    | readonly {
+      readonly Type?: string;
+      readonly Name?: string;
+      readonly Source?: string;
+      readonly RW?: boolean;
+    }[]
+    | null;
 }
 
 interface EngineVolume {
@@ -35,26 +52,31 @@ export class EngineVolumes {
     this.#engine = engine;
   }
 
-  /**
-   * Lists the named volumes whose data is in the engine's data directory. Anonymous volumes are
-   * left out.
-   */
+  /** Lists the named volumes whose data is in a folder. Anonymous volumes are left out. */
   async list(signal: AbortSignal): Promise<LocalVolume[]> {
-    const path = `/volumes?${filtersQuery({ driver: ["local"] })}`;
+    return (await this.#named({ driver: ["local"] }, signal)).filter(isLocal).map(localVolume);
+  }
+
+  /** Lists the named volumes of all drivers. `volume` is undefined if the data is elsewhere. */
+  async all(signal: AbortSignal): Promise<{ name: string; volume: LocalVolume | undefined }[]> {
+    return (await this.#named({}, signal))
+      .map((each) => ({ name: each.Name, volume: isLocal(each) ? localVolume(each) : undefined }));
+  }
+
+  async #named(filters: Record<string, string[]>, signal: AbortSignal): Promise<EngineVolume[]> {
     const { Volumes } = await engineJson<{ Volumes: EngineVolume[] | null }>(
       this.#engine,
       "GET",
-      path,
+      `/volumes?${filtersQuery(filters)}`,
       { signal },
     );
-    return (Volumes ?? []).filter(isLocal).map(localVolume)
-      .filter(({ name }) => isVolumeName(name) && !isAnonymous(name))
-      .sort((a, b) => a.name < b.name ? -1 : 1);
+    return (Volumes ?? []).filter(({ Name }) => isVolumeName(Name) && !isAnonymous(Name))
+      .sort((a, b) => a.Name < b.Name ? -1 : 1);
   }
 
   /**
    * Returns undefined if the engine has no such volume.
-   * @throws FleetError invalid if the volume's data is not in the engine's data directory
+   * @throws FleetError invalid if the volume's data is not in a folder
    */
   async find(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
     try {
@@ -94,9 +116,7 @@ export class EngineVolumes {
 
   /** Maps the name of each volume in use to the ids of the running containers that use it. */
   async inUse(signal: AbortSignal): Promise<Map<string, string[]>> {
-    const containers = await engineJson<
-      { Id: string; Mounts?: readonly { Type?: string; Name?: string }[] | null }[]
-    >(this.#engine, "GET", "/containers/json", { signal });
+    const containers = await this.containers(false, signal);
     const users = new Map<string, string[]>();
     for (const { Id, Mounts } of containers) {
       for (const { Type, Name } of Mounts ?? []) {
@@ -106,14 +126,9 @@ export class EngineVolumes {
     return users;
   }
 
-  /** Returns the names of running containers that use the volume but do not belong to a task. */
-  async strangers(name: string, signal: AbortSignal): Promise<string[]> {
-    const path = `/containers/json?${filtersQuery({ volume: [name] })}`;
-    const containers = await engineJson<
-      { Names?: readonly string[]; Labels?: Readonly<Record<string, string>> | null }[]
-    >(this.#engine, "GET", path, { signal });
-    return containers.filter(({ Labels }) => Labels?.[LABEL.taskId] === undefined)
-      .map(({ Names }) => (Names?.[0] ?? "").replace(/^\//, ""));
+  /** Lists the running containers; with `all`, the others too. */
+  containers(all: boolean, signal: AbortSignal): Promise<ListedContainer[]> {
+    return engineJson(this.#engine, "GET", `/containers/json${all ? "?all=1" : ""}`, { signal });
   }
 
   /**
@@ -140,28 +155,38 @@ export class EngineVolumes {
    * enough to move data into a volume. The engine ignores this folder.
    */
   async ownFolder(signal: AbortSignal): Promise<string> {
+    return `${await this.rootFolder(signal)}/fleet-volumes`;
+  }
+
+  /** The engine's data directory. */
+  async rootFolder(signal: AbortSignal): Promise<string> {
     const { DockerRootDir } = await engineJson<{ DockerRootDir: string }>(
       this.#engine,
       "GET",
       "/info",
       { signal },
     );
-    return `${DockerRootDir}/fleet-volumes`;
+    return DockerRootDir;
   }
 }
 
-/**
- * True if the volume's data is in the engine's data directory. A volume with driver options keeps
- * its data elsewhere: on another machine, or in a folder that a user chose.
- */
-const isLocal = ({ Driver, Options }: EngineVolume) =>
-  Driver === "local" && Object.keys(Options ?? {}).length === 0;
+/** The folder that a volume with the option `o=bind` stands for. */
+function boundFolder({ Options }: EngineVolume): string | undefined {
+  const { o = "", device = "" } = Options ?? {};
+  return /(^|,)r?bind(,|$)/.test(o) && isFolder(device) ? cleanPath(device) : undefined;
+}
 
-const localVolume = ({ Name, Mountpoint, CreatedAt, Labels }: EngineVolume): LocalVolume => ({
-  name: Name,
-  folder: Mountpoint,
-  createdAt: CreatedAt ?? "",
-  labels: Labels ?? {},
+/** Other options, except for a quota, mount a device or a network file system. */
+const isLocal = (volume: EngineVolume) =>
+  volume.Driver === "local" &&
+  (Object.keys(volume.Options ?? {}).every((key) => key === "size") || !!boundFolder(volume));
+
+const localVolume = (volume: EngineVolume): LocalVolume => ({
+  name: volume.Name,
+  folder: boundFolder(volume) ?? volume.Mountpoint,
+  createdAt: volume.CreatedAt ?? "",
+  labels: volume.Labels ?? {},
+  isBound: boundFolder(volume) !== undefined,
 });
 
 /** @throws FleetError unavailable if the engine's volumes are not on this machine */

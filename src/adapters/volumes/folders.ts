@@ -13,12 +13,15 @@ export function exists(path: string): boolean {
   }
 }
 
-export function isEmpty(folder: string): boolean {
-  try {
-    for (const _ of Deno.readDirSync(folder)) return false;
-  } catch {
-    // A missing folder counts as empty.
-  }
+/** The folder that `mkfs` puts at the top of a file system. It is no data. */
+export const LOST_AND_FOUND = "lost+found";
+
+/** Whether a folder has no entries, or a file no bytes. A missing path counts as empty. */
+export function isEmpty(path: string): boolean {
+  if (!exists(path)) return true;
+  const { isDirectory, size } = Deno.statSync(path);
+  if (!isDirectory) return size === 0;
+  for (const { name } of Deno.readDirSync(path)) if (name !== LOST_AND_FOUND) return false;
   return true;
 }
 
@@ -38,13 +41,16 @@ export async function removeTree(path: string): Promise<void> {
   await new Deno.Command("rm", { args: ["-rf", "--", path] }).output();
 }
 
-/** Renames a folder, or copies it if the engine's volumes are on a separate file system. */
-export async function move(from: string, to: string): Promise<void> {
-  const { success, stderr } = await new Deno.Command("mv", {
-    args: ["-T", "--", from, to],
+/** Replaces `to` with a copy of a folder or file. A copy that fails is removed. */
+export async function copyTree(from: string, to: string): Promise<void> {
+  await removeTree(to);
+  const { success, stderr } = await new Deno.Command("cp", {
+    args: ["-a", "-T", "--", from, to],
     env: { LC_ALL: "C" },
   }).output();
-  if (!success) throw new FleetError("unavailable", new TextDecoder().decode(stderr).trim());
+  if (success) return;
+  await removeTree(to);
+  throw new FleetError("unavailable", new TextDecoder().decode(stderr).split("\n")[0]!);
 }
 
 /**

@@ -1,17 +1,24 @@
 import { FleetError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { dataTitle } from "../../model/task_data.ts";
+import type { NodeData } from "../../model/volume.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { VolumeDoor } from "./door.ts";
 import type { Ticket } from "./door.ts";
-import { checkFolder, EngineVolumes } from "./engine_volumes.ts";
+import { EngineVolumes } from "./engine_volumes.ts";
 import type { LocalVolume } from "./engine_volumes.ts";
 import { flush, hasHoles, isEmpty, sizeOf } from "./folders.ts";
 import { FrozenContainers } from "./frozen.ts";
+import { LocalData } from "./local_data.ts";
+import type { DataUser } from "./local_data.ts";
 import { ReceivedData, SIZE_TIMEOUT_MS } from "./received_data.ts";
 import { sendFolder } from "./rsync.ts";
 
 /** How long a volume's containers may stay frozen (paused) while its last changes are copied. */
 const MAX_FROZEN_MS = 30_000;
+/** How often a freeze begins again because a container started just before it. */
+const MAX_FREEZES = 3;
+const RECOVER_TIMEOUT_MS = 2_000;
 
 /**
  * Says what happens to a volume's containers while its data is read. With `use`, they keep running.
@@ -33,19 +40,29 @@ interface Offer {
 /** Lists, reads, sends and removes the data of this node's volumes. */
 export class NodeVolumes {
   readonly engine: EngineVolumes;
+  readonly data: LocalData;
   readonly received: ReceivedData;
   readonly #door: VolumeDoor;
   readonly #frozen: FrozenContainers;
 
   constructor(engine: EngineApi, dataDir: string, logger: Logger) {
     this.engine = new EngineVolumes(engine);
-    this.received = new ReceivedData(this.engine);
+    this.data = new LocalData(this.engine, dataDir);
+    this.received = new ReceivedData(this.engine, this.data);
     this.#door = new VolumeDoor(logger);
     this.#frozen = new FrozenContainers(this.engine, `${dataDir}/frozen.json`, logger);
   }
 
   async start(): Promise<void> {
     await this.#frozen.recover();
+    // If the engine is not up yet, the leader's first question does this.
+    await this.received.recover(AbortSignal.timeout(RECOVER_TIMEOUT_MS)).catch(() => {});
+  }
+
+  /** Describes all named volumes, and those of the `folders` that exist. */
+  async describe(folders: readonly string[], signal: AbortSignal): Promise<NodeData[]> {
+    await this.received.recover(signal);
+    return await this.data.describe(folders, signal);
   }
 
   async close(): Promise<void> {
@@ -59,7 +76,9 @@ export class NodeVolumes {
       this.engine.list(signal),
       this.engine.inUse(signal),
     ]);
-    return volumes.filter(({ name, folder }) => users.has(name) || !isEmpty(folder))
+    return volumes.filter(({ isBound }) => !isBound).filter(({ name, folder }) =>
+      users.has(name) || !isEmpty(folder)
+    )
       .map(({ name }) => name);
   }
 
@@ -88,24 +107,18 @@ export class NodeVolumes {
     quiet: Quiet,
     signal: AbortSignal,
   ): Promise<Ticket & Offer> {
-    const volume = await this.#find(name, signal);
-    const users = (await this.engine.inUse(signal)).get(name) ?? [];
-    if (quiet === "unused" && users.length > 0) {
-      throw new FleetError("conflict", `a container still uses volume ${name}`);
-    }
+    const volume = await this.data.find(name, signal);
+    const users = await this.data.users([volume], signal);
+    if (quiet === "unused" && users.length > 0) throw stillUsed([name]);
     // Measure the volume only in `use` mode, where its tasks keep running. In the other modes,
     // measuring would lengthen the tasks' downtime.
     const [bytes, holes] = quiet === "use"
       ? await Promise.all([sizeOf(volume.folder, signal), hasHoles(volume.folder, signal)])
       : [0, true];
-    const ticket = this.#door.admit(async (connection) => {
-      if (quiet !== "freeze") return await sendFolder(connection, volume.folder, never());
-      await this.#frozen.during(
-        users,
-        () => sendFolder(connection, volume.folder, AbortSignal.timeout(MAX_FROZEN_MS)),
-      );
-    });
-    const strangers = await this.engine.strangers(name, signal);
+    const ticket = this.#door.admit((connection) =>
+      this.read(name, quiet, (folder, limit) => sendFolder(connection, folder, limit), never())
+    );
+    const strangers = users.filter(({ isTask }) => !isTask).map(({ name }) => name);
     return { ...ticket, bytes: bytes ?? 0, holes, labels: volume.labels, strangers };
   }
 
@@ -113,11 +126,13 @@ export class NodeVolumes {
    * @throws FleetError conflict if the volume is used by a container that the cluster cannot stop
    */
   async refuseStrangers(name: string, signal: AbortSignal): Promise<void> {
-    const [stranger] = await this.engine.strangers(name, signal);
+    const data = await this.data.locate(name, signal);
+    const users = data ? await this.data.users([data], signal) : [];
+    const stranger = users.find(({ isTask }) => !isTask)?.name;
     if (stranger === undefined) return;
     throw new FleetError(
       "conflict",
-      `container ${stranger}, which belongs to no service, uses volume ${name}: stop it first`,
+      `container ${stranger}, which belongs to no service, uses ${dataTitle(name)}: stop it first`,
     );
   }
 
@@ -132,21 +147,48 @@ export class NodeVolumes {
     work: (folder: string, signal: AbortSignal) => Promise<T>,
     signal: AbortSignal,
   ): Promise<T> {
-    const { folder } = await this.#find(name, signal);
-    const users = (await this.engine.inUse(signal)).get(name) ?? [];
-    if (quiet === "unused" && users.length > 0) {
-      throw new FleetError("conflict", `a container still uses volume ${name}`);
+    return await this.readAll([name], quiet, ([folder], limit) => work(folder!, limit), signal);
+  }
+
+  /**
+   * Like {@link read}, for several volumes and folders at one moment: their containers are frozen
+   * once. `work` gets the paths in the order of the names; a path can be a single file. If no
+   * container is frozen, `work` gets `signal` itself.
+   * @throws FleetError unavailable if a container started or stopped meanwhile. The result of
+   * `work` is then not of one moment, and the caller must discard it.
+   */
+  async readAll<T>(
+    names: readonly string[],
+    quiet: Quiet,
+    work: (folders: string[], signal: AbortSignal) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    const data = await Promise.all(names.map((name) => this.data.find(name, signal)));
+    const folders = data.map(({ folder }) => folder);
+    if (quiet === "use") return await work(folders, signal);
+    const running = async () => (await this.data.users(data, signal)).map(({ id }) => id);
+    for (let attempt = 0; attempt < MAX_FREEZES; attempt++) {
+      const ids = await running();
+      if (quiet === "unused" && ids.length > 0) throw stillUsed(names);
+      const watched = async (limit: AbortSignal) => {
+        const before = await this.data.users(data, signal, true);
+        if (before.some(({ id, state }) => isAlive(state) && !ids.includes(id))) return undefined;
+        const result = await work(folders, limit);
+        checkStill(names, before, await this.data.users(data, signal, true));
+        return { result };
+      };
+      const done = ids.length === 0 ? await watched(signal) : await this.#frozen.during(
+        ids,
+        () => watched(AbortSignal.any([signal, AbortSignal.timeout(MAX_FROZEN_MS)])),
+      );
+      if (done) return done.result;
     }
-    if (quiet !== "freeze" || users.length === 0) return await work(folder, signal);
-    return await this.#frozen.during(
-      users,
-      () => work(folder, AbortSignal.any([signal, AbortSignal.timeout(MAX_FROZEN_MS)])),
-    );
+    throw new FleetError("unavailable", `containers keep starting with ${titles(names)}`);
   }
 
   /** Flushes the volume's data to disk. */
   async flush(name: string, signal: AbortSignal): Promise<void> {
-    await flush((await this.#find(name, signal)).folder);
+    await flush((await this.data.find(name, signal)).folder);
   }
 
   /**
@@ -160,17 +202,38 @@ export class NodeVolumes {
     if ((await this.engine.inUse(signal)).has(name)) {
       throw new FleetError("conflict", `a container uses volume ${name} on this node`);
     }
-    if (await this.engine.remove(name, signal)) return;
+    // The folder behind a volume with `o=bind` belongs to a person.
+    if (await this.engine.remove(name, signal) || volume.isBound) return;
     const args = [volume.folder, "-mindepth", "1", "-delete"];
     await new Deno.Command("find", { args, stderr: "null" }).output();
   }
+}
 
-  async #find(name: string, signal: AbortSignal): Promise<LocalVolume> {
-    const volume = await this.engine.find(name, signal);
-    if (!volume) throw new FleetError("not-found", `this node has no volume ${name}`);
-    checkFolder(volume);
-    return volume;
-  }
+const titles = (names: readonly string[]): string => names.map(dataTitle).join(", ");
+
+const stillUsed = (names: readonly string[]): FleetError =>
+  new FleetError("conflict", `a container still uses ${titles(names)}`);
+
+const isAlive = (state: string): boolean => ["running", "paused", "restarting"].includes(state);
+
+/** @throws FleetError unavailable if a container may have written between the two lists */
+function checkStill(
+  names: readonly string[],
+  before: readonly DataUser[],
+  after: readonly DataUser[],
+): void {
+  const stateIn = (list: readonly DataUser[], id: string) =>
+    list.find((user) => user.id === id)?.state;
+  const changed = [...before, ...after].find(({ id }) => {
+    const [was = "created", is] = [stateIn(before, id), stateIn(after, id)];
+    if (was === is) return false;
+    return isAlive(was) || isAlive(is ?? "") || (was === "created" && is !== undefined);
+  });
+  if (!changed) return;
+  throw new FleetError(
+    "unavailable",
+    `container ${changed.name} started or stopped while ${titles(names)} was read: try again`,
+  );
 }
 
 const never = (): AbortSignal => new AbortController().signal;

@@ -1,23 +1,37 @@
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { close } from "../../base/duplex.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { NewestWins } from "../../base/newest_wins.ts";
 import { gigabytes } from "../../base/quantities.ts";
+import { dataTitle } from "../../model/task_data.ts";
 import { disk } from "../health/machine.ts";
+import { listAside, removeAside, replaceData } from "./aside.ts";
+import type { Aside } from "./aside.ts";
 import { connectWithTicket } from "./door.ts";
 import type { Ticket } from "./door.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
 import {
+  copyTree,
   exists,
   firstFolder,
   flush,
   isEmpty,
-  move,
   namesIn,
   removeTree,
   sizeOf,
 } from "./folders.ts";
+import {
+  copyNote,
+  currentCopy,
+  finishKeeping,
+  keepCopies,
+  removeCopy,
+  setCopyAside,
+} from "./kept_copies.ts";
+import type { LocalData } from "./local_data.ts";
+import { contentOf, keyOf, nameOfKey, readNote, storeAs } from "./own_folder.ts";
 import { receiveFolder } from "./rsync.ts";
+import { checkReplaceable, finishSwaps, stage } from "./swap.ts";
 
 /** Disk space that must remain free after a transfer. */
 const SPARE_BYTES = 256 * 1024 * 1024;
@@ -49,6 +63,14 @@ const MARKERS = ["adopted", "separate"] as const;
  */
 const marker = (place: string, kind: typeof MARKERS[number]): string => `${place}@${kind}`;
 
+const ownOf = (place: string): string => dirname(dirname(place));
+
+const nothingReceived = (name: string): FleetError =>
+  new FleetError("not-found", `this node has received no data of ${dataTitle(name)}`);
+
+type Leftover = Omit<Aside, "kind"> & { readonly kind?: Aside["kind"] | "previous" | "unfinished" };
+export type ListedAside = Pick<Leftover, "id" | "kind" | "until"> & { readonly bytes: number };
+
 export interface Fetch {
   readonly name: string;
   readonly store: Store;
@@ -75,15 +97,17 @@ export interface Fetch {
  */
 export class ReceivedData {
   readonly #engine: EngineVolumes;
+  readonly #data: LocalData;
   readonly #receiving = new NewestWins();
 
-  constructor(engine: EngineVolumes) {
+  constructor(engine: EngineVolumes, data: LocalData) {
     this.#engine = engine;
+    this.#data = data;
   }
 
   /**
    * Receives a volume's data from a backup. `work` gets an empty folder, and must create one
-   * subfolder with the data in it. {@link adopt} then moves this data into the volume. `bytes` is
+   * entry in it: the data's folder, or its single file. {@link adopt} then moves this data into the volume. `bytes` is
    * the minimum space that the data needs. Returns the data's size on disk.
    * @throws FleetError unavailable without enough space
    */
@@ -94,6 +118,7 @@ export class ReceivedData {
     caller: AbortSignal,
   ): Promise<number> {
     return await this.#alone(name, "incoming", caller, async (signal) => {
+      await this.#data.locate(name, signal);
       await removeTree(await this.#place("incoming", name, signal));
       const place = await this.#place("incoming", name, signal);
       await Deno.remove(marker(place, "adopted")).catch(() => {});
@@ -102,9 +127,12 @@ export class ReceivedData {
         const folder = await Deno.makeTempDir({ dir: place, prefix: "restored-" });
         await work(folder, signal);
         const [first] = [...Deno.readDirSync(folder)];
-        if (!first) throw new FleetError("unavailable", `the backup of volume ${name} is empty`);
+        if (!first) {
+          throw new FleetError("unavailable", `the backup of ${dataTitle(name)} is empty`);
+        }
         await Deno.writeTextFile(marker(place, "separate"), "");
-        await Deno.rename(`${folder}/${first.name}`, `${place}/next`);
+        storeAs(`${folder}/${first.name}`, `${place}/next`);
+        await flush(place);
         return await sizeOf(`${place}/next`, signal) ?? 0;
       } catch (error) {
         // Free the space, because the disk may be full. The next attempt starts from the beginning
@@ -113,6 +141,24 @@ export class ReceivedData {
         throw error;
       }
     });
+  }
+
+  /**
+   * Like {@link fill}, from data that {@link aside} lists as `id`. That data stays as it is.
+   * @throws FleetError not-found
+   */
+  async fillFromAside(name: string, id: string, caller: AbortSignal): Promise<number> {
+    const find = async () => {
+      const found = this.#leftovers(await this.#own(caller)).find((each) => each.id === id);
+      if (found && found.kind !== "unfinished") return found.path;
+      throw new FleetError("not-found", `this node does not have ${id}: see fleet volume ls`);
+    };
+    const path = await find();
+    return await this.fill(name, await sizeOf(path, caller) ?? 0, async (folder) => {
+      await copyTree(path, `${folder}/${basename(path)}`);
+      // A newer copy may have replaced the previous copy meanwhile.
+      await find();
+    }, caller);
   }
 
   /**
@@ -170,8 +216,9 @@ export class ReceivedData {
     if (!exists(`${place}/current`)) return;
     await removeTree(`${place}/next`);
     if (continues) return;
-    if (isSpare) await removeTree(`${place}/current`);
-    else await this.#setAside(name, `${place}/current`, signal);
+    if (isSpare) await removeCopy(place);
+    else await setCopyAside(ownOf(place), name, place);
+    await this.#place("copies", name, signal);
   }
 
   /**
@@ -191,75 +238,74 @@ export class ReceivedData {
     await Deno.writeTextFile(separate, "");
   }
 
-  async #setAside(name: string, folder: string, signal: AbortSignal): Promise<void> {
-    const aside = await this.#place("aside", `${name}@${new Date().toISOString()}`, signal);
-    await move(folder, `${aside}/data`);
-  }
-
   /** Replaces the current copy with the received data. */
-  async keep(name: string, signal: AbortSignal): Promise<void> {
-    const place = await this.#place("copies", name, signal);
-    await flush(`${place}/next`);
-    await removeTree(`${place}/old`);
-    if (exists(`${place}/current`)) await Deno.rename(`${place}/current`, `${place}/old`);
-    await Deno.rename(`${place}/next`, `${place}/current`);
-    await removeTree(`${place}/old`);
+  async keep(name: string, caller: AbortSignal): Promise<void> {
+    await this.#alone(name, "copies", caller, async (signal) => {
+      const place = await this.#place("copies", name, signal);
+      if (!exists(`${place}/next`)) throw nothingReceived(name);
+      await keepCopies(ownOf(place), [{ name, place, facts: { at: new Date().toISOString() } }]);
+    });
   }
 
   /**
-   * Replaces the volume's data on this node with the received data. The old data is set aside. Safe
-   * to retry after an interruption.
-   * @throws FleetError conflict while a container uses the volume; not-found without received data
+   * Replaces the data on this node with the received data. The old data is set aside as
+   * `NAME@at`. Safe to retry after an interruption.
+   * @throws FleetError conflict while a container uses the data; not-found without received data
    */
   async adopt(
     name: string,
     store: Store,
     labels: LocalVolume["labels"],
     signal: AbortSignal,
+    at: string = new Date().toISOString(),
   ): Promise<void> {
     await this.#alone(name, store, signal, async () => {
       const place = await this.#place(store, name, signal);
-      const from = store === "copies"
-        ? firstFolder(`${place}/current`, `${place}/old`)
-        : firstFolder(`${place}/next`);
-      const { folder } = await this.#engine.ensure(name, labels, signal);
-      if (from === undefined) {
-        // An earlier call adopted the data, but the leader did not get the answer and asks again.
-        if (exists(marker(place, "adopted"))) return;
-        throw new FleetError("not-found", `this node has received no data of volume ${name}`);
+      const own = ownOf(place);
+      const receipt = { path: marker(place, "adopted"), value: at };
+      const tree = store === "copies" ? currentCopy(place) : firstFolder(`${place}/next`);
+      // An earlier call adopted the data, but the leader did not get the answer and asks again.
+      const isDone = exists(receipt.path) && (!tree || readNote(receipt.path) !== undefined);
+      if (isDone) return await removeCopy(place);
+      if (tree === undefined) throw nothingReceived(name);
+      if (!await this.#data.locate(name, signal)) {
+        await this.#engine.ensure(name, { ...copyNote(place).current?.labels, ...labels }, signal);
       }
-      if ((await this.#engine.inUse(signal)).has(name)) {
-        throw new FleetError("conflict", `a container uses volume ${name} on this node`);
+      const data = (await this.#data.locate(name, signal))!;
+      await this.#data.checkUnused(data, signal);
+      checkReplaceable(data.folder);
+      const staged = await stage(contentOf(tree, name), data.folder, store);
+      try {
+        await flush(place);
+        if (store === "incoming") await this.#endCopy(name, place, signal);
+        // Staging can take long. Meanwhile the work may have been cancelled, and a task started.
+        await this.#data.checkUnused(data, signal);
+        signal.throwIfAborted();
+      } catch (error) {
+        if (!staged.startsWith(place)) await removeTree(staged);
+        throw error;
       }
-      if (store === "incoming") {
-        await this.#endCopy(name, exists(marker(place, "separate")), signal);
-      }
-      const aside = exists(folder) && !isEmpty(folder)
-        ? await this.#place("aside", `${name}@${new Date().toISOString()}`, signal)
-        : undefined;
-      // The remaining steps must not be cancellable or depend on the engine: an interruption could
-      // leave the volume without its data.
-      await Deno.writeTextFile(marker(place, "adopted"), "");
-      if (aside !== undefined) await move(folder, `${aside}/data`);
-      else if (exists(folder)) await Deno.remove(folder);
-      await move(from, folder);
-      await removeTree(place);
+      const note = { labels: data.labels };
+      await replaceData(own, { name, at, note, path: data.folder, staged, receipt });
+      await removeCopy(place);
       await Deno.remove(marker(place, "separate")).catch(() => {});
     });
   }
 
+  /** Whether the last {@link adopt} of incoming data had this `at`, and has ended. */
+  async isAdopted(name: string, at: string, signal: AbortSignal): Promise<boolean> {
+    return readNote(marker(await this.#place("incoming", name, signal), "adopted")) === at;
+  }
+
   /**
-   * Removes this node's standby copy before received data replaces the volume's data.
+   * Removes this node's standby copy before the data in `incoming` replaces the volume's data.
    *
    * If the copy is an older version of the received data, the two share hard-linked files. The copy
-   * is deleted, because writes to the volume would change it too. If the copy is unrelated
-   * (`isOther`), it is set aside instead, because it may be the last copy of its data.
+   * is deleted, because writes to the volume would change it too. If the copy is unrelated, it is
+   * set aside instead, because it may be the last copy of its data.
    */
-  async #endCopy(name: string, isOther: boolean, signal: AbortSignal): Promise<void> {
-    const place = await this.#place("copies", name, signal);
-    const copy = firstFolder(`${place}/current`, `${place}/old`);
-    if (isOther && copy !== undefined) await this.#setAside(name, copy, signal);
-    await removeTree(place);
+  async #endCopy(name: string, incoming: string, signal: AbortSignal): Promise<void> {
+    await this.drop(name, "copies", signal, exists(marker(incoming, "separate")));
   }
 
   /**
@@ -276,52 +322,86 @@ export class ReceivedData {
     return await this.#receiving.run(`${store} ${name}`, signal, act);
   }
 
-  /** Removes the volume's data from `store`: either a copy, or an unfinished transfer. */
-  async drop(name: string, store: Store, signal: AbortSignal): Promise<void> {
-    await removeTree(await this.#place(store, name, signal));
+  /**
+   * Removes the data from `store`: either a copy, or an unfinished transfer. A copy that `isLast`
+   * is set aside instead.
+   */
+  async drop(name: string, store: Store, caller: AbortSignal, isLast = false): Promise<void> {
+    await this.#alone(name, store, caller, async (signal) => {
+      const place = await this.#place(store, name, signal);
+      await (isLast ? setCopyAside(ownOf(place), name, place) : removeCopy(place));
+    });
   }
 
   /**
-   * Lists leftover volume data with its size. The id is `NAME@TIME` for data that was set aside,
-   * and `NAME@unfinished` for the data of an interrupted transfer.
+   * Lists leftover data with its size. The id is `NAME@TIME` for data that was set aside and for a
+   * previous copy, and `NAME@unfinished` for the data of an interrupted transfer.
    */
-  async aside(signal: AbortSignal): Promise<{ readonly id: string; readonly bytes: number }[]> {
-    const own = await this.#engine.ownFolder(signal);
-    const found = namesIn(`${own}/aside`).map((id) => ({ id, folder: `${own}/aside/${id}` }));
-    for (const { name, folder } of this.#unfinished(own)) {
-      found.push({ id: `${name}@unfinished`, folder });
-    }
+  async aside(signal: AbortSignal): Promise<ListedAside[]> {
     const limit = AbortSignal.any([signal, AbortSignal.timeout(SIZE_TIMEOUT_MS)]);
     const sized = [];
-    for (const { id, folder } of found) {
-      sized.push({ id, bytes: await sizeOf(folder, limit) ?? 0 });
+    for (const { id, path, kind, until } of this.#leftovers(await this.#own(signal))) {
+      const bytes = await sizeOf(path, limit) ?? 0;
+      sized.push({ id, bytes, ...(kind ? { kind } : {}), ...(until ? { until } : {}) });
     }
     return sized.sort((a, b) => a.id < b.id ? -1 : 1);
   }
 
-  async removeAside(signal: AbortSignal): Promise<void> {
-    const own = await this.#engine.ownFolder(signal);
-    await removeTree(`${own}/aside`);
-    for (const { folder } of this.#unfinished(own)) await removeTree(folder);
+  /** Deletes the leftovers with these ids, or all except previous copies. Returns their ids. */
+  async removeAside(signal: AbortSignal, ids?: readonly string[]): Promise<string[]> {
+    const own = await this.#own(signal);
+    const all = this.#leftovers(own).filter(({ kind }) => ids || kind !== "previous");
+    const removed = [];
+    for (const id of ids ?? all.map(({ id }) => id)) {
+      // Look again each time, because a transfer may have begun meanwhile.
+      const found = this.#leftovers(own).find((each) => each.id === id);
+      if (!found || this.#receiving.isRunning(`incoming ${found.name}`)) continue;
+      await (found.kind === "unfinished" || found.kind === "previous"
+        ? removeCopy(found.path)
+        : removeAside(found));
+      removed.push(id);
+    }
+    return removed;
   }
 
-  /** Lists the data left on this node by an interrupted move, restore or initial copy. */
-  #unfinished(own: string): { readonly name: string; readonly folder: string }[] {
-    const foldersOf = (store: Store) =>
-      namesIn(`${own}/${store}`).filter((name) => !this.#receiving.isRunning(`${store} ${name}`))
-        .map((name) => ({ name, folder: `${own}/${store}/${name}` }));
+  #leftovers(own: string): Leftover[] {
+    const placesOf = (store: Store) =>
+      namesIn(`${own}/${store}`).filter((key) => !key.includes("@") && key !== ".draft")
+        .map((key) => ({ name: nameOfKey(own, key), path: `${own}/${store}/${key}`, store }));
+    const unfinished = [
+      ...placesOf("incoming").filter(({ path }) => !isEmpty(path)),
+      // If a complete copy exists, the next transfer replaces the unfinished data anyway.
+      ...placesOf("copies").filter(({ path }) => exists(`${path}/next`) && !currentCopy(path)),
+    ].filter(({ name, store }) => !this.#receiving.isRunning(`${store} ${name}`));
     return [
-      ...foldersOf("incoming").filter(({ folder }) => !isEmpty(folder)),
-      // List an unfinished copy only if this node has no complete copy of the volume. If a complete
-      // copy exists, the next transfer replaces the unfinished data anyway.
-      ...foldersOf("copies").filter(({ folder }) =>
-        exists(`${folder}/next`) && !firstFolder(`${folder}/current`, `${folder}/old`)
-      ),
+      ...listAside(own),
+      ...unfinished.map(({ name, path }): Leftover => (
+        { id: `${name}@unfinished`, name, path, trees: [], kind: "unfinished" }
+      )),
+      ...placesOf("copies").flatMap(({ name, path: place }): Leftover[] => {
+        const { at } = copyNote(place).previous ?? {};
+        if (at === undefined || !exists(`${place}/previous`)) return [];
+        const path = contentOf(`${place}/previous`, name);
+        return [{ id: `${name}@${at}`, name, path, trees: [], kind: "previous" }];
+      }),
     ];
   }
 
-  async #place(store: Store | "aside", name: string, signal: AbortSignal): Promise<string> {
-    const folder = `${await this.#engine.ownFolder(signal)}/${store}/${name}`;
+  /** Finishes the renames that a kill or a power cut has interrupted. */
+  async recover(signal: AbortSignal): Promise<void> {
+    await this.#own(signal);
+  }
+
+  async #own(signal: AbortSignal): Promise<string> {
+    const own = await this.#engine.ownFolder(signal);
+    finishKeeping(own);
+    finishSwaps(own);
+    return own;
+  }
+
+  async #place(store: Store, name: string, signal: AbortSignal): Promise<string> {
+    const own = await this.#own(signal);
+    const folder = `${own}/${store}/${keyOf(own, name)}`;
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
     for (const kind of MARKERS) {
       // Older agents put a dot before the marker's name.
@@ -335,13 +415,13 @@ export class ReceivedData {
     const { free } = disk(place);
     if (bytes + SPARE_BYTES <= free) return;
     // Files that this node already has need no more space: they are linked, not sent.
-    const copy = `${dirname(dirname(place))}/copies/${name}/current`;
+    const copy = `${ownOf(place)}/copies/${basename(place)}/current`;
     const limit = AbortSignal.timeout(HELD_TIMEOUT_MS);
     const has = Math.max(await sizeOf(`${place}/next`, limit) ?? 0, await sizeOf(copy, limit) ?? 0);
     if (bytes - has + SPARE_BYTES <= free) return;
     throw new FleetError(
       "unavailable",
-      `volume ${name} has ${gigabytes(bytes)}, and this node has only ${gigabytes(free)} free`,
+      `${dataTitle(name)} has ${gigabytes(bytes)}, and this node has only ${gigabytes(free)} free`,
     );
   }
 }
