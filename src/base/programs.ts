@@ -213,6 +213,7 @@ export const PROGRAMS: readonly Program[] = [
     ["pebble", "pebble"],
     ["htpasswd", "apache2-utils"],
     ["curl", "curl"],
+    ["sqlite3", "sqlite3"],
     ["ssh-keygen", "openssh-client"],
     ["sshd", "openssh-server"],
     // The tests need the docker-py library, which has no executable to look for. The docker-compose

@@ -13,7 +13,7 @@ const CACHE = "dist/cache";
 const SCRIPT = `set -e
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-mkdir -p "$work/debs/partial" "$work/pkg" "$work/root/bin" "$work/root/etc" "$work/root/tmp" "$work/root/data" "$work/root/www/cgi-bin"
+mkdir -p "$work/debs/partial" "$work/pkg" "$work/root/bin" "$work/root/etc" "$work/root/tmp" "$work/root/data" "$work/root/wal" "$work/root/www/cgi-bin"
 fetch() {
   version=$(apt-cache depends postgresql 2>/dev/null | sed -n 's/.*Depends: postgresql-\\([0-9]*\\)$/\\1/p')
   [ -n "$version" ] && apt-get install -y -qq --reinstall --download-only --no-install-recommends \\
@@ -30,7 +30,7 @@ folder=\${programs#"$work/pkg"}
 mkdir -p "$work/root$folder" "$work/root\${folder%/bin}/lib" "$work/root\${share#"$work/pkg"}"
 cp -L "$programs"/postgres "$programs"/initdb "$programs"/psql "$programs"/pgbench "$work/root$folder/"
 cp -rL "$share/." "$work/root\${share#"$work/pkg"}/"
-for name in dict_snowball.so plpgsql.so; do cp -L "$programs/../lib/$name" "$work/root\${folder%/bin}/lib/"; done
+for name in amcheck.so dict_snowball.so plpgsql.so; do cp -L "$programs/../lib/$name" "$work/root\${folder%/bin}/lib/"; done
 export LD_LIBRARY_PATH=$(find "$work/pkg" -name '*.so*' -printf '%h\\n' | sort -u | grep -v postgresql | paste -sd:)
 for program in postgres initdb psql pgbench; do
   ldd "$programs/$program" | grep 'not found' >&2 && exit 1
@@ -50,7 +50,7 @@ echo 'postgres:x:999:999:postgres:/tmp:/bin/sh' >"$work/root/etc/passwd"
 echo 'postgres:x:999:' >"$work/root/etc/group"
 echo 'hosts: files dns' >"$work/root/etc/nsswitch.conf"
 ln -s ".$folder" "$work/root/pg"
-chmod 1777 "$work/root/tmp" "$work/root/data"
+chmod 1777 "$work/root/tmp" "$work/root/data" "$work/root/wal"
 printf '%s\\n' '#!/bin/sh' '/pg/initdb -D /data/db -A trust --no-locale >/dev/null &&' \\
   'echo "host all all all trust" >>/data/db/pg_hba.conf &&' \\
   'exec /pg/postgres -D /data/db -c listen_addresses="*" -c unix_socket_directories=/tmp' >"$work/root/bin/serve-database"
@@ -63,7 +63,7 @@ mv "$1.part" "$1"`;
 
 /** Loads the PostgreSQL image on the hosts. The image archive is kept for later runs. */
 export async function loadPostgresImage(hosts: readonly LabHost[]): Promise<void> {
-  const file = fromRoot(`${CACHE}/postgres-2.tar`);
+  const file = fromRoot(`${CACHE}/postgres-3.tar`);
   await Deno.mkdir(fromRoot(CACHE), { recursive: true });
   try {
     await Deno.stat(file);

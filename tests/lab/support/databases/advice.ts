@@ -1,0 +1,80 @@
+/** A person who runs `fleet doctor`, and types the commands on its `->` lines. */
+import { isServedAfter } from "./settle.ts";
+import { hostOf } from "./site.ts";
+import { pick } from "./step.ts";
+import type { Turn } from "./step.ts";
+
+const COMMAND = /(?<=^|[ (])fleet (?!doctor|on |\))[^,;()]+/g;
+const RESET = /^fleet volume reset /;
+/** With these commands, a person gives up a node that may still be writing. */
+const GIVES_UP = /^fleet (node rm|volume (use-copy|reset|restore)) /;
+const MAX_ROUNDS = 10;
+
+/** The commands of each `->` line. The commands of one line are alternatives. */
+export function advisedCommands(report: string): string[][] {
+  return [...report.matchAll(/^ +-> (.*)$/gm)]
+    .map(([, line]) => [...line!.matchAll(COMMAND)].map(([command]) => command.trim()))
+    .filter((commands) => commands.length > 0);
+}
+
+/**
+ * Types one command of each `->` line. Starts a database empty only with `mayReset`, because the
+ * step must then bring the data back.
+ * @returns the doctor's report
+ */
+export async function followDoctor(turn: Turn, { mayReset = false } = {}): Promise<string> {
+  const { site, random } = turn;
+  const { stdout: report } = await site.try("fleet doctor --quiet");
+  const typed = new Set<string>();
+  for (const commands of advisedCommands(report)) {
+    const ways = commands.filter((command) =>
+      !report.includes(`empty: ${command}`) ||
+      (mayReset && turn.writers.database.data.some((name) => command.includes(name)))
+    );
+    const reset = mayReset ? ways.find((command) => RESET.test(command)) : undefined;
+    const command = reset ?? pick(random, ways);
+    if (command === undefined || typed.has(command)) continue;
+    typed.add(command);
+    await typeAdvice(turn, command, command === reset);
+  }
+  return report;
+}
+
+async function typeAdvice({ site, random }: Turn, command: string, isReset: boolean) {
+  site.advised.add(command.split(" ").filter((word) => /^[a-z][a-z-]*$/.test(word)).join(" "));
+  for (const writers of site.writers) {
+    writers.mayOverlap ||= GIVES_UP.test(command);
+    writers.mayBeEmpty ||= isReset && writers.database.data.some((name) => command.includes(name));
+  }
+  if (!command.includes("NODE")) return await site.try(command);
+  const workers = (await site.nodes().catch(() => []))
+    .filter(({ Spec, Status }) => Spec.Role === "worker" && Status.State === "ready")
+    .map(hostOf).filter((host) => !site.faults.has(host)).sort();
+  if (workers.length > 0) await site.try(command.replace("NODE", pick(random, workers)));
+}
+
+/** Follows the doctor until the database acknowledges rows again, on a host without a fault. */
+export async function followDoctorUntilServed(turn: Turn): Promise<void> {
+  const { site, writers } = turn;
+  const sinceMs = Date.now();
+  for (let round = 0; round < MAX_ROUNDS; round++) {
+    await site.until(
+      `${turn.service} runs, or waits for a person`,
+      async () => isServedAfter(site, writers, sinceMs) || await waitsLong(turn),
+    );
+    if (isServedAfter(site, writers, sinceMs)) return;
+    await followDoctor(turn);
+  }
+  throw new Error(`the doctor's advice does not start ${turn.service}`);
+}
+
+/** The doctor reports a task only after it has waited this long. */
+const REPORTED_MS = 5_000;
+
+/** Whether a task of the database has waited so long that the doctor reports it. */
+export async function waitsLong({ site, service }: Turn): Promise<boolean> {
+  return (await site.lab.tasks(service, site.desk)).some(({ DesiredState, Status }) =>
+    DesiredState === "running" && Status.State === "pending" &&
+    Date.now() - Date.parse(Status.Timestamp ?? "") > REPORTED_MS
+  );
+}

@@ -1,0 +1,28 @@
+/** Reads from a command's output which rows fleet says are lost. */
+import type { Loss } from "./ledger.ts";
+import type { Database } from "./stack.ts";
+
+const TIME = String.raw`(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)?)`;
+const COPY = new RegExp(
+  String.raw`(\S+) is a copy of ${TIME} UTC, (?:up to )?(\d+) (s|min) older than what was lost`,
+  "g",
+);
+const RESTORED = new RegExp(String.raw`^Restored (.*?): .*as of ${TIME}`, "gm");
+/** The time of a copy is cut to whole seconds. */
+const CUT_MS = 1_000;
+
+export const parseTime = (text: string): number =>
+  Date.parse(`${new RegExp(TIME).exec(text)?.[1]?.replace(" ", "T")}Z`);
+
+/** The age of a copy counts only with `mayTakeOver`. */
+export function announcedLosses(text: string, { data }: Database, mayTakeOver: boolean): Loss[] {
+  const own = (pattern: RegExp) =>
+    [...text.matchAll(pattern)].filter(([, names]) => data.some((name) => names!.includes(name)));
+  const copies = own(COPY).map(([, , time, age, unit]) => ({
+    fromMs: parseTime(time!),
+    toMs: parseTime(time!) + CUT_MS + Number(age) * (unit === "s" ? 1_000 : 60_000),
+  }));
+  const restores = own(RESTORED)
+    .map(([, , time]) => ({ fromMs: parseTime(time!), toMs: Date.now() }));
+  return [...mayTakeOver ? copies : [], ...restores];
+}

@@ -1,0 +1,155 @@
+/** Steps in which a person changes services and nodes. */
+import { followDoctor, followDoctorUntilServed, waitsLong } from "./advice.ts";
+import { chance, pick, shuffled } from "./step.ts";
+import type { Step, Turn } from "./step.ts";
+import { otherHost, replicaHosts } from "./volume_commands.ts";
+
+/** After five failures on a node, the scheduler prefers other nodes. */
+const FAILURES = 6;
+
+/** Makes the host a worker, so that the cluster can do without it. */
+export async function ensureWorker({ site }: Turn, host: string): Promise<void> {
+  if (!site.managers.includes(host)) return;
+  const successor = site.hosts.find((other) => !site.managers.includes(other));
+  const others = site.managers.filter((other) => other !== host);
+  await site.setManagers(others.length % 2 === 0 && successor ? [...others, successor] : others);
+}
+
+async function typo(turn: Turn): Promise<void> {
+  const { site, service, writers } = turn;
+  const failedIds = async () =>
+    (await site.lab.tasks(service, site.desk)).filter(({ Status }) => Status.State === "failed")
+      .map(({ ID }) => ID);
+  const failed = new Set(await failedIds());
+  const wanted = failed.size + FAILURES;
+  await site.type(`fleet service update -d --args='${writers.database.typo}' ${service}`);
+  await site.until(`${FAILURES} tasks fail`, async () => {
+    for (const id of await failedIds()) failed.add(id);
+    return failed.size >= wanted;
+  });
+  await followDoctor(turn);
+  await site.type(`fleet service rollback -q ${service}`);
+}
+
+async function scale(turn: Turn): Promise<void> {
+  const { site, random, service, writers } = turn;
+  await site.type(`fleet service scale ${service}=2`);
+  if (chance(random, 0.5)) await site.type(`fleet restart -q ${service}`);
+  await site.type(`fleet service scale ${service}=1`);
+  await site.until("the second replica ends", () => writers.containers().length === 1);
+  if (chance(random, 0.5)) return;
+  for (const host of await replicaHosts(turn)) {
+    await site.try(`fleet volume rm -f -y --node ${host} ${writers.database.data.join(" ")}`);
+  }
+}
+
+async function rejoin(turn: Turn): Promise<void> {
+  const { site, random, home } = turn;
+  await ensureWorker(turn, home);
+  const { ID } = (await site.node(home))!;
+  site.isStruck = true;
+  await site.type("fleet leave --yes", home);
+  const isRemovedFirst = chance(random, 0.5);
+  if (isRemovedFirst) await site.type(`fleet node rm --force --yes ${ID}`);
+  await site.rejoin(home);
+  if (!isRemovedFirst) await site.try(`fleet node rm --force --yes ${ID}`);
+}
+
+export const COMMANDS: Readonly<Record<string, Step>> = {
+  "restart": {
+    weight: 3,
+    overlaps: true,
+    run: ({ site, service }) => site.type(`fleet restart -q ${service}`),
+  },
+  "restart-elsewhere": {
+    async run(turn) {
+      const { site, service, writers } = turn;
+      const [old] = writers.containers();
+      let isRefused = false;
+      const restart = site.try(`fleet restart -q --node ${await otherHost(turn)} ${service}`)
+        .then(({ code }) => isRefused = code !== 0);
+      await site.until(
+        "the old container ends",
+        () => isRefused || writers.containers().every(({ id }) => id !== old?.id),
+      );
+      await followDoctorUntilServed(turn);
+      await restart;
+      await site.deploy();
+    },
+  },
+  "stop": {
+    overlaps: true,
+    async run({ site, service }) {
+      await site.type(`fleet stop ${service}`);
+      await site.type(`fleet restart -q ${service}`);
+    },
+  },
+  "force": {
+    weight: 2,
+    overlaps: true,
+    run: ({ site, service }) => site.type(`fleet service update -q --force ${service}`),
+  },
+  "typo": { run: typo },
+  "secret": {
+    overlaps: true,
+    async run({ site, random }) {
+      const file = `${site.lab.lab.layout.folder}/next-password`;
+      await Deno.writeTextFile(file, `${random.float()}`);
+      await site.type(`fleet secret update password ${file}`);
+    },
+  },
+  "deploy": { overlaps: true, run: ({ site }) => site.deploy() },
+  "stack-rm": {
+    overlaps: true,
+    async run({ site, random }) {
+      await site.type(`fleet stack rm --yes ${chance(random, 0.5) ? "--detach " : ""}shop`);
+      await site.deploy();
+    },
+  },
+  "rebalance": {
+    overlaps: true,
+    run: ({ site, random }) => site.type(`fleet node rebalance ${pick(random, site.hosts)}`),
+  },
+  "drain": {
+    async run(turn) {
+      await turn.site.type(`fleet node drain --wait ${turn.home}`);
+      await followDoctorUntilServed(turn);
+    },
+  },
+  "drain-briefly": {
+    overlaps: true,
+    async run({ site, home }) {
+      await site.type(`fleet node drain ${home}`);
+      await site.type(`fleet node update --availability active ${home}`);
+    },
+  },
+  "drain-move": {
+    overlaps: true,
+    run: ({ site, home }) => site.type(`fleet node drain --wait --move-volumes ${home}`),
+  },
+  "pause": {
+    async run(turn) {
+      const { site, service, home } = turn;
+      await site.type(`fleet node update --availability pause ${home}`);
+      await site.type(`fleet service update -d --force ${service}`);
+      await site.until("the new task waits", () => waitsLong(turn));
+      await followDoctor(turn);
+    },
+  },
+  "scale": { run: scale },
+  "node-rm": {
+    async run(turn) {
+      const { site, home } = turn;
+      await ensureWorker(turn, home);
+      site.isStruck = true;
+      for (const writers of site.writers) writers.mayOverlap = true;
+      await site.type(`fleet node rm --force --yes ${home}`);
+    },
+  },
+  "rejoin": { run: rejoin },
+  "managers": {
+    weight: 2,
+    run: ({ site, random }) =>
+      site.setManagers(shuffled(random, site.hosts).slice(0, site.managers.length > 1 ? 1 : 3)),
+  },
+};

@@ -1,0 +1,129 @@
+/** Steps in which something breaks. In each, a person follows the doctor's advice. */
+import assert from "node:assert/strict";
+import { setTimeout as pause } from "node:timers/promises";
+import { followDoctor, followDoctorUntilServed, waitsLong } from "./advice.ts";
+import { ensureWorker } from "./commands.ts";
+import { isDataAtRest, isServedAfter, mendNodes } from "./settle.ts";
+import { hostOf } from "./site.ts";
+import type { Fault } from "./site.ts";
+import { FOLDER } from "./stack.ts";
+import { chance, pick } from "./step.ts";
+import type { Step, Turn } from "./step.ts";
+import { ensureCopy, TAKE_OVER } from "./volume_commands.ts";
+
+const MAX_BRIEF_MS = 3_000;
+
+async function breakBriefly(turn: Turn, host: string, fault: Fault): Promise<void> {
+  await turn.site.break(host, fault);
+  await pause(turn.random.float() * MAX_BRIEF_MS);
+  // The doctor waits for a silent node, which makes the fault longer.
+  if (chance(turn.random, 0.3)) await followDoctor(turn);
+  await turn.site.heal();
+}
+
+/** A brief fault, mostly of the host with the data. */
+const brief = (fault: Fault): Step => ({
+  overlaps: true,
+  run(turn) {
+    const { site, random, home } = turn;
+    return breakBriefly(turn, chance(random, 0.75) ? home : pick(random, site.hosts), fault);
+  },
+});
+
+/** Breaks the host with the data, in a cluster that keeps its majority. */
+async function loseHome(turn: Turn, fault: Fault): Promise<void> {
+  if (turn.site.managers.length < 3) await ensureWorker(turn, turn.home);
+  await turn.site.break(turn.home, fault);
+}
+
+/** The host stays lost until its copy has taken over. */
+const takeOver = (fault: Fault): Step => ({
+  async run(turn) {
+    const { site, writers } = turn;
+    await ensureCopy(turn, TAKE_OVER);
+    await loseHome(turn, fault);
+    const sinceMs = Date.now();
+    await site.until("the copy takes over", () => isServedAfter(site, writers, sinceMs));
+    await followDoctor(turn);
+  },
+});
+
+/** The host stays lost, and a person chooses a copy or a backup. */
+async function giveUp(turn: Turn): Promise<void> {
+  await ensureCopy(turn, "0");
+  await loseHome(turn, pick(turn.random, ["crash", "cut off"] as const));
+  await followDoctorUntilServed(turn);
+}
+
+/** A person starts the database empty, and brings the data back when its host returns. */
+async function startEmpty(turn: Turn): Promise<void> {
+  const { site, writers, home } = turn;
+  const { data } = writers.database;
+  await site.type(`fleet volume update --copies 1 ${data.join(" ")}`);
+  await loseHome(turn, "crash");
+  const sinceMs = Date.now();
+  await site.until("the task waits", () => waitsLong(turn));
+  await followDoctor(turn, { mayReset: true });
+  assert(writers.mayBeEmpty, "the doctor does not say how to start empty");
+  await site.until("an empty database runs", () => writers.emptyMs > sinceMs);
+  await mendNodes(site);
+  const [empty] = writers.containers();
+  await followDoctor(turn);
+  await site.until("the data rests", () => isDataAtRest(site, writers));
+  if (writers.containers().some(({ id }) => id === empty?.id)) {
+    await site.type(`fleet volume move --from ${home} ${data[0]} ${empty!.host}`);
+  }
+}
+
+/** Deletes data behind fleet's back, while its service is stopped and a copy exists. */
+async function deleteData(turn: Turn): Promise<void> {
+  const { site, random, service, writers, home } = turn;
+  await ensureCopy(turn, TAKE_OVER);
+  await site.type(`fleet stop ${service}`);
+  const { data } = writers.database;
+  const names = chance(random, 0.5) ? data : [pick(random, data)];
+  const line = data.includes(FOLDER)
+    ? `rm -r ${FOLDER}`
+    : `docker container prune -f && docker volume rm ${names.join(" ")}`;
+  site.log(`  ${home}$ ${line}`);
+  site.isStruck = true;
+  const host = site.lab.host(home);
+  const env = { DOCKER_HOST: `unix://${host.layout.engineSocket}` };
+  const { code, stderr } = await host.exec(["sh", "-c", line], { env });
+  assert.equal(code, 0, stderr);
+  await Promise.all([site.try(`fleet restart -q ${service}`), followDoctorUntilServed(turn)]);
+  // Each host needs the folder, in case a person starts the database empty there.
+  await host.exec(["mkdir", "-p", FOLDER]);
+}
+
+export const FAULTS: Readonly<Record<string, Step>> = {
+  "kill-container": {
+    weight: 2,
+    overlaps: true,
+    async run({ site, writers }) {
+      for (const { host, id } of writers.containers()) {
+        site.log(`  ${host}$ docker kill ${id.slice(0, 12)}`);
+        await site.lab.host(host).docker(["kill", id]);
+      }
+    },
+  },
+  "kill-agent": { ...brief("kill the agent of"), weight: 2 },
+  "kill-dockerd": brief("kill dockerd on"),
+  "kill-engine": brief("kill the engine and containers of"),
+  "crash": { ...brief("crash"), weight: 2 },
+  "cut": { ...brief("cut off"), weight: 2 },
+  "kill-leader": {
+    weight: 2,
+    overlaps: true,
+    async run(turn) {
+      const leader = (await turn.site.nodes()).find(({ ManagerStatus }) => ManagerStatus?.Leader);
+      const fault = pick(turn.random, ["crash", "kill the agent of", "cut off"] as const);
+      await breakBriefly(turn, leader ? hostOf(leader) : turn.site.desk, fault);
+    },
+  },
+  "take-over-crash": takeOver("crash"),
+  "take-over-cut": takeOver("cut off"),
+  "give-up": { run: giveUp },
+  "start-empty": { run: startEmpty },
+  "delete-data": { run: deleteData },
+};
