@@ -61,6 +61,9 @@ export const verb: Verb<Flags> = {
         const path = `/fleet/volumes/${segment(name)}`;
         if (isAboutCopies) await context.client.post(`${path}/update`, { body });
         if (plan) await context.client.post(`${path}/plan-backups`, { body: plan });
+        if (!isAboutCopies) return;
+        const { TakeOverNotes = [] } = await context.client.get<{ TakeOverNotes?: string[] }>(path);
+        for (const note of TakeOverNotes) context.warn(`WARNING: ${name}: ${note}`);
       },
     );
   },

@@ -16,9 +16,20 @@ export const verb: Verb<Flags> = {
       )
       .examples("fleet volume use-copy db_data");
   },
-  async run({ client, env, print }, [name = ""], { yes }) {
-    await confirmOnTerminal(env, `Start ${name} from its copy, without newer changes?`, yes);
-    const { At } = await client.post<{ At: string }>(`/fleet/volumes/${segment(name)}/use-copy`);
+  async run({ client, env, print, warn }, [name = ""], { yes }) {
+    const path = `/fleet/volumes/${segment(name)}`;
+    const warnings = async () =>
+      (await client.get<{ MayStillRun?: string[] }>(path)).MayStillRun ?? [];
+    const before = (await warnings()).map((warning) => `${warning}.\n`).join("");
+    await confirmOnTerminal(
+      env,
+      `${before}Start ${name} from its copy, without newer changes?`,
+      yes,
+    );
+    // Ask again, because the stated time counts from the take-over.
+    const after = await warnings();
+    const { At } = await client.post<{ At: string }>(`${path}/use-copy`);
     print(`${name}: tasks start from the copy of ${timeText(At)}`);
+    for (const warning of after) warn(`WARNING: ${warning}`);
   },
 };

@@ -1,5 +1,6 @@
 import { bool, int, labels, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
+import { NodeLease } from "./lease.ts";
 import { annotationFields, metaFields } from "./meta.ts";
 import { Platform, Resources } from "./service_spec.ts";
 
@@ -123,6 +124,12 @@ export const Node = obj({
   CertificatesFrom: opt(str),
   /** Internal: when the node went down; 24 hours later its tasks are orphaned. */
   DownSince: opt(str),
+  /** Internal: set while the node is down after it has said that it runs no tasks any more. */
+  Away: opt(bool),
+  /** Internal: the lease under which the node runs the tasks whose data has copies. */
+  Lease: opt(NodeLease),
+  /** Internal: ids of the nodes for whose leases this node may be a witness. */
+  WitnessOf: opt(list(str)),
   /** Internal: set while the node must renew its certificate at once. */
   RenewCertificate: opt(bool),
   /** Internal and unused. The field stays because format 1 of the data directory has it. */

@@ -63,3 +63,14 @@ export function nodeRemoval(view: View, nodes: readonly Node[], nowMs: number): 
     },
   ];
 }
+
+/** The reason with which the leader ends the session of a removed node. */
+export const SESSION_OF_REMOVED = "the node was removed from the cluster";
+
+/** The reason with which managers refuse a removed node. */
+export const removedSentence = (nodeId: string): string =>
+  `node ${nodeId} was removed from the cluster`;
+
+/** Whether the failure of a session tells the node `nodeId` that it was removed. */
+export const saysRemoved = (failure: string, nodeId: string): boolean =>
+  failure.includes(SESSION_OF_REMOVED) || failure.includes(removedSentence(nodeId));

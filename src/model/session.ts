@@ -12,7 +12,7 @@ export type FromAgent =
   | { readonly type: "hello"; readonly description: NodeDescription }
   /** Once a minute, `volumes` has the fingerprint of the node's volumes (see `volume.ts`). */
   | { readonly type: "heartbeat"; readonly volumes?: number }
-  /** At most {@link MAX_STATUS_BATCH} updates in one message. */
+  /** At most {@link MAX_STATUS_BATCH} updates. Without any, the message only asks for an `ack`. */
   | { readonly type: "status"; readonly updates: readonly TaskStatusUpdate[] }
   /**
    * The node's load balancer and proxy have applied all {@link Assignments} messages up to and

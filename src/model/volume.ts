@@ -55,9 +55,10 @@ export const VolumePlace = obj({
   NewerOn: opt(str),
   /**
    * Set if this data is a copy that replaced the data of a lost node. `At` is when the copy was
-   * made, and `LostAt` is when it took over.
+   * made, and the lost node wrote nothing after `LostAt`. While that is not certain, `MayRunOn` has
+   * the lost node's id, and `LostAt` is when the copy took over.
    */
-  FromCopy: opt(obj({ At: str, LostAt: opt(str) })),
+  FromCopy: opt(obj({ At: str, LostAt: opt(str), MayRunOn: opt(str) })),
   /**
    * The last backup of this node's data. Only stored while the volume is in use on several nodes,
    * each with its own data.

@@ -32,6 +32,8 @@ import { startAgent } from "./node_agent.ts";
  * waiting for that login.
  */
 const HELPER_TIMEOUT_MS = 20_000;
+/** Time limit for the managers to confirm their leader. The asking node's session then ends. */
+const CONFIRM_LEAD_MS = 10_000;
 
 /** Connects this machine's node to its adapters. */
 export function createNode(parts: NodeParts, onFatal: (error: unknown) => void): FleetNode {
@@ -100,6 +102,7 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
         meter: local.figures.meter,
         tracer: local.tracer,
         machineAnswers: (address, signal) => machineAnswers(address, DEFAULT_PORT, signal),
+        confirmLead: () => manager.runner.readBarrier(CONFIRM_LEAD_MS),
         managers: () => manager.members().map(({ nodeId, addr }) => ({ nodeId, addr })),
         caDigest: trust.caDigest,
         caIssuer: (caPem) => issuerOf(certificates.rootNames(caPem)),

@@ -7,6 +7,7 @@ import { SeenContainers } from "../adapters/docker/seen_containers.ts";
 import { TaskFiles } from "../adapters/docker/task_files.ts";
 import { inboundConnections } from "../adapters/host/connections.ts";
 import type { DataKeys } from "../adapters/host/data_keys.ts";
+import { LeaseFiles } from "../adapters/host/lease_files.ts";
 import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { WorkerTaskStore } from "../adapters/sqlite/worker_task_store.ts";
 import { Agent } from "../roles/agent/agent.ts";
@@ -69,6 +70,7 @@ export async function startAgent(
     clock: realClock,
     logger,
   });
+  const leaseFiles = new LeaseFiles(options.dataDir, host.nodeId);
   const registered = Promise.withResolvers<void>();
   const agent: Agent = new Agent({
     transport: new SessionTransport({
@@ -88,6 +90,12 @@ export async function startAgent(
     connections: { inbound: inboundConnections, remembered: networks.remembered },
     answers,
     listVolumes: (signal) => volumes.names(signal),
+    leases: {
+      nodeId: host.nodeId,
+      storage: leaseFiles,
+      door: volumes.witnessDoor(),
+      uptimeMs: () => Deno.osUptime() * 1000,
+    },
     onSession: (session) => {
       upgrader.confirm();
       toldHostname = session.hostname;
@@ -130,6 +138,7 @@ export async function startAgent(
         // A node that has left the cluster must not keep secrets.
         await files.dispose();
         WorkerTaskStore.remove(path);
+        leaseFiles.removeAll();
       }
     },
   };

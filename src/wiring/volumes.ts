@@ -8,6 +8,7 @@ import type { EngineApi } from "../adapters/docker/engine.ts";
 import { NodeVolumes } from "../adapters/volumes/node_volumes.ts";
 import type { Quiet } from "../adapters/volumes/node_volumes.ts";
 import type { Store } from "../adapters/volumes/received_data.ts";
+import { TcpWitnessDoor } from "../adapters/volumes/witness_door.ts";
 import type { VolumeSupport } from "../model/node.ts";
 import { isDataName } from "../model/task_data.ts";
 import { DATA_LEVEL } from "../model/volume.ts";
@@ -32,6 +33,11 @@ export class OwnVolumes {
   constructor(engine: EngineApi, dataDir: string, logger: Logger) {
     this.#volumes = new NodeVolumes(engine, dataDir, logger);
     this.#backups = new OwnBackups(engine, this.#volumes, dataDir);
+  }
+
+  /** Questions to and from witnesses share the port of transfers. */
+  witnessDoor(): TcpWitnessDoor {
+    return new TcpWitnessDoor(this.#volumes.door);
   }
 
   async start(): Promise<void> {

@@ -25,6 +25,7 @@ export function createWebCertificate(
   name: string,
   addresses: readonly string[],
   nowMs: number,
+  lifeMs = LIFE_MS,
 ): { certPem: string; keyPem: string } {
   const { key, keyPem, publicKeyDer } = newKey();
   const subject = nameOf(["commonName", name]);
@@ -35,7 +36,7 @@ export function createWebCertificate(
     publicKeyDer,
     issuerKeyDer: publicKeyDer,
     notBeforeMs: nowMs - DAY_MS,
-    notAfterMs: nowMs + LIFE_MS,
+    notAfterMs: nowMs + lifeMs,
     extensions: [
       extension(BASIC_CONSTRAINTS, true, sequence()),
       // digitalSignature

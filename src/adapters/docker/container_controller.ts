@@ -275,14 +275,15 @@ export class ContainerController implements Controller {
     };
   }
 
-  async shutdown(signal: AbortSignal): Promise<void> {
+  async shutdown(signal: AbortSignal, maxGraceMs = Infinity): Promise<void> {
     const container = await this.#inspect(signal);
     if (!container || !(container.State.Running || container.State.Restarting)) return;
-    const grace = this.#graceMs();
+    const grace = Math.min(this.#graceMs(), Math.floor(maxGraceMs / 1000) * 1000);
     const path = `/containers/${container.Id}/stop?t=${Math.ceil(grace / 1000)}`;
     // A stop with a long grace period bypasses the concurrency limit. It may take minutes or hours,
-    // and must not block the stops of other tasks.
-    const limited: Limited = grace > DEFAULT_GRACE_MS ? (run) => run() : this.#parts.stopping;
+    // and must not block the stops of other tasks. A stop with a deadline must not wait for them.
+    const isDirect = grace > DEFAULT_GRACE_MS || maxGraceMs < Infinity;
+    const limited: Limited = isDirect ? (run) => run() : this.#parts.stopping;
     await this.#talk(() =>
       limited(async () => {
         signal.throwIfAborted();

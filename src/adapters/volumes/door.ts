@@ -12,6 +12,10 @@ const VOLUME_PORT = 7946;
 const TICKET_BYTES = 32;
 /** How long a ticket is valid, and how long a new connection may take to send its ticket. */
 const TICKET_MS = 30_000;
+/** Takes the place of a ticket in a question to a witness, which has its own authentication. */
+export const WITNESS_TICKET = "witness".padEnd(2 * TICKET_BYTES);
+/** A witness keeps its listener, and with it the certificate, for as long as its agent runs. */
+const CERTIFICATE_MS = 20 * 365 * 86_400_000;
 const CONNECT_MS = 10_000;
 /**
  * Maximum number of connections that have not sent a ticket yet. Further connections are closed at
@@ -33,13 +37,15 @@ export interface Ticket {
 
 /**
  * Accepts connections from other nodes for transferring volume data. Each connection must present a
- * single-use ticket. The port is closed when no ticket is left. The connecting node gets the ticket
- * and this listener's certificate from the leader, over the cluster's authenticated connections.
+ * single-use ticket. The port is closed when no ticket is left, unless the node is a witness. The
+ * connecting node gets the ticket and this listener's certificate from the leader, over the
+ * cluster's authenticated connections.
  */
 export class VolumeDoor {
   readonly #logger: Logger;
   readonly #tickets = new Map<string, (connection: Duplex) => Promise<void>>();
   #open: { listener: Deno.TlsListener; certificate: string } | undefined;
+  #witness: ((connection: Duplex) => Promise<void>) | undefined;
   #strangers = 0;
 
   constructor(logger: Logger) {
@@ -64,19 +70,39 @@ export class VolumeDoor {
     return { port: (listener.addr as Deno.NetAddr).port, ticket, certificate };
   }
 
-  close(): void {
-    this.#tickets.clear();
+  /**
+   * Keeps the port open until {@link release}, and calls `serve` with each connection that sends
+   * {@link WITNESS_TICKET}. Returns the port, which is `port` if possible.
+   */
+  keepOpen(serve: (connection: Duplex) => Promise<void>, port?: number): number {
+    const { listener } = this.#open ??= this.#listen(port);
+    this.#witness = serve;
+    return (listener.addr as Deno.NetAddr).port;
+  }
+
+  release(): void {
+    this.#witness = undefined;
     this.#closeUnused();
   }
 
+  close(): void {
+    this.#tickets.clear();
+    this.release();
+  }
+
   #closeUnused(): void {
-    if (this.#tickets.size > 0) return;
+    if (this.#tickets.size > 0 || this.#witness) return;
     this.#open?.listener.close();
     this.#open = undefined;
   }
 
-  #listen() {
-    const { certPem, keyPem } = createWebCertificate("fleet volumes", [NAME], Date.now());
+  #listen(preferred = VOLUME_PORT) {
+    const { certPem, keyPem } = createWebCertificate(
+      "fleet volumes",
+      [NAME],
+      Date.now(),
+      CERTIFICATE_MS,
+    );
     const on = (port: number) => {
       const options = { port, cert: certPem, key: keyPem };
       try {
@@ -88,7 +114,7 @@ export class VolumeDoor {
     };
     let listener: Deno.TlsListener;
     try {
-      listener = on(VOLUME_PORT);
+      listener = on(preferred);
     } catch {
       listener = on(0);
     }
@@ -119,6 +145,8 @@ export class VolumeDoor {
     let serve: ((connection: Duplex) => Promise<void>) | undefined;
     try {
       const shown = await readExactly(connection, 2 * TICKET_BYTES);
+      // The bounds for strangers also hold for the whole question to a witness.
+      if (shown === WITNESS_TICKET) await this.#witness?.(connection);
       serve = this.#tickets.get(shown);
       this.#tickets.delete(shown);
     } catch {
@@ -135,7 +163,8 @@ export class VolumeDoor {
   }
 }
 
-async function readExactly(connection: Duplex, count: number): Promise<string> {
+/** @throws FleetError invalid if the connection ends first */
+export async function readExactly(connection: Duplex, count: number): Promise<string> {
   const bytes = new Uint8Array(count);
   for (let held = 0; held < count;) {
     const n = await connection.read(bytes.subarray(held));

@@ -42,14 +42,14 @@ export class NodeVolumes {
   readonly engine: EngineVolumes;
   readonly data: LocalData;
   readonly received: ReceivedData;
-  readonly #door: VolumeDoor;
+  readonly door: VolumeDoor;
   readonly #frozen: FrozenContainers;
 
   constructor(engine: EngineApi, dataDir: string, logger: Logger) {
     this.engine = new EngineVolumes(engine);
     this.data = new LocalData(this.engine, dataDir);
     this.received = new ReceivedData(this.engine, this.data);
-    this.#door = new VolumeDoor(logger);
+    this.door = new VolumeDoor(logger);
     this.#frozen = new FrozenContainers(this.engine, `${dataDir}/frozen.json`, logger);
   }
 
@@ -66,7 +66,7 @@ export class NodeVolumes {
   }
 
   async close(): Promise<void> {
-    this.#door.close();
+    this.door.close();
     await this.#frozen.close();
   }
 
@@ -115,7 +115,7 @@ export class NodeVolumes {
     const [bytes, holes] = quiet === "use"
       ? await Promise.all([sizeOf(volume.folder, signal), hasHoles(volume.folder, signal)])
       : [0, true];
-    const ticket = this.#door.admit((connection) =>
+    const ticket = this.door.admit((connection) =>
       this.read(name, quiet, (folder, limit) => sendFolder(connection, folder, limit), never())
     );
     const strangers = users.filter(({ isTask }) => !isTask).map(({ name }) => name);

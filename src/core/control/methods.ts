@@ -1,3 +1,4 @@
+import type { Lapse, NodeLease } from "../../model/lease.ts";
 import type { SIGNERS, WebSettings } from "../../model/certificate.ts";
 import type { ClusterSpec, Policy } from "../../model/cluster.ts";
 import type { ConfigSpec } from "../../model/config.ts";
@@ -251,9 +252,23 @@ export interface ControlMethods {
   };
   /**
    * Switches the tasks that use a volume over to the copies on the node `nodeId`. With `isDue`, the
-   * call is refused unless the data is still lost for good.
+   * call is refused unless the data is still lost for good. For a node that is down, `lapse` must
+   * prove that its tasks have stopped.
    */
-  "volume.take-over": { args: { name: string; nodeId: string; isDue?: boolean }; result: null };
+  "volume.take-over": {
+    args: { name: string; nodeId: string; isDue?: boolean; lapse?: Lapse };
+    result: null;
+  };
+  /** Stores a node's lease, or removes it. */
+  "volume.lease": { args: { nodeId: string; lease?: NodeLease }; result: null };
+  "volume.witness-released": {
+    args: { nodeId: string; holderIds: readonly string[] };
+    result: null;
+  };
+  /** Records why no copy takes over from a node that is down. */
+  "volume.doubt": { args: { nodeId: string; doubt?: "agent" | "witnesses" }; result: null };
+  /** Records that the lost node no longer writes to the data that a copy on `nodeId` replaced. */
+  "volume.loss-ended": { args: { name: string; nodeId: string }; result: null };
   /** Records that a node has put its copies in place, or why it cannot. */
   "volume.taken-over": {
     args: { names: readonly string[]; nodeId: string; problem?: string };

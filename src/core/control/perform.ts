@@ -53,6 +53,7 @@ import {
   startJob,
 } from "./volume_backups.ts";
 import { endTakeOver, planCopies, recordCopy, takeOver } from "./volume_copies.ts";
+import { endLoss, recordDoubt, recordLease, releaseWitness } from "./volume_leases.ts";
 import { cancelMove, endMove, moveVolume, progressMove } from "./volume_moves.ts";
 import { recordLooks, reportVolumes } from "./volume_reports.ts";
 import { forgetVolume, resetVolume } from "./volumes.ts";
@@ -104,6 +105,10 @@ const HANDLERS: Handlers = {
   "volume.copied": recordCopy,
   "volume.take-over": takeOver,
   "volume.taken-over": endTakeOver,
+  "volume.lease": recordLease,
+  "volume.witness-released": releaseWitness,
+  "volume.doubt": recordDoubt,
+  "volume.loss-ended": endLoss,
   "repository.set": setRepository,
   "repository.remove": removeRepository,
   "repository.pruned": recordPrune,

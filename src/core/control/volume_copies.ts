@@ -4,6 +4,7 @@ import { dataTitle } from "../../model/task_data.ts";
 import type { CopyPlan, VolumePlace } from "../../model/volume.ts";
 import { copiedSetOf, copiesOn, hasOtherData } from "../volumes/copied_sets.ts";
 import { placeOn, slotsAtHome, timeOfUse } from "../volumes/home.ts";
+import { hasStopped } from "../volumes/lease_terms.ts";
 import { nameOfNode } from "../volumes/reasons.ts";
 import { isLostForGood } from "../volumes/take_overs.ts";
 import { withPlace } from "../volumes/uses.ts";
@@ -89,7 +90,7 @@ export function recordCopy(
  */
 export function takeOver(
   { tx, nowMs }: ControlContext,
-  { name, nodeId, isDue = false }: ControlArgs<"volume.take-over">,
+  { name, nodeId, isDue = false, lapse }: ControlArgs<"volume.take-over">,
 ): null {
   const from = findVolume(tx, name).Copies?.find(({ NodeID }) => NodeID === nodeId)?.From;
   const set = from === undefined ? undefined : copiedSetOf(tx, name, from);
@@ -101,12 +102,13 @@ export function takeOver(
     );
   }
   const running = isAway(tx, set.from) ? new Map() : runningUsers(tx, set.from);
-  if (isDue ? !isLostForGood(tx, set, nowMs) : set.names.some((each) => running.has(each))) {
+  if (isDue ? !isLostForGood(tx, set, nowMs, lapse) : set.names.some((each) => running.has(each))) {
     throw new FleetError(
       "conflict",
       `${nameOfNode(tx, set.from)} is back, and its tasks use the data`,
     );
   }
+  const mayRun = set.from !== "" && isAway(tx, set.from) && !hasStopped(tx, set, lapse);
   for (const [i, each] of set.names.entries()) {
     const volume = findVolume(tx, each);
     if (volume.Move || volume.Job?.Kind === "restore") {
@@ -116,7 +118,11 @@ export function takeOver(
     const slots = slotsAtHome(volume, set.from);
     const Users = (placeOn(volume, set.from)?.Users ?? [])
       .filter(({ Slot }) => slots.includes(Slot)).map((user) => ({ ...user, At }));
-    const FromCopy = { At: copies[i]!.At, LostAt: timeText(nowMs) };
+    const FromCopy = {
+      At: copies[i]!.At,
+      LostAt: timeText(nowMs),
+      ...(mayRun ? { MayRunOn: set.from } : {}),
+    };
     tx.update(
       "volume",
       withPlace(volume, { NodeID: nodeId, UsedAt: At, Users, FromCopy, Adopting: true }),

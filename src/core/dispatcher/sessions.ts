@@ -87,6 +87,8 @@ interface Waiting {
    * cases, the leader does not probe the node's machine.
    */
   readonly settled?: true;
+  /** The agent announced that the node will run no tasks. */
+  readonly away?: true;
   /** Set when this manager starts probing whether the node's machine is still up. */
   machine?: {
     /** Monotonic time after which answered probes no longer extend the grace period. */
@@ -178,6 +180,7 @@ export class Sessions {
     if (!node) return [];
     const {
       DownSince: _,
+      Away: _away,
       ReportedHostname: _said,
       HostnameReleased: _left,
       MayReturn: _returned,
@@ -285,6 +288,7 @@ export class Sessions {
       deadlineMs: now.monotonicMs + graceMs,
       message: `heartbeat failure: ${why} and did not come back`,
       ...(session.restarting || session.away ? { settled: true as const } : {}),
+      ...(session.away ? { away: true as const } : {}),
     });
     return true;
   }
@@ -308,7 +312,7 @@ export class Sessions {
       this.#sessions.delete(nodeId);
       this.#waiting.set(nodeId, { deadlineMs, message: "heartbeat failure" });
     }
-    for (const [nodeId, { deadlineMs, message, machine }] of inOrder(this.#waiting)) {
+    for (const [nodeId, { deadlineMs, message, machine, away }] of inOrder(this.#waiting)) {
       const node = view.get("node", nodeId);
       if (machine && now.monotonicMs < machine.untilMs) {
         // In the state `unknown`, a node keeps its tasks and gets no new ones.
@@ -324,7 +328,7 @@ export class Sessions {
       // Keep the node in `#waiting` until the store shows it as down. Until then, every call
       // returns the change again.
       if (!node || node.Status.State === "down") this.#waiting.delete(nodeId);
-      else changes.push(withState(node, "down", message, now));
+      else changes.push(withState(away ? { ...node, Away: true } : node, "down", message, now));
     }
     for (const node of sorted(view.all("node"), ({ Status }) => Status.State === "down")) {
       // If `DownSince` is missing, the node went down under an older fleet version that did not

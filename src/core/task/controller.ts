@@ -18,7 +18,9 @@ export interface Exit {
  * The error message for a task that did not succeed. Exit codes are reported in Swarm's wording.
  */
 export function exitSentence({ code, reason, interrupted }: Exit): string {
-  if (code === 0 && interrupted) return "task: the container was stopped, not by its own program";
+  if (code === 0 && interrupted) {
+    return `task: ${reason ?? "the container was stopped, not by its own program"}`;
+  }
   return `task: non-zero exit (${code})${reason === undefined ? "" : `: ${reason}`}`;
 }
 
@@ -51,9 +53,9 @@ export interface Controller {
   wait(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<Exit>;
   /**
    * Asks the program to stop, and kills it after its grace period. Does nothing if the program is
-   * not running.
+   * not running. `maxGraceMs` shortens the grace period, also that of a stop in progress.
    */
-  shutdown(signal: AbortSignal): Promise<void>;
+  shutdown(signal: AbortSignal, maxGraceMs?: number): Promise<void>;
   /** Removes everything that the task left on the node, if anything. */
   remove(signal: AbortSignal): Promise<void>;
   facts(): Promise<TaskFacts>;
@@ -82,4 +84,9 @@ export interface Executor {
 /** A transient failure, for example while the engine restarts. The step is retried. */
 export class TemporaryError extends Error {
   override readonly name = "TemporaryError";
+}
+
+/** A start that the node has ended through no fault of the task. */
+export class InterruptedError extends Error {
+  override readonly name = "InterruptedError";
 }

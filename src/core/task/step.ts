@@ -4,7 +4,7 @@ import { timeText } from "../../model/meta.ts";
 import { INTERRUPTED } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import type { Controller, TaskFacts } from "./controller.ts";
-import { exitSentence, TemporaryError } from "./controller.ts";
+import { exitSentence, InterruptedError, TemporaryError } from "./controller.ts";
 
 /**
  * Advances a task by exactly one lifecycle step and returns its new status, or `undefined` when
@@ -72,8 +72,11 @@ export async function step(
     case "starting":
       return await attempt(() => controller.start(signal, runs), signal, {
         done: async () => next("running", "started", await factsOf(controller)),
-        failed: async (sentence) =>
-          next("failed", "starting", { ...await factsOf(controller), Err: sentence }),
+        failed: async (sentence, error) =>
+          next("failed", error instanceof InterruptedError ? INTERRUPTED : "starting", {
+            ...await factsOf(controller),
+            Err: sentence,
+          }),
       });
     case "running":
       // No `await`: a task runs for long, and the memory of this call is freed meanwhile.
@@ -97,7 +100,7 @@ async function attempt<T>(
   signal: AbortSignal,
   outcome: {
     done: () => T | Promise<T>;
-    failed: (sentence: string) => T | Promise<T>;
+    failed: (sentence: string, error: unknown) => T | Promise<T>;
   },
 ): Promise<T> {
   try {
@@ -105,7 +108,7 @@ async function attempt<T>(
   } catch (error) {
     signal.throwIfAborted();
     if (error instanceof TemporaryError) throw error;
-    return await outcome.failed(error instanceof Error ? error.message : String(error));
+    return await outcome.failed(error instanceof Error ? error.message : String(error), error);
   }
   return await outcome.done();
 }

@@ -11,6 +11,7 @@ import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { goodBackup } from "./backup_state.ts";
 import { copiedSetOf, copiesOn } from "./copied_sets.ts";
 import { placeOn } from "./home.ts";
+import { whyNotAutomatic } from "./lease_notes.ts";
 import { moveTarget, obstacle } from "./obstacles.ts";
 import { usableCopy } from "./take_overs.ts";
 import { dataOf, serviceOfSlot } from "./task_data.ts";
@@ -113,6 +114,8 @@ function waysOut(view: View, task: Task, { name, nodeId }: Blocked, nowMs: numbe
     ways.push({ at, text: `restore the backup of ${clockText(at, nowMs)}: ${command}` });
   }
   const texts = ways.sort((a, b) => a.at > b.at ? -1 : 1).map(({ text }) => text);
+  const why = copy && !isReady ? whyNotAutomatic(view, set, nowMs) : undefined;
+  if (why !== undefined) texts.unshift(`no copy takes over by itself, because ${why}`);
   const reset = (names: readonly string[]) =>
     `fleet volume reset ${names.map(shellWord).join(" ")}`;
   const uncopied = set && !copy ? withoutCopy(view, set.names, nodeId) : [];
@@ -206,10 +209,14 @@ function placeNote(view: View, volume: Volume, place: VolumePlace): string | und
     return backup ? `${anew}, and backups have the old data: fleet volume snapshots ${word}` : anew;
   }
   if (!place.FromCopy) return undefined;
-  const { At, LostAt } = place.FromCopy;
+  const { At, LostAt, MayRunOn } = place.FromCopy;
+  const lost = placeOn(volume, MayRunOn ?? "");
+  const more = MayRunOn === undefined
+    ? ""
+    : `, or more if ${lost ? nameOfPlace(view, lost) : "its node"} still ran after the take-over`;
   const lostMs = LostAt === undefined ? -1 : timeMs(LostAt) - timeMs(At);
   return `${title} is a copy of ${secondText(At)}${
-    lostMs < 0 ? "" : `, up to ${ageText(lostMs)} older than what was lost`
+    lostMs < 0 ? "" : `, up to ${ageText(lostMs)} older than what was lost${more}`
   }`;
 }
 

@@ -1,9 +1,13 @@
+import type { Lapse } from "../../model/lease.ts";
 import { timeMs } from "../../model/meta.ts";
+import { dataNames, overlaps } from "../../model/task_data.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
 import type { View } from "../../model/view.ts";
 import { copiedSets, copiesOn, hasOtherData, momentOf } from "./copied_sets.ts";
 import type { CopiedSet } from "./copied_sets.ts";
 import { placeOn } from "./home.ts";
+import { hasStopped } from "./lease_terms.ts";
+import { hasDataLevel } from "./looks.ts";
 import { obstacle, usersOn } from "./obstacles.ts";
 
 /** A machine that has just joined again has this long to report the data that it kept. */
@@ -51,15 +55,21 @@ export interface TakeOver {
 }
 
 /** The take-overs that need no person, because the data is lost for good or for too long. */
-export function dueTakeOvers(view: View, nowMs: number): TakeOver[] {
+export function dueTakeOvers(
+  view: View,
+  nowMs: number,
+  lapses: ReadonlyMap<string, Lapse> = new Map(),
+): TakeOver[] {
   return copiedSets(view).flatMap((set) => {
-    const copy = isLostForGood(view, set, nowMs) ? usableCopy(view, set) : undefined;
+    const copy = isLostForGood(view, set, nowMs, lapses.get(set.from))
+      ? usableCopy(view, set)
+      : undefined;
     return copy?.isOneMoment && copy.mayRun ? [{ set, nodeId: copy.nodeId }] : [];
   });
 }
 
-/** Whether the data is gone, or its node was removed or has been down for `TakeOverMs`. */
-export function isLostForGood(view: View, set: CopiedSet, nowMs: number): boolean {
+/** Whether the data is gone, or its node was removed, or is down and has stopped its tasks. */
+export function isLostForGood(view: View, set: CopiedSet, nowMs: number, lapse?: Lapse): boolean {
   const { names, from, plan } = set;
   const volumes = names.map((name) => view.get("volume", name)!);
   if (volumes.some(({ Move, Job }) => Move || Job?.Kind === "restore")) return false;
@@ -71,11 +81,28 @@ export function isLostForGood(view: View, set: CopiedSet, nowMs: number): boolea
     );
   }
   if (node.Status.State === "down") {
-    return plan.TakeOverMs > 0 && nowMs - timeMs(node.DownSince) >= plan.TakeOverMs;
+    if (plan.TakeOverMs === 0) return false;
+    // An older node takes no lease and never stops its tasks, so only the time counts.
+    return hasDataLevel(node)
+      ? hasStopped(view, set, lapse)
+      : nowMs - timeMs(node.DownSince) >= plan.TakeOverMs;
   }
   // A missing folder may be on a disk that is not mounted yet. And if only a part of the data is
   // missing, the copy would replace the rest with older data. A person decides both cases.
   return node.Status.State === "ready" &&
     volumes.every((volume) => placeOn(volume, from)?.GoneAt && !volume.ID.startsWith("/")) &&
     !usersOn(view, names, from).some(({ Status }) => isOnNode(Status.State));
+}
+
+/** The copies whose lost node could still write at the take-over, and has now stopped its tasks. */
+export function endedLosses(view: View): { name: string; nodeId: string }[] {
+  return [...view.all("volume")].flatMap(({ ID: name, Places }) =>
+    Places.filter(({ FromCopy, Adopting }) => {
+      const lost = view.get("node", FromCopy?.MayRunOn ?? "");
+      return !Adopting && lost?.Status.State === "ready" &&
+        ![...view.tasksOfNode(lost.ID)].some((task) =>
+          isOnNode(task.Status.State) && dataNames(task).some((each) => overlaps(each, name))
+        );
+    }).map(({ NodeID: nodeId }) => ({ name, nodeId }))
+  );
 }

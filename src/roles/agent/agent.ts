@@ -17,6 +17,8 @@ import { Draining } from "./draining.ts";
 import type { ConnectionCounter } from "./draining.ts";
 import { keepEnded } from "./ended_tasks.ts";
 import { EngineWatch } from "./engine_watch.ts";
+import type { LeasePorts } from "./lease_ports.ts";
+import { NodeLeases } from "./node_leases.ts";
 import { StatusReporter } from "./status_reporter.ts";
 import type { TaskStore } from "./task_store.ts";
 import { tellVolumes } from "./volume_news.ts";
@@ -104,6 +106,8 @@ export interface AgentOptions {
   readonly answers?: OwnAnswers;
   /** If absent, the leader asks this node for its volumes every minute. */
   readonly listVolumes?: ListVolumes;
+  /** If absent, the node takes no lease and is no witness. */
+  readonly leases?: LeasePorts;
   readonly onSession: (session: Extract<FromDispatcher, { type: "session" }>) => void;
   /** This node's certificate; its details are included in the node's description. */
   readonly tls?: OwnCertificate;
@@ -133,6 +137,7 @@ export class Agent {
   readonly #reporter: StatusReporter;
   readonly #exchanges: NodeExchanges | undefined;
   readonly #draining: Draining | undefined;
+  readonly #leases: NodeLeases | undefined;
   #session: OpenSession | undefined;
   #group: Group | undefined;
 
@@ -143,10 +148,15 @@ export class Agent {
     const { dialEngine, answers, connections } = options;
     const draining = connections && new Draining({ connections, clock, logger });
     this.#draining = draining;
+    const leases = this.#leases = options.leases &&
+      new NodeLeases({ ...options, ...options.leases, ping: () => this.#reporter.ping() });
     if (dialEngine) {
       this.#exchanges = new NodeExchanges({
         dialEngine,
-        answers,
+        answers: answers && {
+          answer: async (path, signal) =>
+            leases?.answer(path) ?? await answers.answer(path, signal),
+        },
         containerOf: (id) =>
           this.worker.localTasks().find(({ taskId }) => taskId === id)?.containerId,
         clock,
@@ -154,7 +164,7 @@ export class Agent {
       });
     }
     this.worker = new Worker({
-      executor,
+      executor: leases?.guard(executor) ?? executor,
       store,
       clock,
       logger,
@@ -165,6 +175,7 @@ export class Agent {
 
   /** Resumes the stored tasks and starts to look for the managers. */
   async start(): Promise<void> {
+    this.#leases?.start();
     await this.worker.start();
     const group = new Group();
     this.#group = group;
@@ -195,6 +206,7 @@ export class Agent {
 
   /** Closes the session and stops the background loops; containers keep running. */
   async stop(): Promise<void> {
+    this.#leases?.close();
     await this.#group?.stop();
     this.#exchanges?.close();
     await this.worker.close();
@@ -229,6 +241,7 @@ export class Agent {
         await this.#oneSession(signal, () => failures = 0);
       } catch (error) {
         if (signal.aborted) return;
+        this.#leases?.sessionFailed(error);
         const level = failures >= QUIET_FAILURES ? "warn" : "info";
         logger.log(level, "no session with the managers; trying again", {
           error: messageOf(error),
@@ -312,6 +325,7 @@ export class Agent {
             logger.log("info", "session with the managers", { session: message.sessionId });
             group.go("heartbeat", (inner) => this.#beat(session, () => heartbeatPeriodMs, inner));
             this.#tellVolumes(session, group);
+            this.#leases?.sessionOpened();
           }
           onSession(heartbeatPeriodMs);
           this.#options.onSession(message);

@@ -22,6 +22,9 @@ export class StatusReporter {
   readonly #inFlight: { readonly count: number; readonly updates: readonly TaskStatusUpdate[] }[] =
     [];
   #wake: () => void = () => {};
+  #isRunning = false;
+  /** The open {@link ping}. `count` is the number of its message, once that is sent. */
+  #ping: { readonly resolve: (isHeard: boolean) => void; count?: number } | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -34,9 +37,27 @@ export class StatusReporter {
     this.#wake();
   }
 
+  /**
+   * Sends a message without statuses. Resolves to true when the leader acknowledges it, and to false
+   * if there is no session or it ends. Only one call may wait at a time.
+   */
+  ping(): Promise<boolean> {
+    if (!this.#isRunning) return Promise.resolve(false);
+    return new Promise((resolve) => {
+      this.#ping = { resolve };
+      this.#wake();
+    });
+  }
+
+  #endPing(isHeard: boolean): void {
+    this.#ping?.resolve(isHeard);
+    this.#ping = undefined;
+  }
+
   /** Records that the managers have stored the first `count` messages of the session. */
   acknowledged(count: number): void {
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.count <= count) this.#inFlight.shift();
+    if (count >= (this.#ping?.count ?? Infinity)) this.#endPing(true);
     if (this.#unsent.size > 0) this.#wake();
   }
 
@@ -46,9 +67,12 @@ export class StatusReporter {
     const onAbort = () => this.#wake();
     signal.addEventListener("abort", onAbort, { once: true });
     const sleeper = new Sleeper(this.#clock, signal);
+    this.#isRunning = true;
     try {
       for (let count = 1;; count++) await this.#sendNext(count, send, sleeper, signal);
     } finally {
+      this.#isRunning = false;
+      this.#endPing(false);
       signal.removeEventListener("abort", onAbort);
     }
   }
@@ -61,6 +85,10 @@ export class StatusReporter {
   ): Promise<void> {
     for (;;) {
       signal.throwIfAborted();
+      if (this.#ping && this.#ping.count === undefined) {
+        this.#ping.count = count;
+        return await send({ type: "status", updates: [] });
+      }
       if (this.#unsent.size > 0 && this.#inFlight.length < MAX_IN_FLIGHT) break;
       await new Promise<void>((resolve) => this.#wake = resolve);
     }

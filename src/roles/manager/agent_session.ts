@@ -14,6 +14,7 @@ import { Sessions } from "../../core/dispatcher/sessions.ts";
 import type { RefusedClaim } from "../../core/dispatcher/status_updates.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 import type { ExchangeMessage } from "../../model/exchange.ts";
+import { SESSION_OF_REMOVED } from "../../model/node_removal.ts";
 import type { RpcStream } from "../../model/rpc.ts";
 import type { Assignments, FromDispatcher } from "../../model/session.ts";
 import { clusterOf } from "../../model/view.ts";
@@ -96,7 +97,7 @@ export class AgentSession {
    */
   nodeChanged(): void {
     const node = this.#options.store.get("node", this.nodeId);
-    if (!node) return this.end("the node was removed from the cluster");
+    if (!node) return this.end(SESSION_OF_REMOVED);
     const { heartbeatPeriodMs, managers, ...trust } = commonSettings(this.#options);
     const message: FromDispatcher = {
       type: "session",

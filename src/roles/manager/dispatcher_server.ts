@@ -68,6 +68,8 @@ export interface DispatcherOptions extends SessionOptions {
    * lost.
    */
   readonly machineAnswers?: MachineAnswers;
+  /** Resolves once a quorum has confirmed that this manager still leads. */
+  readonly confirmLead?: () => Promise<void>;
   /** The default is {@link MAX_WAITING_WRITES}. */
   readonly maxWaitingWrites?: number;
 }
@@ -234,6 +236,11 @@ export class DispatcherServer implements LeaderWork {
         return;
       case "status": {
         if (!session.open) throw new FleetError("invalid", "session invalid");
+        if (message.updates.length === 0) {
+          // The acknowledgement renews the node's lease, so a deposed leader must not send it.
+          await this.#options.confirmLead?.();
+          this.#heartbeat(session, undefined);
+        }
         await inParts(
           message.updates,
           MAX_CHANGES,

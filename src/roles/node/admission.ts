@@ -1,4 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
+import { removedSentence } from "../../model/node_removal.ts";
 import type { Peer } from "../../model/rpc.ts";
 import type { Manager } from "../manager/manager.ts";
 
@@ -11,7 +12,7 @@ export function refusal(
   peer: Peer,
 ): string | undefined {
   if (peer.role === "anonymous" || !running.blocked.has(peer.nodeId)) return undefined;
-  return `node ${peer.nodeId} was removed from the cluster`;
+  return removedSentence(peer.nodeId);
 }
 
 /**

@@ -1,9 +1,22 @@
 import { untilBeat } from "../../base/clock.ts";
 import { kindOf, messageOf } from "../../base/errors.ts";
-import { dueTakeOvers } from "../../core/volumes/take_overs.ts";
+import type { Random } from "../../base/random.ts";
+import { dueTakeOvers, endedLosses } from "../../core/volumes/take_overs.ts";
+import type { Lapse } from "../../model/lease.ts";
+import type { MachineAnswers } from "../manager/lost_agents.ts";
+import { Lapses } from "./lapses.ts";
+import { Leases } from "./leases.ts";
 import type { VolumeWork } from "./work.ts";
 
 const LOOK_EVERY_MS = 5_000;
+/** A node that is removed while it runs gets this long to stop its tasks. */
+const REMOVED_MS = 5_000;
+
+export interface TakeOverOptions {
+  readonly random: Random;
+  /** If absent, a machine counts as lost whenever its node is down. */
+  readonly machineAnswers?: MachineAnswers;
+}
 
 /**
  * Replaces lost data with its copies. The decision is stored first, for all of a task's data at
@@ -12,9 +25,15 @@ const LOOK_EVERY_MS = 5_000;
 export class TakeOvers {
   readonly #work: VolumeWork;
   readonly #busy = new Set<string>();
+  readonly #leases: Leases;
+  readonly #lapses: Lapses;
+  /** Monotonic times until which removed nodes may still stop their tasks. Each look drops old ones. */
+  readonly #stopsUntil = new Map<string, number>();
 
-  constructor(work: VolumeWork) {
+  constructor(work: VolumeWork, { random, machineAnswers }: TakeOverOptions) {
     this.#work = work;
+    this.#leases = new Leases(work, random);
+    this.#lapses = new Lapses(work, machineAnswers);
   }
 
   start(signal: AbortSignal): void {
@@ -24,10 +43,15 @@ export class TakeOvers {
         table === "volume" && object.Places.some(({ Adopting }) => Adopting)
       );
       if (isDecided) this.#finish(signal);
-    }, ["volume"]);
+      for (const { op, table, object } of changes) {
+        if (op !== "remove" || table !== "node" || object.Status.State === "down") continue;
+        this.#stopsUntil.set(object.ID, clock.monotonic() + REMOVED_MS);
+      }
+    }, ["volume", "node"]);
     let cancel = () => {};
     const regularly = () => {
-      this.#decide();
+      this.#once("leases", () => this.#leases.round(signal));
+      this.#once("lapses", async () => this.#decide(await this.#lapses.look(signal)));
       this.#finish(signal);
       cancel = clock.after(untilBeat(clock, LOOK_EVERY_MS), regularly);
     };
@@ -38,13 +62,19 @@ export class TakeOvers {
     cancel = clock.after(LOOK_EVERY_MS, regularly);
   }
 
-  #decide(): void {
+  #decide(lapses: ReadonlyMap<string, Lapse>): void {
     const { store, clock, perform } = this.#work.options;
-    for (const { set: { names: [name = ""] }, nodeId } of dueTakeOvers(store, clock.now())) {
-      this.#once(
-        `${nodeId} ${name}`,
-        () => perform("volume.take-over", { name, nodeId, isDue: true }),
-      );
+    for (const [id, ms] of this.#stopsUntil) {
+      if (ms <= clock.monotonic()) this.#stopsUntil.delete(id);
+    }
+    for (const { set, nodeId } of dueTakeOvers(store, clock.now(), lapses)) {
+      if (this.#stopsUntil.has(set.from)) continue;
+      const [name, lapse] = [set.names[0]!, lapses.get(set.from)];
+      const args = { name, nodeId, isDue: true, ...(lapse ? { lapse } : {}) };
+      this.#once(`${nodeId} ${name}`, () => perform("volume.take-over", args));
+    }
+    for (const loss of endedLosses(store)) {
+      this.#once(`${loss.nodeId} ${loss.name}`, () => perform("volume.loss-ended", loss));
     }
   }
 

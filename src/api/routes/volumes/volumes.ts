@@ -4,6 +4,7 @@ import { resultOf } from "../../../base/http/result_lines.ts";
 import { choosePlace, isAway } from "../../../core/control/volumes.ts";
 import { copiedSetOf, sourcesOf } from "../../../core/volumes/copied_sets.ts";
 import { placeOn } from "../../../core/volumes/home.ts";
+import { mayStillRun, takeOverNote } from "../../../core/volumes/lease_notes.ts";
 import {
   listVolumes,
   nodesWithVolumes,
@@ -101,6 +102,7 @@ export function volumeRoutes(app: Hono, backend: Backend): void {
       volume: foundVolume(view, name),
       Data: listVolumes(view, Date.now()).filter((row) => row.Name === name),
       Services: servicesWith(view, name),
+      ...takeOverNotes(view, foundVolume(view, name)),
     }), c.req.raw.signal);
     const { volume, ...rest } = value;
     return c.json({ ...volume, Name: name, ...rest });
@@ -225,6 +227,17 @@ function copyToUse(view: View, volume: Volume): UsableCopy {
     "not-found",
     `no node that answers has a copy of ${volume.ID} and of all other data of its tasks`,
   );
+}
+
+/** Warnings for the people who plan the volume's copies, or who let one take over. */
+function takeOverNotes(view: View, volume: Volume) {
+  const sets = sourcesOf(volume).flatMap((id) => copiedSetOf(view, volume.ID, id) ?? []);
+  const TakeOverNotes = sets.flatMap((set) => takeOverNote(view, set, Date.now()) ?? []);
+  const MayStillRun = sets.flatMap((set) => mayStillRun(view, set, Date.now()) ?? []);
+  return {
+    ...(TakeOverNotes.length > 0 ? { TakeOverNotes } : {}),
+    ...(MayStillRun.length > 0 ? { MayStillRun } : {}),
+  };
 }
 
 function foundVolume(view: View, name: string): Volume {

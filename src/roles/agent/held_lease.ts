@@ -1,0 +1,178 @@
+import type { Clock } from "../../base/clock.ts";
+import { FleetError, messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import {
+  aged,
+  elapsedMs,
+  killAfterMs,
+  renewed,
+  renewEveryMs,
+  witnessesToRenew,
+} from "../../core/volumes/lease.ts";
+import type { Moment, Renewal } from "../../core/volumes/lease.ts";
+import { decode, list, num, obj, opt, str } from "../../model/json.ts";
+import { LeaseTerms } from "../../model/lease.ts";
+import { overlaps } from "../../model/task_data.ts";
+import type { LeasePorts } from "./lease_ports.ts";
+import type { Ban } from "./leased_tasks.ts";
+
+/** The lease's age is read this often. One long timer would be late after a suspension. */
+const TICK_MS = 1_000;
+/** Covers the connection, and the witness's own wait for its leader. */
+const WITNESS_TIMEOUT_MS = 5_000;
+const CUT_OFF = "its node was cut off, and stopped it before a copy of its data takes over";
+
+const StoredRenewal = obj({ at: opt(obj({ wallMs: num, uptimeMs: num })), over: list(str) });
+
+interface Parts extends LeasePorts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Asks the leader. Its answer, even a late one, calls {@link HeldLease.renew}. */
+  readonly hearsLeader: () => Promise<boolean>;
+  /** Stops the tasks that {@link HeldLease.banOf} bans. */
+  readonly enforce: () => void;
+  /** Aborts when the agent stops. */
+  readonly signal: AbortSignal;
+}
+
+/** This node's own lease. It has a timer only while it has terms. */
+export class HeldLease {
+  readonly #parts: Parts;
+  #terms: LeaseTerms | undefined;
+  #renewal: Renewal = { over: [] };
+  #isRenewing = false;
+  #wasOver = false;
+  #cancelTick: () => void = () => {};
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    parts.signal.addEventListener("abort", () => this.#cancelTick(), { once: true });
+  }
+
+  get terms(): LeaseTerms | undefined {
+    return this.#terms;
+  }
+
+  now(): Moment {
+    return { wallMs: this.#parts.clock.now(), uptimeMs: this.#parts.uptimeMs() };
+  }
+
+  /** Resumes the lease of the previous agent process. Without a known renewal, it is over. */
+  start(): void {
+    const { storage, clock } = this.#parts;
+    const text = storage.read("terms");
+    if (text === undefined) return;
+    this.#terms = decode(LeaseTerms, JSON.parse(text), "the lease");
+    this.#cancelTick = clock.after(0, () => this.#tick());
+    const renewal = storage.read("renewal");
+    if (renewal) this.#renewal = decode(StoredRenewal, JSON.parse(renewal), "the renewal");
+  }
+
+  /**
+   * Replaces the terms; undefined gives the lease up.
+   * @throws FleetError unavailable if the terms cannot be stored
+   */
+  hold(terms: LeaseTerms | undefined): void {
+    const { storage, signal } = this.#parts;
+    signal.throwIfAborted();
+    this.#age();
+    storage.write("terms", terms && JSON.stringify(terms));
+    this.#terms = terms;
+    this.#cancelTick();
+    if (!terms) {
+      this.#renewal = { over: [] };
+      return storage.write("renewal", undefined);
+    }
+    // The leader counts from the confirmation, which comes later.
+    this.#keep({ at: this.now(), over: this.#renewal.over });
+    this.#tick();
+  }
+
+  /** Returns why these terms could not be renewed after a loss of the managers, if so. */
+  async problemOf(terms: LeaseTerms): Promise<string | undefined> {
+    const answers = await Promise.allSettled(this.#ask(terms));
+    const failures = answers.filter((answer) => answer.status === "rejected");
+    const isEnough = answers.length - failures.length >= witnessesToRenew(answers.length);
+    return isEnough ? undefined : messageOf(failures[0]!.reason);
+  }
+
+  renew(by: "leader" | "witnesses", askedAt: Moment): void {
+    if (!this.#terms || this.#parts.signal.aborted) return;
+    // Tasks that have outlived the lease must stop first: a copy may have taken over.
+    this.#age();
+    this.#keep(renewed(this.#renewal, this.#terms.data, { by, askedAt, now: this.now() }));
+  }
+
+  banOf(names: readonly string[]): Ban | undefined {
+    if (!this.#terms) return undefined;
+    const now = this.now();
+    const { over, at } = aged(this.#renewal, this.#terms.data, now);
+    const times = this.#terms.data
+      .filter(({ Name }) => over.includes(Name) && names.some((name) => overlaps(name, Name)))
+      .map(({ TakeOverMs }) => killAfterMs(TakeOverMs));
+    if (times.length === 0) return undefined;
+    return { graceMs: Math.max(0, Math.min(...times) - elapsedMs(at, now)), reason: CUT_OFF };
+  }
+
+  #keep(renewal: Renewal): void {
+    this.#renewal = renewal;
+    try {
+      this.#parts.storage.write("renewal", JSON.stringify(renewal));
+    } catch (error) {
+      // The next agent process then finds an older renewal, which is safe.
+      this.#parts.logger.log("debug", "a renewal was not stored", { error: messageOf(error) });
+    }
+  }
+
+  #age(): void {
+    if (!this.#terms) return;
+    const { over } = this.#renewal = aged(this.#renewal, this.#terms.data, this.now());
+    if (over.length > 0 && !this.#wasOver) {
+      const message = "no leader has renewed the lease: stopping the tasks that use this data";
+      this.#parts.logger.log("warn", message, { data: over.join(", ") });
+    }
+    this.#wasOver = over.length > 0;
+    if (this.#wasOver) this.#parts.enforce();
+  }
+
+  #tick(): void {
+    const terms = this.#terms!;
+    this.#cancelTick = this.#parts.clock.after(TICK_MS, () => this.#tick());
+    this.#age();
+    const isDue = this.#wasOver ||
+      elapsedMs(this.#renewal.at, this.now()) >= renewEveryMs(terms.data);
+    if (!isDue || this.#isRenewing) return;
+    this.#isRenewing = true;
+    void this.#tryRenewal(terms).finally(() => this.#isRenewing = false);
+  }
+
+  async #tryRenewal(terms: LeaseTerms): Promise<void> {
+    if (await this.#parts.hearsLeader() || this.#renewal.over.length === terms.data.length) return;
+    const askedAt = this.now();
+    let missing = witnessesToRenew(terms.witnesses.length);
+    // A lost manager is often a witness too, so the renewal does not wait for all answers.
+    await Promise.allSettled(
+      this.#ask(terms).map(async (hasLeader) => {
+        if (await hasLeader || --missing !== 0 || this.#terms !== terms) return;
+        this.renew("witnesses", askedAt);
+      }),
+    );
+  }
+
+  #ask({ witnesses }: LeaseTerms): Promise<boolean>[] {
+    const { door, nodeId, clock, signal } = this.#parts;
+    return witnesses.map(async (witness) => {
+      const limit = new AbortController();
+      const end = () => limit.abort(new FleetError("timeout", "no answer"));
+      const cancel = clock.after(WITNESS_TIMEOUT_MS, end);
+      signal.addEventListener("abort", end, { once: true });
+      try {
+        signal.throwIfAborted();
+        return await door.ask(witness, nodeId, limit.signal);
+      } finally {
+        cancel();
+        signal.removeEventListener("abort", end);
+      }
+    });
+  }
+}

@@ -1,0 +1,55 @@
+/** What a node's leases need from its machine. The simulator implements this in memory. */
+import type { Witness } from "../../model/lease.ts";
+
+/** `renewal` changes often, and may be lost in a power cut. The other records must survive it. */
+export type LeaseRecord = "terms" | "duties" | "renewal";
+
+/** Texts that outlive the agent. */
+export interface LeaseStorage {
+  read(record: LeaseRecord): string | undefined;
+  /**
+   * Replaces a record, all or nothing. Undefined removes the record.
+   * @throws FleetError unavailable when the disk is full
+   */
+  write(record: LeaseRecord, text: string | undefined): void;
+}
+
+/** A witness's answers to the holders of leases. */
+export interface WitnessDesk {
+  /** The secret that a holder must prove; undefined if this node is not its witness. */
+  secretOf(holderId: string): string | undefined;
+  hasLeader(holderId: string): Promise<boolean>;
+}
+
+/** Direct connections between the holders of leases and their witnesses. */
+export interface WitnessDoor {
+  /**
+   * Asks a witness whether it has a leader. Must end when the signal aborts.
+   * @throws FleetError unavailable without a genuine answer
+   */
+  ask(witness: Witness, holderId: string, signal: AbortSignal): Promise<boolean>;
+  /** Answers holders until `close` is called. Returns the port, which is `port` if possible. */
+  open(desk: WitnessDesk, port: number | undefined): number;
+  close(): void;
+}
+
+export interface LeasePorts {
+  readonly nodeId: string;
+  readonly storage: LeaseStorage;
+  readonly door: WitnessDoor;
+  /** The time since the machine booted, including the time for which it was suspended. */
+  readonly uptimeMs: () => number;
+}
+
+/** Keeps the records in memory, for tests and simulation. */
+export class MemoryLeaseStorage implements LeaseStorage {
+  readonly #texts = new Map<LeaseRecord, string | undefined>();
+
+  read(record: LeaseRecord): string | undefined {
+    return this.#texts.get(record);
+  }
+
+  write(record: LeaseRecord, text: string | undefined): void {
+    this.#texts.set(record, text);
+  }
+}

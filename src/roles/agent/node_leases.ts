@@ -1,0 +1,147 @@
+import type { Clock } from "../../base/clock.ts";
+import { FleetError, messageOf } from "../../base/errors.ts";
+import type { HttpAnswer } from "../../base/http/answer.ts";
+import { resultLines } from "../../base/http/result_lines.ts";
+import { newId } from "../../base/ids.ts";
+import type { Logger } from "../../base/log.ts";
+import type { Random } from "../../base/random.ts";
+import type { Executor } from "../../core/task/controller.ts";
+import { decode } from "../../model/json.ts";
+import { LeaseTerms } from "../../model/lease.ts";
+import type { LeaseState } from "../../model/lease.ts";
+import { saysRemoved } from "../../model/node_removal.ts";
+import { HeldLease } from "./held_lease.ts";
+import type { LeasePorts } from "./lease_ports.ts";
+import { LeasedTasks } from "./leased_tasks.ts";
+import type { Ban } from "./leased_tasks.ts";
+import { WitnessDuties } from "./witness.ts";
+
+/** A leader that takes longer to answer counts as absent. */
+const LEADER_TIMEOUT_MS = 2_000;
+/** The grace period is short, because the copies of a removed node's data take over at once. */
+const REMOVED: Ban = { graceMs: 2_000, reason: "its node was removed from the cluster" };
+
+interface Parts extends LeasePorts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Resolves to true when the leader answers, and to false if there is no session or it ends. */
+  readonly ping: () => Promise<boolean>;
+}
+
+/** A node's part in leases: its own lease, the tasks under it, and its duties as a witness. */
+export class NodeLeases {
+  readonly #parts: Parts;
+  readonly #stop = new AbortController();
+  readonly #tasks: LeasedTasks;
+  readonly #held: HeldLease;
+  readonly #duties: WitnessDuties;
+  #turn: string | undefined;
+  #ping: Promise<boolean> | undefined;
+  /** The callers that wait for `#ping`. Each leaves after {@link LEADER_TIMEOUT_MS}. */
+  readonly #listeners = new Set<(isHeard: boolean) => void>();
+  #isRemoved = false;
+
+  constructor(parts: Parts) {
+    const { signal } = this.#stop;
+    const hearsLeader = () => this.#hearsLeader();
+    const banOf = (names: readonly string[]) => this.#isRemoved ? REMOVED : this.#held.banOf(names);
+    this.#parts = parts;
+    this.#tasks = new LeasedTasks({ ...parts, signal, banOf });
+    const enforce = () => this.#tasks.enforce();
+    this.#held = new HeldLease({ ...parts, signal, hearsLeader, enforce });
+    this.#duties = new WitnessDuties(parts, parts.clock, hearsLeader);
+  }
+
+  /** Returns an executor whose tasks obey the lease. */
+  guard(executor: Executor): Executor {
+    return this.#tasks.guard(executor);
+  }
+
+  /** Resumes what the previous agent process has stored. Call it before any task can start. */
+  start(): void {
+    for (const part of [this.#held, this.#duties]) {
+      try {
+        part.start();
+      } catch (error) {
+        this.#parts.logger.log("error", "a lease was not resumed", { error: messageOf(error) });
+      }
+    }
+  }
+
+  close(): void {
+    this.#stop.abort(new FleetError("unavailable", "this node's agent stops"));
+    this.#duties.close();
+  }
+
+  sessionOpened(): void {
+    this.#isRemoved = false;
+  }
+
+  /** Stops all tasks with data if a manager says that this node was removed. */
+  sessionFailed(error: unknown): void {
+    if (this.#isRemoved || !saysRemoved(messageOf(error), this.#parts.nodeId)) return;
+    this.#parts.logger.log("warn", "this node was removed: stopping the tasks that have data");
+    this.#isRemoved = true;
+    this.#tasks.enforce();
+  }
+
+  /** Answers a request of the leader. Returns undefined if the request is not about leases. */
+  answer(request: string): HttpAnswer | undefined {
+    const [path, text = ""] = request.split("?", 2);
+    const given = (name: string) => new URLSearchParams(text).get(name) ?? "";
+    const result = (work: () => unknown) =>
+      resultLines(async () => {
+        this.#stop.signal.throwIfAborted();
+        return await work();
+      });
+    switch (path) {
+      case "lease":
+        return result(() => this.#state());
+      case "lease-hold":
+        return result(() => this.#hold(given("turn"), given("terms")));
+      case "witness":
+        return result(() => this.#duties.add(given("holder"), given("secret")));
+      case "witness-release":
+        return result(() => this.#duties.release(given("holders").split(",")));
+      case "witness-quiet":
+        return result(() => this.#duties.quietMs(given("holder")));
+    }
+    return undefined;
+  }
+
+  #state(): LeaseState {
+    const { id = "", witnesses = [] } = this.#held.terms ?? {};
+    return { turn: this.#turn = newId(this.#parts.random), id, witnesses };
+  }
+
+  /** Refuses terms that would stop the tasks when the cluster only loses its managers. */
+  async #hold(turn: string, text: string): Promise<void> {
+    const terms = decode(LeaseTerms, JSON.parse(text), "the lease");
+    const problem = await this.#held.problemOf(terms);
+    if (turn !== this.#turn) throw new FleetError("conflict", "a newer request has come first");
+    this.#turn = undefined;
+    this.#held.hold(problem === undefined && terms.data.length > 0 ? terms : undefined);
+    if (problem !== undefined) throw new FleetError("unavailable", problem);
+  }
+
+  /** Whether the leader answers now. An open session proves nothing: it can be half-open. */
+  #hearsLeader(): Promise<boolean> {
+    const askedAt = this.#held.now();
+    this.#ping ??= this.#parts.ping().then((isHeard) => {
+      this.#ping = undefined;
+      if (isHeard) this.#held.renew("leader", askedAt);
+      for (const tell of this.#listeners) tell(isHeard);
+      return isHeard;
+    });
+    return new Promise((resolve) => {
+      const tell = (isHeard: boolean) => {
+        cancel();
+        this.#listeners.delete(tell);
+        resolve(isHeard);
+      };
+      const cancel = this.#parts.clock.after(LEADER_TIMEOUT_MS, () => tell(false));
+      this.#listeners.add(tell);
+    });
+  }
+}

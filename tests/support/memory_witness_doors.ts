@@ -1,0 +1,36 @@
+import { FleetError } from "../../src/base/errors.ts";
+import type { WitnessDesk, WitnessDoor } from "../../src/roles/agent/lease_ports.ts";
+
+/** The witness doors of simulated nodes. A question that finds no path gets no answer. */
+export class MemoryWitnessDoors {
+  /** The desks of the nodes whose port is open, by node id. */
+  readonly desks = new Map<string, WitnessDesk>();
+  readonly #reaches: (fromId: string, toId: string) => boolean;
+
+  constructor(reaches: (fromId: string, toId: string) => boolean) {
+    this.#reaches = reaches;
+  }
+
+  of(nodeId: string): WitnessDoor {
+    return {
+      open: (desk) => {
+        this.desks.set(nodeId, desk);
+        return 7946;
+      },
+      close: () => void this.desks.delete(nodeId),
+      ask: (witness, holderId, signal) =>
+        new Promise((resolve, reject) => {
+          const fail = () =>
+            reject(new FleetError("unavailable", `no connection to ${witness.nodeId}`));
+          signal.addEventListener("abort", fail, { once: true });
+          if (!this.#reaches(nodeId, witness.nodeId)) return;
+          const desk = this.desks.get(witness.nodeId);
+          if (desk?.secretOf(holderId) !== witness.secret) return fail();
+          void desk.hasLeader(holderId).then((hasLeader) => {
+            const isOpen = this.desks.get(witness.nodeId) === desk;
+            if (isOpen && this.#reaches(witness.nodeId, nodeId)) resolve(hasLeader);
+          });
+        }),
+    };
+  }
+}
