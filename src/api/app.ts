@@ -46,6 +46,7 @@ import type { EventHistory } from "./events/event_history.ts";
 import { EngineWords } from "./engine_words.ts";
 import { inManagersWords } from "./manager_words.ts";
 import type { LocalNetworks } from "./local_networks.ts";
+import { withoutFolder } from "./folder_segment.ts";
 
 export interface AppOptions {
   /** The name under which the audit log records the user. */
@@ -155,7 +156,7 @@ function routePath(request: Request): string {
  */
 function checkPath(target: string): void {
   const path = pathOf(target);
-  if (isPlainPath(path)) return;
+  if (isPlainPath(withoutFolder(path))) return;
   throw new FleetError(
     "invalid",
     `malformed id or name in the path ${path}: give it as fleet lists it`,

@@ -56,3 +56,12 @@ Deno.test("a replica's own volume is not removed by mistake while the service is
   assert.match(await ask("DELETE", "data-old"), /^204/);
   assert.match(await ask("DELETE", "data-1?force=1"), /^204/);
 });
+
+Deno.test("a folder's path is one segment of a request, and must be plain", async () => {
+  const { ask, write } = world(() => []);
+  write((tx) => tx.create("volume", { ID: "/srv/my db", Places: [{ NodeID: "node1" }] }));
+  assert.match(await ask("GET", "%2Fsrv%2Fmy%20db"), /^200 .*"Name":"\/srv\/my db"/);
+  for (const bad of ["%2Fsrv%2F..%2Fdb", "%2F%2Fsrv", "%2Fsrv%00", "%2Fsrv/%2Fmove"]) {
+    assert.match(await ask("GET", bad), /^400 .*malformed/, bad);
+  }
+});

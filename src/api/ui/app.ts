@@ -31,6 +31,7 @@ import { openTerminal } from "./terminal.ts";
 import type { WebSocketUpgrade } from "./terminal.ts";
 import { openTunnel } from "./tunnel.ts";
 import { usageOf } from "./usage.ts";
+import { withoutFolder } from "../folder_segment.ts";
 
 /** A static file of the dashboard, already compressed. */
 export interface UiAsset {
@@ -189,7 +190,8 @@ export function createUi(options: UiOptions): {
     const url = new URL(c.req.url);
     const target = url.pathname.slice("/api".length);
     const session = c.get("session");
-    if (!isPlainPath(target) || HIDDEN_SLASH.test(target)) {
+    const checked = withoutFolder(target);
+    if (!isPlainPath(checked) || HIDDEN_SLASH.test(checked)) {
       throw new FleetError(
         "invalid",
         `malformed id or name in the path ${target}: give it as fleet lists it`,
