@@ -2,6 +2,7 @@ import { parseBytes, parseCpus } from "../src/base/quantities.ts";
 import type { Mount } from "../src/model/container_spec.ts";
 import { SCHEDULE_LABEL } from "../src/model/schedule_labels.ts";
 import type { PortConfig, ServiceSpec } from "../src/model/service_spec.ts";
+import { otherSpelling, ownLabel, withOwnLabel } from "../src/model/own_labels.ts";
 
 /** The most commonly edited settings of a service, as text. Lists have one entry per line. */
 export interface SpecFields {
@@ -26,7 +27,8 @@ const TMPFS = "tmpfs";
  * is internal to Docker's tools, or spans several lines.
  */
 const isOwn = ([name, value]: readonly [string, string]) =>
-  name === SCHEDULE_LABEL || name.startsWith("com.docker.") || !isLine(value);
+  [name, otherSpelling(name)].includes(SCHEDULE_LABEL) || name.startsWith("com.docker.") ||
+  !isLine(value);
 
 export function fieldsOf(spec: ServiceSpec): SpecFields {
   const container = spec.TaskTemplate?.ContainerSpec;
@@ -38,7 +40,7 @@ export function fieldsOf(spec: ServiceSpec): SpecFields {
     mounts: (container?.Mounts ?? []).map(mountLine).join("\n"),
     cpuLimit: limits?.NanoCPUs ? String(limits.NanoCPUs / 1e9) : "",
     memoryLimit: limits?.MemoryBytes ? sizeText(limits.MemoryBytes) : "",
-    schedule: spec.Labels?.[SCHEDULE_LABEL] ?? "",
+    schedule: ownLabel(spec.Labels, SCHEDULE_LABEL) ?? "",
     labels: Object.entries(spec.Labels ?? {}).filter((label) => !isOwn(label))
       .map(([name, value]) => `${name}=${value}`).join("\n"),
   };
@@ -96,8 +98,7 @@ export function withFields(spec: ServiceSpec, fields: SpecFields): ServiceSpec {
 }
 
 function changedLabels(spec: ServiceSpec, fields: SpecFields): Record<string, string> {
-  const hidden = Object.entries(spec.Labels ?? {}).filter(isOwn)
-    .filter(([name]) => name !== SCHEDULE_LABEL);
+  const hidden = Object.entries(spec.Labels ?? {}).filter(isOwn);
   const known = new Map(Object.entries(spec.Labels ?? {}).map((label) => [label.join("="), label]));
   const shown = linesOf(fields.labels, fieldsOf(spec).labels).map((line) => {
     const unchanged = known.get(line);
@@ -106,12 +107,11 @@ function changedLabels(spec: ServiceSpec, fields: SpecFields): Record<string, st
     if (name !== undefined) return [name, value] as const;
     throw new Error(`"${line}" is no label: write it like name=value.`);
   });
-  const schedule = fields.schedule.trim();
-  return Object.fromEntries([
-    ...hidden,
-    ...shown,
-    ...(schedule === "" ? [] : [[SCHEDULE_LABEL, schedule] as const]),
-  ]);
+  const schedule = fields.schedule.trim() || undefined;
+  return {
+    ...withOwnLabel(Object.fromEntries(hidden), SCHEDULE_LABEL, schedule),
+    ...Object.fromEntries(shown),
+  };
 }
 
 /**

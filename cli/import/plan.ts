@@ -2,6 +2,7 @@ import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import type { ApiConfig, ApiNode, ApiSecret, ApiService } from "../api_types.ts";
 import { stoppedSpec } from "../../src/model/stopped.ts";
+import { isOwnLabel } from "../../src/model/own_labels.ts";
 
 /** A network from GET /networks, with the fields needed to recreate it. */
 export interface FullNetwork {
@@ -69,7 +70,6 @@ export interface ImportPlan {
   readonly present: readonly string[];
 }
 
-const OWN_LABELS = "fleet.";
 /** Networks that exist in every Swarm. */
 const OWN_NETWORKS = new Set(["ingress", "docker_gwbridge"]);
 /**
@@ -205,7 +205,7 @@ function nodeChanges(
     // Leave out fleet's own labels: they describe the source cluster, for example how ssh reaches a
     // node.
     const labels = Object.fromEntries(
-      Object.entries(node.Spec.Labels ?? {}).filter(([key]) => !key.startsWith(OWN_LABELS)),
+      Object.entries(node.Spec.Labels ?? {}).filter(([key]) => !isOwnLabel(key)),
     );
     if (Object.keys(labels).length === 0) continue;
     const hostname = node.Description?.Hostname ?? "";

@@ -8,6 +8,7 @@ import { managerAddress } from "../swarm/join_command.ts";
 import { hostname } from "../upgrade/nodes.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { checkDestination, onMachine, SSH_LABEL, SUDO } from "./ssh.ts";
+import { withOwnLabel } from "../../src/model/own_labels.ts";
 
 interface Flags {
   readonly role?: "worker" | "manager";
@@ -155,7 +156,7 @@ async function remember(
       const node = await getNode(client, id);
       // Wait for the node's name, which its agent reports in its first session.
       if (!late && !node.Spec.Name && !node.Description?.Hostname) continue;
-      const Labels = { ...node.Spec.Labels, [SSH_LABEL]: machine };
+      const Labels = withOwnLabel(node.Spec.Labels, SSH_LABEL, machine);
       await putNode(client, node, { ...node.Spec, Labels });
       return hostname(node);
     } catch (error) {

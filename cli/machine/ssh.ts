@@ -2,6 +2,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { quoted } from "../../src/base/shell_words.ts";
 import type { ApiNode } from "../api_types.ts";
 import type { CliEnvironment, SshLogin } from "../environment.ts";
+import { ownLabel } from "../../src/model/own_labels.ts";
 
 const DESTINATION = /^(?:([\w.-]+)@)?([\w.-]+)(?::(\d+))?$/;
 /** Label with a node's SSH address, `user@machine[:port]`; `machine add` sets it. */
@@ -32,7 +33,7 @@ export function parseDestination(text: string): Pick<SshLogin, "host" | "user" |
 
 /** A node's SSH address, if its label is set. */
 export function sshOf(node: ApiNode): string | undefined {
-  return node.Spec.Labels?.[SSH_LABEL] || undefined;
+  return ownLabel(node.Spec.Labels, SSH_LABEL) || undefined;
 }
 
 /**

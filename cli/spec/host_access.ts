@@ -1,5 +1,6 @@
 import { DEVICES_LABEL, parseDevice, PRIVILEGED_LABEL } from "../../src/model/host_access.ts";
 import type { ServiceFlags } from "./service_flags.ts";
+import { withOwnLabel } from "../../src/model/own_labels.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -13,12 +14,10 @@ export function withHostAccess(
   { privileged, device }: Pick<ServiceFlags, "privileged" | "device">,
 ): Labels | undefined {
   if (privileged === undefined && device === undefined) return labels;
-  const next: Record<string, string> = { ...labels };
-  if (privileged === true) next[PRIVILEGED_LABEL] = "true";
-  if (privileged === false) delete next[PRIVILEGED_LABEL];
+  const next = privileged === undefined
+    ? labels
+    : withOwnLabel(labels, PRIVILEGED_LABEL, privileged ? "true" : undefined);
   const devices = device?.filter((text) => text !== "");
   devices?.forEach(parseDevice);
-  if (devices && devices.length > 0) next[DEVICES_LABEL] = devices.join(",");
-  else if (devices) delete next[DEVICES_LABEL];
-  return next;
+  return devices ? withOwnLabel(next, DEVICES_LABEL, devices.join(",") || undefined) : next;
 }

@@ -17,6 +17,7 @@ import {
 import { SCHEDULE_LABEL } from "../../src/model/schedule_labels.ts";
 import { DOMAIN_LABEL, LOGINS_LABEL } from "../../src/model/service_domains.ts";
 import type { ServiceFlags } from "./service_flags.ts";
+import { ownLabel, withOwnLabel } from "../../src/model/own_labels.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -44,22 +45,20 @@ const LIST_LABEL_OF = { domain: DOMAIN_LABEL, domainLogin: LOGINS_LABEL } as con
  * domains also removes the logins for the domains.
  */
 export function withLabelFlags(labels: Labels, flags: ServiceFlags): Labels {
-  const next: Record<string, string> = { ...labels };
+  let next = labels;
   for (const [flag, label] of Object.entries(LABEL_OF)) {
     const value = flags[flag as keyof typeof LABEL_OF];
-    if (value === "") delete next[label];
-    else if (value !== undefined) next[label] = value;
+    if (value !== undefined) next = withOwnLabel(next, label, value || undefined);
   }
   for (const [flag, label] of Object.entries(LIST_LABEL_OF)) {
     const words = flags[flag as keyof typeof LIST_LABEL_OF]?.filter((word) => word !== "");
-    if (words && words.length > 0) next[label] = words.join(" ");
-    else if (words) delete next[label];
+    if (words) next = withOwnLabel(next, label, words.join(" ") || undefined);
   }
   const gone = [
     ...(flags.schedule === "" ? SCHEDULE_LABELS : []),
     ...(flags.replicasMax === "" ? SCALING_LABELS : []),
-    ...(next[DOMAIN_LABEL] === undefined ? [LOGINS_LABEL] : []),
+    ...(ownLabel(next, DOMAIN_LABEL) === undefined ? [LOGINS_LABEL] : []),
   ];
-  for (const label of gone) delete next[label];
+  for (const label of gone) next = withOwnLabel(next, label);
   return next;
 }

@@ -2,6 +2,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import type { PortConfig } from "../../src/model/service_spec.ts";
 import { checkSource, SOURCE_LABEL } from "../../src/model/port_source.ts";
 import { needValue, parseFields } from "./pairs.ts";
+import { withOwnLabel } from "../../src/model/own_labels.ts";
 
 const PROTOCOLS = ["tcp", "udp", "sctp"];
 const MAX_PORT = 65535;
@@ -22,7 +23,7 @@ export function parsePublish(text: string): PortConfig[] {
  * number)
  */
 export function sourceLabels(texts: readonly string[]): Record<string, string> {
-  const labels: Record<string, string> = {};
+  let labels: Record<string, string> = {};
   for (const text of texts.filter((candidate) => LONG.test(candidate))) {
     const source = parseFields(text).find(({ key }) => key === "source")?.value;
     if (source === undefined) continue;
@@ -30,7 +31,7 @@ export function sourceLabels(texts: readonly string[]): Record<string, string> {
     if (port?.PublishedPort === undefined) {
       throw fail(text, "source needs a published port");
     }
-    labels[`${SOURCE_LABEL}.${port.PublishedPort}`] = source;
+    labels = withOwnLabel(labels, `${SOURCE_LABEL}.${port.PublishedPort}`, source);
   }
   return labels;
 }

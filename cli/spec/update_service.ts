@@ -18,6 +18,7 @@ import { parsePublish, sourceLabels } from "./publish.ts";
 import type { References, ResolvedReferences } from "../../src/core/stack/references.ts";
 import type { UpdateFlags } from "./service_flags.ts";
 import { updateContainer } from "./update_container.ts";
+import { withOwnLabel } from "../../src/model/own_labels.ts";
 
 /**
  * The networks, secrets and configs that the flags refer to.
@@ -193,8 +194,7 @@ function withoutSources({ Labels = {}, EndpointSpec }: ServiceSpec, flags: Updat
   const kept = keptPorts(EndpointSpec?.Ports, flags).map(({ PublishedPort }) => PublishedPort);
   const gone = (EndpointSpec?.Ports ?? []).map(({ PublishedPort }) => PublishedPort)
     .filter((port) => port !== undefined && !kept.includes(port));
-  const stale = new Set(gone.map((port) => `${SOURCE_LABEL}.${port}`));
-  return Object.fromEntries(Object.entries(Labels).filter(([label]) => !stale.has(label)));
+  return gone.reduce((labels, port) => withOwnLabel(labels, `${SOURCE_LABEL}.${port}`), Labels);
 }
 
 /** The ports that remain after `--publish-rm`. */

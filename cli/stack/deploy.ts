@@ -35,6 +35,9 @@ import { addComposeFlags, readCompose } from "./read_compose.ts";
 import type { ComposeFlags } from "./read_compose.ts";
 import { waitForStack } from "./wait.ts";
 import type { AwaitedService } from "./wait.ts";
+import { stackWarnings } from "../../src/core/stack/warnings.ts";
+import { hasReplicasWithData } from "../../src/model/data_warnings.ts";
+import { warningOnce } from "../warning_once.ts";
 
 export interface DeployFlags extends ComposeFlags {
   readonly build?: boolean;
@@ -101,11 +104,12 @@ export const verb: Verb<DeployFlags> = {
 
 /** Deploys a stack. With `dryRun`, only prints what would change. */
 export async function deployStack(
-  context: VerbContext,
+  given: VerbContext,
   name: string | undefined,
   flags: DeployFlags,
   { check, builds = false, mark, changed }: DeployHooks = {},
 ): Promise<number | void> {
+  const context = warningOnce(given);
   if (name !== undefined) checkStackName(name);
   const read = await readCompose(context, flags, { stack: name });
   const { lookup } = read;
@@ -131,6 +135,10 @@ export async function deployStack(
   if (problem !== undefined) throw new FleetError("invalid", problem);
   check?.(plan);
   await checkPolicy(context.client, plan);
+  const policy = desired.services.some(hasReplicasWithData)
+    ? await context.client.get<Policy>("/fleet/policy")
+    : undefined;
+  for (const warning of stackWarnings(desired, plan, policy)) context.warn(warning);
   if (flags.dryRun) {
     const built = Object.keys(file.services).filter((key) => builds && file.services[key]!.build);
     for (const key of built) context.print(`service ${stack}_${key}: its image is built`);

@@ -5,6 +5,7 @@ import type { FleetCommand } from "../fleet_command.ts";
 import { segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
 import { waitForStack } from "./wait.ts";
+import { warningOnce } from "../warning_once.ts";
 
 /** Describes one version of a stack's compose file, as stored in the cluster. */
 export interface KeptVersion {
@@ -52,7 +53,7 @@ export async function deployKept(
   text: string,
   flags: KeptFlags,
 ): Promise<number | void> {
-  const { client, env, print, warn } = context;
+  const { client, env, print, warn } = warningOnce(context);
   const path = `/fleet/stacks/${segment(stack)}`;
   const body = { File: text, Prune: flags.prune === true };
   const plan = await client.post<{ Lines: string[]; Notes: string[]; Missing: string[] }>(

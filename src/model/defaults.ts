@@ -8,6 +8,7 @@ import type {
 } from "./service_spec.ts";
 import { SCHEDULE_LABEL } from "./schedule_labels.ts";
 import { modeOf } from "./service.ts";
+import { ownLabel } from "./own_labels.ts";
 
 /** Docker's defaults for what a service spec leaves out. */
 export const DEFAULT_STOP_GRACE_NS = 10 * SECOND_NS;
@@ -37,7 +38,7 @@ export function restartPolicyOf(spec: ServiceSpec): Required<RestartPolicy> {
   const job = modeOf(spec).endsWith("-job");
   const policy = {
     ...DEFAULT_RESTART,
-    ...(job && spec.Labels?.[SCHEDULE_LABEL] ? { MaxAttempts: SCHEDULED_ATTEMPTS } : {}),
+    ...(job && ownLabel(spec.Labels, SCHEDULE_LABEL) ? { MaxAttempts: SCHEDULED_ATTEMPTS } : {}),
     ...spec.TaskTemplate?.RestartPolicy,
   };
   return job && policy.Condition === "any" ? { ...policy, Condition: "on-failure" } : policy;

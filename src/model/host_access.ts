@@ -1,6 +1,7 @@
 import { FleetError } from "../base/errors.ts";
 import type { Policy } from "./cluster.ts";
 import type { ContainerSpec } from "./container_spec.ts";
+import { ownLabel } from "./own_labels.ts";
 
 /**
  * Container labels that carry settings for which Docker's service spec has no field. Labels work
@@ -27,7 +28,7 @@ export interface HostDevice {
  * @throws FleetError invalid for a label that is neither true nor false
  */
 export function isPrivileged({ Labels }: ContainerSpec): boolean {
-  const text = Labels?.[PRIVILEGED_LABEL] ?? "false";
+  const text = ownLabel(Labels, PRIVILEGED_LABEL) ?? "false";
   if (text !== "true" && text !== "false") {
     throw new FleetError("invalid", `${PRIVILEGED_LABEL}: true or false, not "${text}"`);
   }
@@ -36,7 +37,9 @@ export function isPrivileged({ Labels }: ContainerSpec): boolean {
 
 /** The devices that a container asks for. @throws FleetError invalid */
 export function devicesOf({ Labels }: ContainerSpec): HostDevice[] {
-  return (Labels?.[DEVICES_LABEL] ?? "").split(",").map((text) => text.trim()).filter(Boolean)
+  return (ownLabel(Labels, DEVICES_LABEL) ?? "").split(",").map((text) => text.trim()).filter(
+    Boolean,
+  )
     .map(parseDevice);
 }
 
@@ -63,6 +66,15 @@ export function parseDevice(text: string): HostDevice {
 /** The device in its long form, which {@link parseDevice} reads. */
 export function deviceText({ host, container, permissions }: HostDevice): string {
   return `${host}:${container}:${permissions}`;
+}
+
+/**
+ * The labels for host access that a node applies. An older leader does not check their other
+ * spelling, so only the first counts. A newer leader adds it to the tasks that it sends.
+ */
+export function grantedAccess({ Labels = {} }: ContainerSpec): ContainerSpec {
+  const isGranted = ([name]: [string, string]) => [PRIVILEGED_LABEL, DEVICES_LABEL].includes(name);
+  return { Labels: Object.fromEntries(Object.entries(Labels).filter(isGranted)) };
 }
 
 /**

@@ -1,5 +1,6 @@
 import { FleetError } from "../base/errors.ts";
 import type { ServiceSpec } from "./service_spec.ts";
+import { ownLabel } from "./own_labels.ts";
 
 /**
  * Service label that decides which source address tasks see when clients use a published port. If
@@ -26,7 +27,7 @@ export type PortSource = typeof PORT_SOURCES[number];
  * `masquerade` if the label is missing or invalid.
  */
 export function sourceOf({ Labels = {} }: ServiceSpec, published: number): PortSource {
-  const asked = Labels[`${SOURCE_LABEL}.${published}`] ?? Labels[SOURCE_LABEL];
+  const asked = ownLabel(Labels, `${SOURCE_LABEL}.${published}`) ?? ownLabel(Labels, SOURCE_LABEL);
   return PORT_SOURCES.find((source) => source === asked) ?? "masquerade";
 }
 
@@ -41,7 +42,7 @@ export function checkSources(spec: ServiceSpec): void {
   const { Labels = {}, TaskTemplate, Networks = [], EndpointSpec } = spec;
   const others = [...TaskTemplate?.Networks ?? [], ...Networks];
   for (const [label, word] of Object.entries(Labels)) {
-    if (label !== SOURCE_LABEL && !label.startsWith(`${SOURCE_LABEL}.`)) continue;
+    if (!`${label.replace(/^io\./, "")}.`.startsWith(`${SOURCE_LABEL}.`)) continue;
     checkSource(label, word);
     // A container uses a single network for all its replies to outside clients. `preserve` only
     // works if that is the routing mesh's network, so the service must have no other networks.

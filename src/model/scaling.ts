@@ -3,6 +3,7 @@ import { FleetError } from "../base/errors.ts";
 import { modeOf, replicasOf } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { MAX_REPLICAS } from "./validate_service.ts";
+import { ownLabel } from "./own_labels.ts";
 
 /** The service labels that configure autoscaling. */
 export const MIN_LABEL = "fleet.replicas.min";
@@ -57,7 +58,7 @@ export interface Scaling {
  */
 export function scalingOf(spec: ServiceSpec): Scaling | undefined {
   const labels = spec.Labels ?? {};
-  if (!SCALING_LABELS.some((label) => labels[label] !== undefined)) return undefined;
+  if (!SCALING_LABELS.some((label) => ownLabel(labels, label) !== undefined)) return undefined;
   if (modeOf(spec) !== "replicated") bad(`${MAX_LABEL}: only replicated services are scaled`);
   const min = replicas(labels, MIN_LABEL) ?? 1;
   const max = replicas(labels, MAX_LABEL);
@@ -67,7 +68,7 @@ export function scalingOf(spec: ServiceSpec): Scaling | undefined {
   if (targets.length === 0) {
     bad(`${MAX_LABEL} needs ${CPU_LABEL}, ${MEMORY_LABEL} or ${REQUESTS_LABEL}`);
   }
-  return { min, max, targets, cooldownMs: cooldownOf(labels[COOLDOWN_LABEL]) };
+  return { min, max, targets, cooldownMs: cooldownOf(ownLabel(labels, COOLDOWN_LABEL)) };
 }
 
 /**
@@ -112,7 +113,7 @@ function targetsOf(spec: ServiceSpec, labels: Readonly<Record<string, string>>):
     if (!whole) bad(`${MEMORY_LABEL}: a share of memory needs a limit or a reservation of memory`);
     targets.push({ resource: "memory", target: memory, perTask: whole * memory / 100 });
   }
-  const requests = labels[REQUESTS_LABEL];
+  const requests = ownLabel(labels, REQUESTS_LABEL);
   if (requests !== undefined) {
     const rate = /^\d+(\.\d+)?$/.test(requests) ? Number(requests) : 0;
     if (!(rate > 0)) bad(`${REQUESTS_LABEL}: "${requests}" is not a number of requests per second`);
@@ -122,7 +123,7 @@ function targetsOf(spec: ServiceSpec, labels: Readonly<Record<string, string>>):
 }
 
 function replicas(labels: Readonly<Record<string, string>>, label: string): number | undefined {
-  const text = labels[label];
+  const text = ownLabel(labels, label);
   if (text === undefined) return undefined;
   const number = /^\d+$/.test(text) ? Number(text) : 0;
   if (number < 1 || number > MAX_REPLICAS) {
@@ -132,7 +133,7 @@ function replicas(labels: Readonly<Record<string, string>>, label: string): numb
 }
 
 function percent(labels: Readonly<Record<string, string>>, label: string): number | undefined {
-  const text = labels[label];
+  const text = ownLabel(labels, label);
   if (text === undefined) return undefined;
   const number = Number(/^(\d+(?:\.\d+)?)%?$/.exec(text)?.[1]);
   if (!(number >= 1 && number <= 100)) {

@@ -5,6 +5,7 @@ import type { CronRule } from "./cron_rule.ts";
 import { CRONJOB, isCronjob, isTrue, SCHEDULE_LABEL } from "./schedule_labels.ts";
 import { isJobMode, modeOf } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";
+import { ownLabel } from "./own_labels.ts";
 
 /**
  * The service labels that configure a schedule. Labels are used because every Docker client and
@@ -56,25 +57,26 @@ export interface Schedule {
  */
 export function scheduleOf(spec: ServiceSpec): Schedule | undefined {
   const labels = spec.Labels ?? {};
-  const own = labels[SCHEDULE_LABEL];
+  const own = ownLabel(labels, SCHEDULE_LABEL);
   if (own === undefined) {
     const isCron = labels[`${CRONJOB}.enable`] !== undefined;
+    const allowed = isCron ? [ZONE_LABEL] : [];
     const lost = SCHEDULE_LABELS.find((label) =>
-      labels[label] !== undefined && !(isCron && label === ZONE_LABEL)
+      ownLabel(labels, label) !== undefined && !allowed.includes(label)
     );
     if (lost !== undefined) bad(`label ${lost} needs ${SCHEDULE_LABEL}, as in "0 3 * * *"`);
     return isCronjob(spec) ? cronjobSchedule(labels) : undefined;
   }
-  const overlap = labels[OVERLAP_LABEL] ?? "skip";
+  const overlap = ownLabel(labels, OVERLAP_LABEL) ?? "skip";
   const known = OVERLAPS.find((word) => word === overlap);
   if (!known) bad(`${OVERLAP_LABEL}: "${overlap}" is not one of ${OVERLAPS.join(", ")}`);
   if (known === "both" && !isJobMode(modeOf(spec))) {
     bad(`${OVERLAP_LABEL}: only runs of a job can overlap; use skip or replace`);
   }
   return {
-    ...readRule(own, labels[ZONE_LABEL]),
+    ...readRule(own, ownLabel(labels, ZONE_LABEL)),
     overlap: known,
-    lateMs: lateMsOf(labels[LATE_LABEL]),
+    lateMs: lateMsOf(ownLabel(labels, LATE_LABEL)),
     keep: count(labels, KEEP_LABEL, DEFAULT_KEEP, MAX_KEEP),
   };
 }
@@ -100,7 +102,7 @@ function cronjobSchedule(labels: Readonly<Record<string, string>>): Schedule {
   const text = labels[`${CRONJOB}.schedule`];
   if (!text) bad(`label ${CRONJOB}.enable needs ${CRONJOB}.schedule`);
   return {
-    ...readRule(text, labels[ZONE_LABEL]),
+    ...readRule(text, ownLabel(labels, ZONE_LABEL)),
     overlap: isTrue(labels, `${CRONJOB}.skip-running`) ? "skip" : "replace",
     lateMs: DEFAULT_LATE_MS,
     keep: DEFAULT_KEEP,
@@ -143,7 +145,7 @@ function count(
   otherwise: number,
   most: number,
 ): number {
-  const text = labels[label];
+  const text = ownLabel(labels, label);
   if (text === undefined) return otherwise;
   const number = /^\d+$/.test(text) ? Number(text) : NaN;
   if (number >= 1 && number <= most) return number;

@@ -1,4 +1,5 @@
 import type { ServiceSpec } from "./service_spec.ts";
+import { ownLabel } from "./own_labels.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -9,7 +10,7 @@ export const CRONJOB = "swarm.cronjob";
 
 /** Whether the schedule comes from swarm-cronjob's labels rather than from fleet's own label. */
 export const isCronjob = ({ Labels = {} }: ServiceSpec): boolean =>
-  Labels[SCHEDULE_LABEL] === undefined && isTrue(Labels, `${CRONJOB}.enable`);
+  ownLabel(Labels, SCHEDULE_LABEL) === undefined && isTrue(Labels, `${CRONJOB}.enable`);
 
 export const isTrue = (labels: Labels, label: string): boolean =>
   ["1", "t", "true"].includes((labels[label] ?? "").toLowerCase());

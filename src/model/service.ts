@@ -114,6 +114,8 @@ export const Service = obj({
   Scaling: opt(ScalingStatus),
   /** The domains from the service's labels, as of its last change. */
   Domains: opt(list(Domain)),
+  /** Internal: labels as `NAME=VALUE` that may give the service rights; see `checked_labels.ts`. */
+  CheckedLabels: opt(list(str)),
 });
 export type Service = Infer<typeof Service>;
 

@@ -6,6 +6,7 @@ import type { PortConfig, ServiceSpec } from "./service_spec.ts";
 import { isTraefikLabel, traefikDomains } from "./traefik_labels.ts";
 import { clusterOf } from "./view.ts";
 import type { View } from "./view.ts";
+import { ownLabel } from "./own_labels.ts";
 
 /**
  * Service label with one or more domains, separated by spaces. In the entry
@@ -31,16 +32,16 @@ export function domainsIn(
   { Labels = {}, TaskTemplate }: ServiceSpec,
   options: { traefik: boolean },
 ): Domains {
-  const text = Labels[DOMAIN_LABEL];
+  const text = ownLabel(Labels, DOMAIN_LABEL);
   if (text === undefined) {
-    if (Labels[LOGINS_LABEL] !== undefined) bad(`${LOGINS_LABEL} needs ${DOMAIN_LABEL}`);
+    if (ownLabel(Labels, LOGINS_LABEL) !== undefined) bad(`${LOGINS_LABEL} needs ${DOMAIN_LABEL}`);
     return options.traefik
       // Read the container's labels too, because that is where compose files written for a single
       // machine put Traefik's labels.
       ? traefikDomains({ ...TaskTemplate?.ContainerSpec?.Labels, ...Labels })
       : { domains: [], remarks: [] };
   }
-  const logins = words(Labels[LOGINS_LABEL] ?? "");
+  const logins = words(ownLabel(Labels, LOGINS_LABEL) ?? "");
   for (const login of logins) checkLogin(login);
   const domains = words(text).map(parseDomain);
   if (domains.length > MAX_DOMAINS) bad(`a service has at most ${MAX_DOMAINS} domains`);
@@ -66,7 +67,7 @@ export function freeDomains(
   spec: ServiceSpec,
   id: string,
 ): Domains & { readonly taken: readonly string[] } {
-  const isOwn = spec.Labels?.[DOMAIN_LABEL] !== undefined;
+  const isOwn = ownLabel(spec.Labels, DOMAIN_LABEL) !== undefined;
   const { domains, remarks } = domainsIn(spec, {
     traefik: !isOwn && hasTraefikLabels(spec) && mayServeTraefik(view, spec, id),
   });

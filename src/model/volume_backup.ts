@@ -1,6 +1,8 @@
 import { FleetError } from "../base/errors.ts";
 import { int, labels, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
+import { withFirstSpellings } from "./label_table.ts";
+import { ownLabel } from "./own_labels.ts";
 
 /**
  * The cluster's backup repository. The API returns the names in `Env` but not the values. The
@@ -189,15 +191,18 @@ const OTHER_LABELS = {
 
 type Labels = Readonly<Record<string, string>>;
 
+/** The labels that concern backups, in the spelling that all nodes know. */
 export function backupLabels(all: Labels): Record<string, string> {
   const known = [...Object.values(BACKUP_LABELS), ...Object.values(OTHER_LABELS)];
   const matters = (name: string) => known.some((label) => name.startsWith(label));
-  return Object.fromEntries(Object.entries(all).filter(([name]) => matters(name)));
+  return Object.fromEntries(
+    Object.entries(withFirstSpellings(all)).filter(([name]) => matters(name)),
+  );
 }
 
 /** Whether a service's tasks must be stopped while a backup reads their data. */
 export const stopsForBackup = (all: Labels): boolean =>
-  all[BACKUP_LABELS.stop] === "true" || all[OTHER_LABELS.stop] === "true";
+  ownLabel(all, BACKUP_LABELS.stop) === "true" || all[OTHER_LABELS.stop] === "true";
 
 /** A command that runs in a container around a backup. */
 export interface ContainerCommand {
@@ -218,8 +223,8 @@ export function commandsAt(
   execLabel?: string,
 ): ContainerCommand[] {
   const commands: ContainerCommand[] = [];
-  const own = moment === "stored" ? undefined : all[BACKUP_LABELS[moment]];
-  const ownUser = all[BACKUP_LABELS.user];
+  const own = moment === "stored" ? undefined : ownLabel(all, BACKUP_LABELS[moment]);
+  const ownUser = ownLabel(all, BACKUP_LABELS.user);
   if (own) commands.push({ line: own, shell: true, ...(ownUser ? { user: ownUser } : {}) });
   const other = all[OTHER_LABELS[moment]];
   const user = all[`${OTHER_LABELS[moment]}.user`];

@@ -1,6 +1,6 @@
 import { SECOND_NS } from "../../base/duration.ts";
 import type { Mount } from "../../model/container_spec.ts";
-import { devicesOf, isPrivileged } from "../../model/host_access.ts";
+import { devicesOf, grantedAccess, isPrivileged } from "../../model/host_access.ts";
 import type { Task } from "../../model/task.ts";
 import { endpointSettings } from "./container_networks.ts";
 import type { ContainerNetworks } from "./container_networks.ts";
@@ -110,8 +110,8 @@ function hostConfig(
     DnsSearch: spec.DNSConfig?.Search,
     DnsOptions: spec.DNSConfig?.Options,
     GroupAdd: spec.Groups,
-    Privileged: isPrivileged(spec) || undefined,
-    Devices: devicesOf(spec).map(({ host, container, permissions }) => ({
+    Privileged: isPrivileged(grantedAccess(spec)) || undefined,
+    Devices: devicesOf(grantedAccess(spec)).map(({ host, container, permissions }) => ({
       PathOnHost: host,
       PathInContainer: container,
       CgroupPermissions: permissions,

@@ -7,6 +7,8 @@ import { coversStack } from "../../model/user.ts";
 import type { Person } from "../../model/user.ts";
 import type { View } from "../../model/view.ts";
 import { stackOf } from "./uses.ts";
+import { ownLabel } from "../../model/own_labels.ts";
+import { withCheckedDomains } from "../../model/checked_labels.ts";
 
 /**
  * Refuses a new domain in `spec` whose host name already routes to a service outside the person's
@@ -21,8 +23,11 @@ export function checkDomains(
   before: ServiceSpec | undefined,
 ): void {
   const namesOf = (one: ServiceSpec) => domainsIn(one, { traefik: true }).domains;
-  const had = new Set(before ? namesOf(before).map(domainName) : []);
-  const wanted = namesOf(spec).filter((domain) => !had.has(domainName(domain)));
+  const stored = view.byName("service", before?.Name ?? "") ?? {};
+  const had = new Set(before ? namesOf(withCheckedDomains(before, stored)).map(domainName) : []);
+  // If the leader ignores the label's other spelling, the labels for Traefik apply instead.
+  const wanted = [spec, withCheckedDomains(spec, stored)].flatMap(namesOf)
+    .filter((domain) => !had.has(domainName(domain)));
   if (wanted.length === 0) return;
   for (const { Spec, Domains = [] } of view.all("service")) {
     if (coversStack(person, stackOf(Spec.Labels))) continue;
@@ -56,7 +61,7 @@ export function checkTakeOver(
   }
   if (!replacesProxy(spec, before)) return;
   for (const { Spec, Domains } of view.all("service")) {
-    const isTheirs = Domains && Spec.Labels?.[DOMAIN_LABEL] === undefined;
+    const isTheirs = Domains && ownLabel(Spec.Labels, DOMAIN_LABEL) === undefined;
     if (!isTheirs || coversStack(person, stackOf(Spec.Labels))) continue;
     throw new FleetError(
       "forbidden",

@@ -8,6 +8,7 @@ import { coversStack } from "../../model/user.ts";
 import type { Person } from "../../model/user.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
+import { ownLabel } from "../../model/own_labels.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 
@@ -93,7 +94,7 @@ export function checkNotRepos(person: Person, secret: string): void {
 }
 
 function isShared(labels: Labels, stack: string): boolean {
-  const patterns = (labels?.[SHARED_LABEL] ?? "").split(",").map((one) => one.trim());
+  const patterns = (ownLabel(labels, SHARED_LABEL) ?? "").split(",").map((one) => one.trim());
   return stack !== "" && patterns.some((one) => one !== "" && globMatcher(one)(stack));
 }
 

@@ -19,6 +19,7 @@ import type { Backend } from "../backend.ts";
 import { serviceSpecJson } from "../projection/service.ts";
 import { plannedFile, withLabelStep } from "./planned_file.ts";
 import { refusalsOf } from "./refusals.ts";
+import { stackWarnings } from "../../core/stack/warnings.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -93,9 +94,11 @@ export async function prepareStack(
       ...refusedAccess(view, plan),
     ];
     const refused = person ? refusalsOf(view, person, stack, { plan, files }) : [];
-    return { plan, files, missing, refused };
+    const warnings = stackWarnings(desired, plan, clusterOf(view)?.Policy);
+    return { plan, files, missing, refused, warnings };
   });
-  return { ...value, notes };
+  const { warnings, ...prepared } = value;
+  return { ...prepared, notes: [...notes, ...warnings] };
 }
 
 function missingData({ kind, name, entry, step }: PlannedFile): string[] {

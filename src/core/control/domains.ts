@@ -8,6 +8,7 @@ import { ensureIngress } from "./networks.ts";
 import { checkPublishedPorts } from "./published_ports.ts";
 import { PROXY_NAME, proxySpec } from "./proxy_service.ts";
 import { checkManagersKnow } from "./manager_versions.ts";
+import { ownLabel } from "../../model/own_labels.ts";
 
 type Context = Pick<ControlContext, "tx" | "newId">;
 
@@ -29,7 +30,7 @@ export function settleDomains(
   spec: ServiceSpec,
   id: string,
 ): ServiceDomains {
-  const isOwn = spec.Labels?.[DOMAIN_LABEL] !== undefined;
+  const isOwn = ownLabel(spec.Labels, DOMAIN_LABEL) !== undefined;
   const { domains, remarks, taken } = freeDomains(tx, spec, id);
   if (isOwn && taken.length > 0) {
     throw new FleetError("conflict", `${taken[0]}: remove it there first`);
@@ -72,7 +73,7 @@ export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, 
   if (!cluster || proxy === undefined || id === proxy) return;
   if (!publishesWeb(spec.EndpointSpec?.Ports)) return;
   const others = [...tx.all("service")].filter(({ ID }) => ID !== id);
-  const hasDomain = (one: ServiceSpec) => one.Labels?.[DOMAIN_LABEL] !== undefined;
+  const hasDomain = (one: ServiceSpec) => ownLabel(one.Labels, DOMAIN_LABEL) !== undefined;
   if (hasDomain(spec) || others.some(({ Spec }) => hasDomain(Spec))) return;
   for (const { Domains, ...service } of others) if (Domains) tx.update("service", service);
   if (tx.get("service", proxy)) tx.remove("service", proxy);

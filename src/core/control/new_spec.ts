@@ -9,6 +9,7 @@ import { isSameSpec, makesSameTasks } from "../../model/significant_spec.ts";
 import type { ControlContext } from "./context.ts";
 import { makeRoom, settleDomains } from "./domains.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
+import { withCheckedDomains } from "../../model/checked_labels.ts";
 
 type SpecContext = Pick<ControlContext, "tx" | "nowMs" | "trace" | "newId">;
 
@@ -31,7 +32,11 @@ export function storeNewSpec(
   order?: UpdateOrder,
 ): readonly string[] {
   const { UpdateStatus: _, Trace: __, Domains: ___, ...rest } = service;
-  const { stored, warnings } = settleDomains({ tx, newId }, spec, service.ID);
+  const { stored, warnings } = settleDomains(
+    { tx, newId },
+    withCheckedDomains(spec, service),
+    service.ID,
+  );
   const next: Service = {
     ...rest,
     Spec: spec,
@@ -120,7 +125,8 @@ export function rollBackService(
       ...service.Endpoint,
       ...endpointWithPorts(tx, service.PreviousSpec, service),
     },
-    ...settleDomains({ tx, newId }, service.PreviousSpec, service.ID).stored,
+    ...settleDomains({ tx, newId }, withCheckedDomains(service.PreviousSpec, service), service.ID)
+      .stored,
     // Skip this for a job: a job has no rollout, so it would stay in `rollback_started` forever.
     ...(isJobMode(modeOf(service.PreviousSpec)) ? {} : {
       UpdateStatus: {

@@ -20,6 +20,10 @@ import { ensureIngress } from "./networks.ts";
 import { leavesRollout, rollBackService, storeNewSpec } from "./new_spec.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
+import { checkedLabels, uncheckedLabels, withCheckedDomains } from "../../model/checked_labels.ts";
+import { otherSpelling } from "../../model/own_labels.ts";
+import { serviceWarnings } from "../../model/service_warnings.ts";
+import { startFirstWarnings } from "../../model/data_warnings.ts";
 
 /** Creates a service, with a generated name if it has none. The orchestrator creates its tasks. */
 export function createService(
@@ -37,7 +41,8 @@ export function createService(
   const spec = keepScaled(given, given);
   makeRoom({ tx }, spec, id);
   check(tx, spec, id);
-  const domains = settleDomains({ tx, newId }, spec, id);
+  const checked = checkedLabels(tx, spec);
+  const domains = settleDomains({ tx, newId }, withCheckedDomains(spec, checked), id);
   if (ingressPorts(spec).length > 0) ensureIngress(tx, newId);
   tx.create("service", {
     ID: id,
@@ -48,11 +53,16 @@ export function createService(
       : {}),
     Endpoint: endpointWithPorts(tx, spec),
     ...domains.stored,
+    ...checked,
     ...(trace === undefined ? {} : { Trace: trace }),
   });
   return {
     id,
-    warnings: [...warningsOf(spec), ...checkSchedule(spec, nowMs), ...domains.warnings],
+    warnings: [
+      ...warningsOf(tx, { Spec: spec, ...checked }),
+      ...checkSchedule(spec, nowMs),
+      ...domains.warnings,
+    ],
   };
 }
 
@@ -70,7 +80,7 @@ export function updateService(
   const service = findVersion(tx, "service", args.id, args.version);
   if (args.rollback === "previous") {
     rollBackService(context, service);
-    return { warnings: [] };
+    return { warnings: startFirstWarnings(service.PreviousSpec!, ["rollback"]) };
   }
   const settled = settle(tx, args.spec);
   const spec = withCredentials(
@@ -91,7 +101,11 @@ export function updateService(
   if (args.order !== undefined && isJobMode(modeOf(spec))) {
     throw new FleetError("invalid", `${spec.Name} is a job: its updates have no order`);
   }
-  const warnings = [...warningsOf(spec), ...checkSchedule(spec, context.nowMs)];
+  const checked = checkedLabels(tx, spec, service);
+  const warnings = [
+    ...warningsOf(tx, { Spec: spec, ...checked }, service.Spec),
+    ...checkSchedule(spec, context.nowMs),
+  ];
   if (isPaused(service) && leavesRollout(service, spec)) {
     warnings.push(
       `the update of ${spec.Name} stays paused, because this change does not affect its tasks: change the tasks' spec, roll back, or continue with "service update ${spec.Name}"`,
@@ -116,7 +130,7 @@ export function updateService(
       }: a stack needs the labels fleet.… in its file`,
     );
   }
-  warnings.push(...storeNewSpec(context, service, spec, args.order));
+  warnings.push(...storeNewSpec(context, { ...service, ...checked }, spec, args.order));
   return { warnings };
 }
 
@@ -268,8 +282,20 @@ function checkSchedule(spec: ServiceSpec, nowMs: number): string[] {
   }
 }
 
-function warningsOf(spec: ServiceSpec): string[] {
-  const warnings: string[] = [];
+function warningsOf(
+  view: View,
+  service: Pick<Service, "Spec" | "CheckedLabels">,
+  before?: ServiceSpec,
+): string[] {
+  const { Spec: spec } = service;
+  const warnings = serviceWarnings(spec, { before, policy: clusterOf(view)?.Policy });
+  for (const name of uncheckedLabels(spec, service)) {
+    warnings.push(
+      `service ${spec.Name}: label ${
+        otherSpelling(name)
+      } is ignored, because it was set while a manager had an older version of fleet: write it as ${name}`,
+    );
+  }
   const isolation = spec.TaskTemplate?.ContainerSpec?.Isolation;
   if (isolation && isolation !== "default") {
     warnings.push(`isolation "${isolation}" exists only on Windows; it is ignored`);

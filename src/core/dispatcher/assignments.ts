@@ -7,6 +7,7 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { addNetworks, networkOf, serviceOf, taskEndpoint } from "./network_assignments.ts";
 import { addWeb } from "./web_assignments.ts";
+import { withLabelsForNode } from "./task_labels.ts";
 
 type Kind = Assignment["kind"];
 
@@ -23,7 +24,7 @@ export function assignmentsOf(view: View, nodeId: string): Map<string, Assignmen
     a.ID < b.ID ? -1 : 1
   );
   for (const task of tasks) {
-    set.set(`task/${task.ID}`, { kind: "task", id: task.ID, task });
+    set.set(`task/${task.ID}`, { kind: "task", id: task.ID, task: withLabelsForNode(view, task) });
     if (isTerminal(task.Status.State) || compareStates(task.DesiredState, "complete") > 0) continue;
     const container = task.Spec.ContainerSpec;
     for (const { SecretID } of container?.Secrets ?? []) addFile(set, view, "secret", SecretID);
@@ -85,7 +86,11 @@ export function refreshParts(
   for (const id of [...changed.task ?? []].sort()) {
     const task = view.get("task", id);
     const isOwn = task?.NodeID === changed.nodeId && isAssigned(task);
-    refresh("task", id, isOwn ? { kind: "task", id, task } : undefined);
+    refresh(
+      "task",
+      id,
+      isOwn ? { kind: "task", id, task: withLabelsForNode(view, task) } : undefined,
+    );
     refresh("endpoint", id, task && taskEndpoint(view, task, isKnown));
   }
   return incremental(update, remove, appliesTo);

@@ -16,6 +16,7 @@ import { convertFiles } from "./convert_files.ts";
 import { convertMounts } from "./convert_mounts.ts";
 import { builtImage, IMAGE_LABEL, networkName, runsBuiltImage, STACK_LABEL } from "./naming.ts";
 import type { Deploy, Rollout, ServiceEntry, StackFile } from "./stack_file.ts";
+import { ownLabel } from "../../model/own_labels.ts";
 
 /**
  * Converts an entry to a service spec as Docker's client does, but also applies keys that Docker's
@@ -37,7 +38,7 @@ export function convertService(
   return {
     Name: `${stack}_${name}`,
     Labels: {
-      ...(entry["x-domains"] ? { [DOMAIN_LABEL]: entry["x-domains"].join(" ") } : {}),
+      ...unlessSet(deploy.labels, DOMAIN_LABEL, entry["x-domains"]?.join(" ")),
       ...deploy.labels,
       ...dependencyLabel(stack, entry, file),
       [IMAGE_LABEL]: entry.image ?? "",
@@ -140,11 +141,22 @@ function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): 
 }
 
 /** Labels for settings that the API has no field for. The file's own labels take precedence. */
-function hostAccessLabels({ devices = [], privileged }: ServiceEntry): Record<string, string> {
+function hostAccessLabels(
+  { devices = [], privileged, labels }: ServiceEntry,
+): Record<string, string> {
   return {
-    ...(privileged ? { [PRIVILEGED_LABEL]: "true" } : {}),
-    ...(devices.length > 0 ? { [DEVICES_LABEL]: devices.join(",") } : {}),
+    ...unlessSet(labels, PRIVILEGED_LABEL, privileged ? "true" : undefined),
+    ...unlessSet(labels, DEVICES_LABEL, devices.join(",") || undefined),
   };
+}
+
+/** The label for a key of the file, unless the file sets that label itself in either spelling. */
+function unlessSet(
+  labels: Readonly<Record<string, string>> | undefined,
+  name: string,
+  value: string | undefined,
+): Record<string, string> {
+  return value === undefined || ownLabel(labels, name) !== undefined ? {} : { [name]: value };
 }
 
 /**

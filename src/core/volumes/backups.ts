@@ -151,8 +151,10 @@ export function serviceLabels(
   for (const task of tasksWith(view, nodeId, name)) {
     const service = view.get("service", task.ServiceID ?? "");
     if (!service) continue;
-    const all = { ...service.Spec.Labels, ...task.Spec.ContainerSpec?.Labels };
-    found[service.Spec.Name ?? service.ID] = backupLabels(all);
+    found[service.Spec.Name ?? service.ID] = {
+      ...backupLabels(service.Spec.Labels ?? {}),
+      ...backupLabels(task.Spec.ContainerSpec?.Labels ?? {}),
+    };
   }
   return found;
 }

@@ -1,12 +1,12 @@
 import { ownLabel } from "../../model/own_labels.ts";
 import { servicesMounting } from "../../model/relations.ts";
-import type { Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
-import { cleanPath, commonMounts, dataMounts, isFolder } from "../../model/task_data.ts";
+import { commonMounts, dataMounts, isFolder } from "../../model/task_data.ts";
 import type { DataMount } from "../../model/task_data.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import { SHARED_DATA_LABEL, VOLUMES_LABEL } from "../../model/volume.ts";
+import { VOLUMES_LABEL } from "../../model/volume.ts";
+import { isListedAsShared } from "../../model/shared_data.ts";
 
 export const STACK_LABEL = "com.docker.stack.namespace";
 
@@ -35,16 +35,6 @@ export function dataOf(view: View, task: Task): TaskData[] {
     const counts = policyOf(view, task) === "stay" || hasCopies(view, mount.name);
     return [{ ...mount, counts, isCommon }];
   });
-}
-
-function isListedAsShared(labels: Service["Spec"]["Labels"], { name, target }: DataMount): boolean {
-  const stack = labels?.[STACK_LABEL];
-  return (ownLabel(labels, SHARED_DATA_LABEL) ?? "").split(",").map((word) => word.trim())
-    .some((word) =>
-      isFolder(word)
-        ? [name, cleanPath(target)].includes(cleanPath(word))
-        : word === name || `${stack}_${word}` === name
-    );
 }
 
 /** Whether a replicated service keeps its data in the folder. */

@@ -6,6 +6,7 @@ import type { Logger } from "../../base/log.ts";
 import { withoutLength } from "../../model/network.ts";
 import { DATA_MOVES } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
+import { ownLabel } from "../../model/own_labels.ts";
 
 /**
  * Observes a container's connections; `src/adapters/host` and `src/adapters/network` implement it.
@@ -183,7 +184,7 @@ function isBalanced(task: Task): boolean {
 }
 
 function drainMs({ ServiceAnnotations }: Task): number {
-  const label = ServiceAnnotations?.Labels?.[DRAIN_LABEL];
+  const label = ownLabel(ServiceAnnotations?.Labels, DRAIN_LABEL);
   if (label === undefined) return DEFAULT_DRAIN_MS;
   try {
     return Math.min(Math.max(0, parseDuration(label) / NS_PER_MS), MAX_DRAIN_MS);

@@ -1,0 +1,30 @@
+import type { Policy } from "../../model/cluster.ts";
+import { startFirstWarnings } from "../../model/data_warnings.ts";
+import { labelWarnings } from "../../model/label_warnings.ts";
+import { serviceWarnings } from "../../model/service_warnings.ts";
+import type { DesiredStack } from "./desired.ts";
+import type { StackPlan } from "./plan.ts";
+
+/**
+ * The warnings of a stack's labels and data. Start-first is named for unchanged services too,
+ * because a new image, secret or config can still replace their tasks.
+ */
+export function stackWarnings(
+  { networks, files }: DesiredStack,
+  { services }: StackPlan,
+  policy: Policy | undefined,
+): string[] {
+  const all = [
+    ...networks.flatMap(({ Name, Labels }) =>
+      labelWarnings("network", Labels).map((text) => `network ${Name}: ${text}`)
+    ),
+    ...files.flatMap(({ kind, name, entry }) =>
+      labelWarnings(kind, entry.labels).map((text) => `${kind} ${name}: ${text}`)
+    ),
+    ...services.flatMap(({ spec, current }) => [
+      ...serviceWarnings(spec, { before: current?.Spec, policy }),
+      ...startFirstWarnings(spec, ["update", "rollback"]),
+    ]),
+  ];
+  return [...new Set(all)];
+}

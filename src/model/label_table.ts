@@ -1,0 +1,74 @@
+/** All labels of fleet. A test compares the table with the code and with docs/reference.md. */
+import { isOwnLabel, otherSpelling } from "./own_labels.ts";
+
+type Labels = Readonly<Record<string, string>>;
+
+export type LabelHolder =
+  | "service"
+  | "container"
+  | "node"
+  | "network"
+  | "secret"
+  | "config"
+  | "volume";
+
+export interface KnownLabel {
+  /** The first spelling. A last part in capitals stands for a port or an id. */
+  readonly name: string;
+  readonly on: readonly LabelHolder[];
+  /** Set if only fleet writes the label. It then has no other spelling. */
+  readonly isWritten?: true;
+}
+
+const set = (on: readonly LabelHolder[], ...names: string[]): KnownLabel[] =>
+  names.map((name) => ({ name, on }));
+const written = (on: readonly LabelHolder[], ...names: string[]): KnownLabel[] =>
+  names.map((name) => ({ name, on, isWritten: true }));
+
+export const KNOWN_LABELS: readonly KnownLabel[] = [
+  ...set(["service"], "fleet.drain", "fleet.domain", "fleet.domain.logins"),
+  ...set(["service"], "fleet.replicas.min", "fleet.replicas.max", "fleet.replicas.cooldown"),
+  ...set(["service"], "fleet.target.cpu", "fleet.target.memory", "fleet.target.requests"),
+  ...set(["service"], "fleet.schedule", "fleet.schedule.zone", "fleet.schedule.overlap"),
+  ...set(["service"], "fleet.schedule.late", "fleet.schedule.keep"),
+  ...set(["service"], "fleet.source", "fleet.source.PORT"),
+  ...set(["service"], "io.fleet.volumes", "io.fleet.volumes.shared"),
+  ...set(["service", "container"], "io.fleet.backup.before", "io.fleet.backup.after"),
+  ...set(["service", "container"], "io.fleet.backup.user", "io.fleet.backup.stop"),
+  ...set(["container"], "fleet.privileged", "fleet.devices"),
+  ...set(["secret", "config", "network"], "fleet.stacks"),
+  ...set(["node"], "fleet.ssh"),
+  ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
+  ...written(["secret", "config"], "io.fleet.superseded-by"),
+  ...written(["config"], "io.fleet.stack-version", "io.fleet.stack-author"),
+  ...written([], "io.fleet.node", "io.fleet.network", `io.fleet.attachment.ID`),
+];
+
+const BY_NAME = new Map(KNOWN_LABELS.map((label) => [label.name, label]));
+
+const withName = (name: string): KnownLabel | undefined => {
+  const label = BY_NAME.get(name.replace(/\.\d+$/, ".PORT"));
+  return label && !/\.[A-Z]+$/.test(name) ? { ...label, name } : undefined;
+};
+
+/** Finds a label by either spelling. The result's name is the first spelling, with its port. */
+export function knownLabel(name: string): KnownLabel | undefined {
+  return isOwnLabel(name) ? withName(name) ?? withName(otherSpelling(name)) : undefined;
+}
+
+/**
+ * Adds the first spelling to each label that has only the other one, and that `wanted` accepts.
+ * Returns `labels` itself if there is none.
+ */
+export function withFirstSpellings(
+  labels: Labels,
+  wanted: (name: string) => boolean = () => true,
+): Labels {
+  let result = labels;
+  for (const key in labels) {
+    const label = knownLabel(key);
+    if (!label || label.isWritten || label.name in labels || !wanted(label.name)) continue;
+    result = { ...result, [label.name]: labels[key]! };
+  }
+  return result;
+}

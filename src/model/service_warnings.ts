@@ -1,0 +1,34 @@
+import type { Policy } from "./cluster.ts";
+import {
+  hasReplicasWithData,
+  mostReplicas,
+  replicaWarnings,
+  startFirstWarnings,
+} from "./data_warnings.ts";
+import { serviceLabelWarnings } from "./label_warnings.ts";
+import type { ServiceSpec } from "./service_spec.ts";
+import { makesSameTasks } from "./significant_spec.ts";
+import { isStopped } from "./stopped.ts";
+
+export interface Circumstances {
+  /** The spec before an update. */
+  readonly before?: ServiceSpec | undefined;
+  readonly policy?: Policy | undefined;
+}
+
+/**
+ * The warnings of a service's labels and data. After an update, start-first is named if it is new
+ * or if tasks are replaced, and replicas are named if there are more than before.
+ */
+export function serviceWarnings(spec: ServiceSpec, { before, policy }: Circumstances): string[] {
+  const startFirst = (one: ServiceSpec) => startFirstWarnings(one, ["update", "rollback"]);
+  const known = before && makesSameTasks(before, spec) ? startFirst(before) : [];
+  const isKnown = before !== undefined &&
+    (isStopped(before) ||
+      (hasReplicasWithData(before) && mostReplicas(spec) <= mostReplicas(before)));
+  return [
+    ...serviceLabelWarnings(spec),
+    ...startFirst(spec).filter((warning) => !known.includes(warning)),
+    ...(isKnown ? [] : replicaWarnings(spec, policy)),
+  ];
+}
