@@ -2,7 +2,7 @@ import { nodeReference } from "../node/shared.ts";
 import { segment } from "../query.ts";
 import { bytesText } from "../render/text.ts";
 import { errorLine, forEachReference } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import type { Verb, VerbContext } from "../verb.ts";
 import { followJob } from "./follow_job.ts";
 
 interface Flags {
@@ -11,15 +11,22 @@ interface Flags {
   readonly cancel?: boolean;
 }
 
+interface Started {
+  readonly ID: string;
+  /** All volumes and folders of the backup. Older managers do not name them. */
+  readonly Names?: readonly string[];
+}
+
 export const verb: Verb<Flags> = {
   define(command) {
-    command.argument("<volume...>", "Names of volumes")
+    command.argument("<volume...>", "Names of volumes, or paths of folders")
       .value("--node <node>", "The node with the data, if several nodes have data")
       .flag("-d, --detach", "Return at once; the backups continue")
       .flag("--cancel", "Cancel the running backup, restore or check")
       .addHelpText(
         "after",
-        "\nMost of the data is read while tasks use it. Then their containers are frozen while the last changes are\n" +
+        "\nA backup has all volumes and folders of the volume's tasks, from one moment.\n" +
+          "Most of the data is read while tasks use it. Then their containers are frozen while the last changes are\n" +
           "read, for a few seconds. Labels of a service can name commands that run before and after, or have its tasks\n" +
           "stopped instead. fleet volume update --backup sets a schedule.",
       )
@@ -37,21 +44,15 @@ export const verb: Verb<Flags> = {
     }
     const body = node === undefined ? {} : { Node: await nodeReference(client, node) };
     let failures = 0;
-    for (const name of new Set(args)) {
+    const included = new Set<string>();
+    for (const name of args) {
+      if (included.has(name)) continue;
       try {
-        const { ID } = await client.post<{ ID: string }>(`${path(name)}/backup`, { body });
-        if (detach) {
-          print(name);
-          continue;
-        }
-        const done = await followJob(context, name, ID, "backup");
-        const { Snapshot = "", Bytes = 0, Added = 0, PauseMs = 0, Note } = done;
-        print(
-          `Backed up ${name} as ${Snapshot}: ${bytesText(Bytes)}, of which ${
-            bytesText(Added)
-          } were new; pause of ${(PauseMs / 1000).toFixed(1)} s`,
-        );
-        if (Note !== undefined) warn(`warning: ${Note}`);
+        const { ID, Names = [] } = await client.post<Started>(`${path(name)}/backup`, { body });
+        const names = [...new Set([name, ...Names])];
+        for (const each of names) included.add(each);
+        if (detach) print(names.join("\n"));
+        else await report(context, ID, names);
       } catch (error) {
         warn(errorLine(error));
         failures++;
@@ -60,3 +61,18 @@ export const verb: Verb<Flags> = {
     return failures > 0 ? 1 : 0;
   },
 };
+
+/** Prints a line for each snapshot of a backup. An old node makes a snapshot of each volume. */
+async function report(context: VerbContext, id: string, names: readonly string[]): Promise<void> {
+  for (const name of names) {
+    const done = await followJob(context, name, id, "backup");
+    const { Snapshot = "", Bytes = 0, Added = 0, PauseMs = 0, Note, Names } = done;
+    context.print(
+      `Backed up ${Names?.join(", ") ?? name} as ${Snapshot}: ${bytesText(Bytes)}, of which ${
+        bytesText(Added)
+      } were new; pause of ${(PauseMs / 1000).toFixed(1)} s`,
+    );
+    if (Note !== undefined) context.warn(`warning: ${Note}`);
+    if (Names) return;
+  }
+}

@@ -8,7 +8,14 @@ import { assertGolden } from "../testing/golden.ts";
 
 const AT = "2026-11-20T03:00:05Z";
 const SNAPSHOT = { ID: "4f2a91c0", Volume: "db_data", Node: "h2", Time: "2026-11-20T03:00:00.5Z" };
-const OLD = { ...SNAPSHOT, ID: "0c1d2e3f", Time: "2026-11-19T03:00:00Z", Bytes: 12_345_678 };
+const OLD = {
+  ...SNAPSHOT,
+  Slots: ["db.1"],
+  With: ["db_wal"],
+  ID: "0c1d2e3f",
+  Time: "2026-11-19T03:00:00Z",
+  Bytes: 12_345_678,
+};
 const RESULT = { NodeID: "n1", At: AT, Snapshot: SNAPSHOT.ID, Bytes: 12_345_678 };
 const DONE = {
   LastBackup: { ...RESULT, ID: "job-backup", Added: 345_678, PauseMs: 312 },
@@ -33,6 +40,10 @@ const CASES: readonly (readonly string[])[] = [
   ["snapshots", "-q", "db_data"],
   ["restore", "--yes", "db_data"],
   ["restore", "--yes", "--all"],
+  ["backup", "shop_data", "shop_wal"],
+  ["restore", "shop_data"],
+  ["restore", "shop_data@2026-11-20T09:30:00.000Z"],
+  ["restore", "stuck"],
   ["restore"],
   ["restore", "--snapshot", "4f2a91c0", "db_data", "wiki"],
   ["check", "db_data"],
@@ -40,6 +51,25 @@ const CASES: readonly (readonly string[])[] = [
   ["update", "--backup-every", "1m", "db_data"],
   ["update", "--backup-every", "6h", "--backup", "@daily", "db_data"],
 ];
+
+const SHOP = ["shop_data", "shop_wal"];
+
+/** Only a new manager makes plans. The other volumes are restored as with an old one. */
+function planFor(volumes: string) {
+  if (!volumes.includes("shop_data")) return refusal(404, "page not found");
+  const source = volumes.includes("@")
+    ? { Time: "2026-11-20T09:30:00.000Z" }
+    : { Snapshot: SNAPSHOT.ID, Time: SNAPSHOT.Time };
+  const on = (slot: number) => ({
+    NodeID: `n${slot}`,
+    Node: `h${slot}`,
+    Parts: SHOP.map((Name) => ({ Name, ...source, Slots: [`shop_db.${slot}`] })),
+    Warnings: [],
+  });
+  return volumes.includes("@")
+    ? { Restores: [{ ...on(1), Warnings: ["a warning of the plan"] }], Problems: [] }
+    : { Restores: [on(1), on(2)], Problems: ["too few nodes for volume shop_data of shop_db.3"] };
+}
 
 const answer: Answer = (request) => {
   const { method, path } = request;
@@ -54,6 +84,14 @@ const answer: Answer = (request) => {
       : { Created: true, Password: "generated-password", Problems: [] };
   }
   if (path === "/fleet/repository/snapshots") return [SNAPSHOT, OLD];
+  if (path === "/fleet/repository/restore-plan") return planFor(request.query.volumes!);
+  if (name === "shop_data" && what === "backup") return { ID: "job-backup", Names: SHOP };
+  if (name === "shop_data" && what === undefined) {
+    return { ...DONE, LastBackup: { ...DONE.LastBackup, Names: SHOP } };
+  }
+  if (name === "stuck" && what === undefined) {
+    return { Job: { ID: "job-restore", Phase: "stop", Problem: "the disk is read-only" } };
+  }
   if (name === "none") return refusal(404, "no node has data of volume none");
   if (name === "broken" && what === undefined) {
     return { LastBackup: { ...RESULT, ID: "job-backup", Problem: FAILED } };

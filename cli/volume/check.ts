@@ -31,7 +31,9 @@ export const verb: Verb<Flags> = {
         );
         const { Bytes = 0 } = await followJob(context, name, ID, "check");
         print(
-          `The backup of ${name} of ${timeText(Snapshot.Time)} is whole: read ${bytesText(Bytes)}`,
+          `The backup of ${[name, ...Snapshot.With ?? []].join(", ")} of ${
+            timeText(Snapshot.Time)
+          } is whole: read ${bytesText(Bytes)}`,
         );
       } catch (error) {
         warn(errorLine(error));

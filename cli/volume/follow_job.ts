@@ -11,7 +11,7 @@ const DOES = { backup: "backing up", restore: "restoring", check: "reading" } as
 
 /**
  * Waits until a volume's backup, restore or check has ended.
- * @throws FleetError unavailable if it failed or its result is unknown
+ * @throws FleetError unavailable if it failed or is stuck, or if its result is unknown
  */
 export async function followJob(
   { client, env, warn }: VerbContext,
@@ -30,6 +30,12 @@ export async function followJob(
       }
       if (result.Problem === undefined) return result;
       throw new FleetError("unavailable", `the ${kind} of ${name} failed: ${result.Problem}`);
+    }
+    if (Job.Problem !== undefined) {
+      throw new FleetError(
+        "unavailable",
+        `the restore of ${name} is stuck, so its tasks stay stopped while fleet keeps trying: ${Job.Problem}`,
+      );
     }
     const read = kind === "check" && Job.Bytes ? ` (${bytesText(Job.Bytes)})` : "";
     const line = {

@@ -1,12 +1,15 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { Snapshot } from "../../src/model/volume_backup.ts";
+import { FleetError, kindOf } from "../../src/base/errors.ts";
+import { isReplica } from "../../src/model/volume_backup.ts";
+import type { PlannedRestore, Snapshot } from "../../src/model/volume_backup.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { nodeReference } from "../node/shared.ts";
 import { segment } from "../query.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { errorLine } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import type { Verb, VerbContext } from "../verb.ts";
 import { followJob } from "./follow_job.ts";
+
+const MAX_NAMED_SLOTS = 4;
 
 interface Flags {
   readonly all?: boolean;
@@ -17,69 +20,156 @@ interface Flags {
 
 interface Started {
   readonly ID: string;
-  readonly Snapshot: Snapshot;
+  readonly Snapshot?: Snapshot;
+}
+
+interface Wish {
+  readonly Snapshot?: string;
+  readonly Node?: string;
+}
+
+interface Plan {
+  readonly Restores: readonly PlannedRestore[];
+  readonly Problems: readonly string[];
 }
 
 export const verb: Verb<Flags> = {
   define(command) {
-    command.argument("[volume...]", "Names of volumes")
-      .flag("--all", "Restore the newest backup of every volume in the repository")
+    command.argument(
+      "[volume...]",
+      "Names of volumes, paths of folders, or NAME@TIME of set-aside data",
+    )
+      .flag("--all", "Restore the newest backup of every volume and replica in the repository")
       .value("--snapshot <id>", "One of fleet volume snapshots (default the newest)")
-      .value("--node <node>", "Where the data goes (default where tasks use the volume)")
+      .value(
+        "--node <node>",
+        "Where the data goes (default where it is, or a free node if it is lost)",
+      )
       .flag("-y, --yes", "Do not ask")
       .addHelpText(
         "after",
-        "\nThe data arrives while tasks run. Then they stop, and start again with the restored data. Data that was there\n" +
+        "\nAll volumes and folders of a snapshot come back together. If replicas wait for lost data, only theirs does.\n" +
+          "The data arrives while tasks run. Then they stop, and start again with the restored data. Data that was there\n" +
           "before is set aside: fleet volume ls shows it, fleet volume prune removes it.",
       )
       .examples(
         "fleet volume restore db_data",
         "fleet volume restore --snapshot 4f2a91c0 --node h2 db_data",
+        "fleet volume restore db_data@2026-11-20T09:30:00.000Z",
         "fleet volume restore --all",
       );
   },
   async run(context, args, { all, snapshot, node, yes }) {
-    const { client, env, print, warn } = context;
+    const { client, env, warn } = context;
     if (all ? args.length > 0 || snapshot !== undefined : args.length === 0) {
       throw new FleetError("invalid", "name volumes, or add --all without names");
     }
     if (snapshot !== undefined && args.length > 1) {
       throw new FleetError("invalid", "a snapshot is of one volume: name only that");
     }
-    const names = new Set(
-      all
-        ? (await client.get<Snapshot[]>("/fleet/repository/snapshots")).map(({ Volume }) => Volume)
-          .sort()
-        : args,
-    );
-    if (names.size === 0) {
-      throw new FleetError("not-found", "the repository has no backups of volumes");
-    }
-    await confirmOnTerminal(env, `Replace the data of ${[...names].join(", ")}?`, yes);
-    const body = {
+    const wish = {
       ...(snapshot === undefined ? {} : { Snapshot: snapshot }),
       ...(node === undefined ? {} : { Node: await nodeReference(client, node) }),
     };
-    const path = (name: string) => `/fleet/volumes/${segment(name)}/restore`;
-    const started: (Started & { readonly name: string })[] = [];
-    let failures = 0;
-    const failed = (error: unknown) => {
-      warn(errorLine(error));
-      failures++;
-    };
-    // Start all restores before waiting for the first one.
-    for (const name of names) {
-      await client.post<Started>(path(name), { body })
-        .then((answer) => started.push({ ...answer, name }), failed);
+    const { Restores, Problems } = await planOf(context, [...new Set(args)], wish);
+    if (Restores.length + Problems.length === 0) {
+      throw new FleetError("not-found", "the repository has no backups of volumes");
     }
-    for (const { name, ID, Snapshot } of started) {
-      try {
-        const { Bytes = 0 } = await followJob(context, name, ID, "restore");
-        print(`Restored ${name}: ${bytesText(Bytes)}, as of ${timeText(Snapshot.Time)}`);
-      } catch (error) {
-        failed(error);
-      }
+    for (const restore of Restores.filter(({ NodeID }) => NodeID !== "")) {
+      warn(`${titleOf(restore)}: ${sourceOf(restore)}`);
+      for (const warning of restore.Warnings) warn(`warning: ${warning}`);
     }
-    return failures > 0 ? 1 : 0;
+    for (const problem of Problems) warn(`error: ${problem}`);
+    if (Restores.length === 0) return 1;
+    const names = [...new Set(Restores.flatMap(namesOf))];
+    await confirmOnTerminal(env, `Replace the data of ${names.join(", ")}?`, yes);
+    const failures = await restoreAll(context, Restores, wish);
+    return failures + Problems.length > 0 ? 1 : 0;
   },
 };
+
+const namesOf = ({ Parts }: PlannedRestore) => Parts.map(({ Name }) => Name);
+
+/** `db_data, db_wal of db.1 on h2`. */
+function titleOf(restore: PlannedRestore): string {
+  const slots = [...new Set(restore.Parts.flatMap(({ Slots }) => Slots))].filter(isReplica);
+  const users = slots.length > MAX_NAMED_SLOTS ? `${slots.length} tasks` : slots.join(", ");
+  const node = restore.Node && ` on ${restore.Node}`;
+  return `${namesOf(restore).join(", ")}${users && ` of ${users}`}${node}`;
+}
+
+function sourceOf({ Parts }: PlannedRestore): string {
+  const sources = new Set(
+    Parts.map(({ Snapshot, Time }) =>
+      `${Snapshot === undefined ? "the set-aside data" : `snapshot ${Snapshot}`} of ${
+        timeText(Time)
+      }`
+    ),
+  );
+  return `${Parts.length > 1 ? "together " : ""}from ${[...sources].join(" and ")}`;
+}
+
+/** Asks what a restore of these names would do; without names, of all. */
+async function planOf(
+  { client }: VerbContext,
+  Names: readonly string[],
+  wish: Wish,
+): Promise<Plan> {
+  const query = { volumes: JSON.stringify(Names), snapshot: wish.Snapshot, node: wish.Node };
+  try {
+    return await client.get<Plan>("/fleet/repository/restore-plan", { query });
+  } catch (error) {
+    if (kindOf(error) !== "not-found" || Names.some((name) => name.includes("@"))) throw error;
+  }
+  // An older manager makes no plan, and restores each volume on its own.
+  const saved = async () =>
+    (await client.get<Snapshot[]>("/fleet/repository/snapshots")).map(({ Volume }) => Volume)
+      .sort();
+  const Restores = [...new Set(Names.length > 0 ? Names : await saved())]
+    .map((Name) => ({
+      NodeID: "",
+      Node: "",
+      Parts: [{ Name, Time: "", Slots: [] }],
+      Warnings: [],
+    }));
+  return { Restores, Problems: [] };
+}
+
+/**
+ * Runs the restores, and returns how many failed. They run at once, except that a volume has only
+ * one job at a time.
+ */
+async function restoreAll(
+  context: VerbContext,
+  restores: readonly PlannedRestore[],
+  wish: Wish,
+): Promise<number> {
+  const { client, print, warn } = context;
+  let failures = 0;
+  const failed = (error: unknown) => {
+    warn(errorLine(error));
+    failures++;
+  };
+  for (let open = restores; open.length > 0;) {
+    const now = open.filter((restore, i) =>
+      !open.slice(0, i).flatMap(namesOf).some((name) => namesOf(restore).includes(name))
+    );
+    open = open.filter((restore) => !now.includes(restore));
+    const started = new Map<PlannedRestore, Started>();
+    for (const restore of now) {
+      const { NodeID, Parts } = restore;
+      const body = NodeID === "" ? wish : { Node: NodeID, Parts };
+      await client.post<Started>(`/fleet/volumes/${segment(Parts[0]!.Name)}/restore`, { body })
+        .then((answer) => started.set(restore, answer), failed);
+    }
+    for (const [restore, { ID, Snapshot }] of started) {
+      const [time = ""] = restore.Parts.map(({ Time }) => Time || Snapshot?.Time).sort();
+      await followJob(context, restore.Parts[0]!.Name, ID, "restore").then(
+        ({ Bytes = 0 }) =>
+          print(`Restored ${titleOf(restore)}: ${bytesText(Bytes)}, as of ${timeText(time)}`),
+        failed,
+      );
+    }
+  }
+  return failures;
+}

@@ -1,3 +1,4 @@
+import { isReplica } from "../../src/model/volume_backup.ts";
 import type { Snapshot } from "../../src/model/volume_backup.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
@@ -13,9 +14,11 @@ const SHAPE: ListShape = {
     Time: "TIME",
     Age: "AGE",
     Node: "NODE",
+    Slots: "USED BY",
+    With: "WITH",
     Size: "SIZE",
   },
-  columns: ["ID", "Volume", "Time", "Age", "Node"],
+  columns: ["ID", "Volume", "Time", "Age", "Node", "Slots", "With"],
   id: "ID",
 };
 
@@ -28,12 +31,14 @@ export const verb: Verb<ListFlags> = {
     const found = await client.get<Snapshot[]>("/fleet/repository/snapshots", {
       query: volume === undefined ? {} : { volume },
     });
-    const rows = found.map(({ ID, Volume, Node = "", Time, Bytes }) => ({
+    const rows = found.map(({ ID, Volume, Node = "", Time, Bytes, Slots = [], With = [] }) => ({
       ID,
       Volume,
       Time: timeText(Time),
       Age: ago(Time, env.now()),
       Node,
+      Slots: Slots.filter(isReplica).join(", "),
+      With: With.join(", "),
       Size: Bytes === undefined ? "?" : bytesText(Bytes),
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));

@@ -64,6 +64,8 @@ export const VolumePlace = obj({
    * each with its own data.
    */
   Backup: opt(JobResult),
+  /** Set if the newest backup of the data's slots is an older state of this data. */
+  Saved: opt(bool),
 });
 export type VolumePlace = Infer<typeof VolumePlace>;
 

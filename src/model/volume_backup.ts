@@ -1,5 +1,5 @@
 import { FleetError } from "../base/errors.ts";
-import { int, labels, obj, oneOf, opt, str } from "./json.ts";
+import { bool, int, labels, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { withFirstSpellings } from "./label_table.ts";
 import { ownLabel } from "./own_labels.ts";
@@ -86,7 +86,7 @@ export type JobKind = typeof JOB_KINDS[number];
 
 /**
  * A backup, a restore, or a check of a backup. If the leader changes, the new leader continues the
- * job.
+ * job. Each volume and folder of a job has this record, with the same id.
  */
 export const VolumeJob = obj({
   ID: str,
@@ -95,6 +95,19 @@ export const VolumeJob = obj({
   NodeID: str,
   /** The snapshot to restore or to check. */
   Snapshot: opt(str),
+  /** Set instead of `Snapshot` to restore the data that the node set aside at this time. */
+  Aside: opt(str),
+  /** All volumes and folders that are saved or replaced at one moment, if there are several. */
+  Names: opt(list(str)),
+  /** The slots that use this volume's restored data afterwards. */
+  Slots: opt(list(str)),
+  /**
+   * Set once a restore may have replaced some data. The tasks then stay stopped until all data is
+   * replaced, and only another restore can take the job's place.
+   */
+  Replacing: opt(bool),
+  /** Why a restore with `Replacing` has not finished. The leader keeps trying. */
+  Problem: opt(str),
   StartedAt: str,
   /**
    * `wait`: the job has not begun. `run`: the job is in progress. `stop`: the job is in progress,
@@ -114,6 +127,8 @@ export const JobResult = obj({
   /** Why the work failed; absent after a success. */
   Problem: opt(str),
   Snapshot: opt(str),
+  /** All volumes and folders of the job, if there were several. The sizes are their sums. */
+  Names: opt(list(str)),
   /** Size of the data. */
   Bytes: opt(int),
   /** Bytes that were added to the repository. */
@@ -141,11 +156,19 @@ export const backupFields = {
    * eventually replace the good ones.
    */
   BackupOf: opt(str),
+  /**
+   * The slots whose data has been backed up. A global service's slot is `SERVICE@NODE`. A schedule
+   * does not back up such a slot's data unless its place is `Saved`.
+   */
+  SavedSlots: opt(list(str)),
   LastRestore: opt(JobResult),
   LastCheck: opt(JobResult),
 };
 
-/** A snapshot of a volume, as lists show it. */
+/**
+ * A snapshot of a volume, as lists show it. A snapshot of several volumes and folders has one entry
+ * for each, with the same id.
+ */
 export interface Snapshot {
   readonly ID: string;
   readonly Volume: string;
@@ -154,11 +177,57 @@ export interface Snapshot {
    * snapshot.
    */
   readonly Node?: string;
+  /** The other volumes and folders in the snapshot. */
+  readonly With?: readonly string[];
+  /** The slots that used the data; absent if an older version of fleet made the snapshot. */
+  readonly Slots?: readonly string[];
   /** Whether another cluster made the snapshot. */
   readonly Foreign?: boolean;
   readonly Time: string;
   /** Size of the data; only known with restic 0.17 or newer. */
   readonly Bytes?: number;
+}
+
+/** One volume or folder of a restore. */
+export const RestorePart = obj({
+  Name: str,
+  /** Absent for data that was set aside. */
+  Snapshot: opt(str),
+  /** When the snapshot was taken, or the data was set aside. */
+  Time: str,
+  /** The slots that use the data afterwards. */
+  Slots: list(str),
+});
+export type RestorePart = Infer<typeof RestorePart>;
+
+/** Data that one job restores on one node. */
+export interface PlannedRestore {
+  readonly NodeID: string;
+  readonly Node: string;
+  /** Sorted by name. */
+  readonly Parts: readonly RestorePart[];
+  readonly Warnings: readonly string[];
+}
+
+/** Whether the slot is a replica's, such as `db.2`, and not a global service's. */
+export const isReplica = (slot: string): boolean => /\.\d+$/.test(slot);
+
+/**
+ * Compares the users of two sets of data under one name.
+ * - `same`: a replica uses both, so one is an older state of the other.
+ * - `sibling`: they belong to different replicas of one service.
+ * - `unknown`: the slots do not tell.
+ */
+export function kinship(
+  a: readonly string[],
+  b: readonly string[],
+): "same" | "sibling" | "unknown" {
+  const serviceOf = (slot: string) => slot.slice(0, slot.lastIndexOf("."));
+  const [own, services] = [a.filter(isReplica), new Set(b.filter(isReplica).map(serviceOf))];
+  const common = Map.groupBy(own.filter((slot) => services.has(serviceOf(slot))), serviceOf);
+  if (common.size === 0) return "unknown";
+  const isSame = [...common.values()].every((slots) => slots.some((slot) => b.includes(slot)));
+  return isSame ? "same" : "sibling";
 }
 
 /**

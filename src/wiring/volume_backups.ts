@@ -1,3 +1,4 @@
+import { checkReplaceable } from "../adapters/volumes/swap.ts";
 import type { EngineApi } from "../adapters/docker/engine.ts";
 import { NodeBackups } from "../adapters/volumes/node_backups.ts";
 import type { NodeVolumes } from "../adapters/volumes/node_volumes.ts";
@@ -8,9 +9,9 @@ import { machineFamily, missingOf } from "../base/installed.ts";
 import { installCommand, programsOf } from "../base/programs.ts";
 import { decode } from "../model/json.ts";
 import type { VolumeSupport } from "../model/node.ts";
-import { isVolumeName } from "../model/volume.ts";
+import { isDataName } from "../model/task_data.ts";
 import { checkRepository, isSnapshotId, KeepRules } from "../model/volume_backup.ts";
-import type { BackupRequest } from "../roles/volumes/backups.ts";
+import type { BackupRequest } from "../roles/volumes/backup_requests.ts";
 
 const PROGRESS_MS = 1_000;
 
@@ -38,6 +39,14 @@ export class OwnBackups {
 
   /** Returns the answer to a request, or undefined if the request is not about backups. */
   answer(path: string, query: URLSearchParams, signal: AbortSignal): HttpAnswer | undefined {
+    if (path === "backup-aside" || path === "backup-unused") {
+      const name = checkedName(query.get("name") ?? "");
+      return resultLines(async () => {
+        if (path === "backup-unused") return await this.#checkUnused(name, signal);
+        await this.#checkRestorable(name, signal);
+        return await this.#volumes.received.fillFromAside(name, query.get("id") ?? "", signal);
+      });
+    }
     if (!path.startsWith("backup-")) return undefined;
     const { access, name = "", snapshot = "", parent = "", ...request } = JSON.parse(
       query.get("request") ?? "{}",
@@ -48,16 +57,15 @@ export class OwnBackups {
     // Validate the repository's URL and environment variables, which come from a manager. Some
     // values make restic run other programs, and would give that manager root access to this node.
     checkRepository(access.url, access.env);
-    if (name !== "" && !isVolumeName(name)) {
-      throw new FleetError("invalid", `"${name}" is not a volume name`);
-    }
+    const { others = [], slots = {}, sets = false, node } = request;
+    const names = name === "" ? [] : [name, ...others].map(checkedName);
     for (const id of [snapshot, parent]) {
       if (id !== "" && !isSnapshotId(id)) {
         throw new FleetError("invalid", `"${id}" is not a snapshot`);
       }
     }
     const backups = this.#backups;
-    const backup = { access, name, labels: { services, execLabel } };
+    const backup = { access, name, others, slots, node, labels: { services, execLabel } };
     switch (path) {
       case "backup-open":
         return resultLines(() => backups.open(access, create, signal));
@@ -65,7 +73,9 @@ export class OwnBackups {
         return resultLines(async () => {
           // Fail early if the data is in use by a container that the cluster cannot stop. Otherwise
           // tasks would be stopped for a backup that is bound to fail.
-          if (quiet === "unused") await this.#volumes.refuseStrangers(name, signal);
+          for (const each of quiet === "unused" ? names : []) {
+            await this.#volumes.refuseStrangers(each, signal);
+          }
           return await backups.readAhead(backup, signal);
         });
       case "backup-save":
@@ -77,10 +87,10 @@ export class OwnBackups {
       case "backup-tidy":
         return resultLines(() => backups.tidy(backup, { keep, prune, hosts, ownHistory }, signal));
       case "backup-list":
-        return resultLines(() => backups.snapshots(access, name || undefined, signal));
+        return resultLines(() => backups.snapshots(access, name || undefined, signal, sets));
       case "backup-fetch":
         return resultLines(async () => {
-          await this.#volumes.refuseStrangers(name, signal);
+          await this.#checkRestorable(name, signal);
           return await backups.fetch(access, name, snapshot, signal);
         });
       case "backup-check":
@@ -97,4 +107,22 @@ export class OwnBackups {
     }
     return undefined;
   }
+
+  /** Fails before tasks are stopped for a restore that could not put its data in place. */
+  async #checkRestorable(name: string, signal: AbortSignal): Promise<void> {
+    await this.#volumes.refuseStrangers(name, signal);
+    const data = await this.#volumes.data.locate(name, signal);
+    if (data) checkReplaceable(data.folder);
+  }
+
+  /** @throws FleetError conflict while a container uses the data */
+  async #checkUnused(name: string, signal: AbortSignal): Promise<void> {
+    const data = await this.#volumes.data.locate(name, signal);
+    if (data) await this.#volumes.data.checkUnused(data, signal);
+  }
+}
+
+function checkedName(name: string): string {
+  if (isDataName(name)) return name;
+  throw new FleetError("invalid", `"${name}" is not a volume name`);
 }

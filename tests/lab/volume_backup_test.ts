@@ -8,9 +8,10 @@ import type { FleetLab } from "../support/fleet_lab.ts";
 import { until } from "../support/until.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "./support/postgres_image.ts";
 
+/** PostgreSQL has its tables in `/data`, and its write-ahead log in `/tmp`, which any user may write. */
 const START =
-  "if [ -e /data/db ]; then exec /pg/postgres -D /data/db -c unix_socket_directories=/tmp; " +
-  "else exec /bin/serve-database; fi";
+  "[ -e /data/db ] || /pg/initdb -D /data/db -X /tmp/wal -A trust --no-locale >/dev/null; " +
+  "exec /pg/postgres -D /data/db -c unix_socket_directories=/tmp -c max_wal_size=48MB";
 /**
  * Counts pgbench's transactions, and checks that each is complete. A transaction adds the same
  * amount to an account and to a branch, and records the amount in the history. So the accounts, the
@@ -40,6 +41,21 @@ async function inTask(lab: FleetLab, service: string, command: string): Promise<
   return (await lab.host(container.host).docker(exec, { timeoutMs: 60_000 })).stdout.trim();
 }
 
+/** What each replica of the wiki has in its volume, with the replica's node. */
+async function pages(lab: FleetLab): Promise<string[]> {
+  const found = await Promise.all((await lab.containers("wiki")).map(async ({ host, id }) => {
+    const { stdout } = await lab.host(host).docker([
+      "exec",
+      id,
+      "sh",
+      "-c",
+      "echo $SLOT $(cat /data/word)",
+    ]);
+    return `${stdout.trim()} on ${host}`;
+  }));
+  return found.sort();
+}
+
 const asked = (lab: FleetLab, sql: string) =>
   inTask(lab, "db", `/pg/psql -h /tmp -U postgres -qtAc "${sql}"`);
 
@@ -54,29 +70,45 @@ Deno.test("volumes are backed up on a schedule, and restored on the same or new 
   const nas = await Deno.makeTempDir({ prefix: "nas-" });
   await Deno.writeTextFile(`${nas}/restic.pass`, "a long password\n");
   await Deno.writeTextFile(`${nas}/backup.pass`, "a long passphrase\n");
-  await withFleetLab("volume-backup", 3, async (lab) => {
-    const [h1, h2, h3] = ["h1", "h2", "h3"] as const;
+  await withFleetLab("volume-backup", 4, async (lab) => {
+    const [h1, h2, h3, h4] = ["h1", "h2", "h3", "h4"] as const;
     await typed(lab, h1, `fleet init --advertise-addr ${lab.host(h1).address}`);
     const token = (await lab.fleet(h1, "join-token", "-q", "worker")).trim();
     await lab.fleet(h2, "join", "--token", token, `${lab.host(h1).address}:2377`);
-    await loadPostgresImage(lab.lab.hosts);
+    await loadPostgresImage([lab.host(h2), lab.host(h4)]);
     const create = ["service", "create", "-q", "-d", "--no-resolve-image"];
     const mount = (name: string) => ["--mount", `type=volume,source=${name},target=/data`];
     await lab.fleet(
       h1,
       ...[...create, "--name", "db", "--constraint", "node.role==worker", ...mount("db_data")],
-      ...["--label", "io.fleet.backup.before=echo dump >/data/before"],
+      ...[
+        "--mount",
+        "type=volume,source=db_wal,target=/tmp",
+        "--label",
+        "io.fleet.backup.before=echo dump >>/data/before",
+      ],
       ...["--container-label", "docker-volume-backup.archive-post=sh -c 'echo over >/data/after'"],
       ...["--user", "999", POSTGRES_IMAGE, "sh", "-c", START],
     );
     await lab.fleet(
       h1,
-      ...[...create, "--name", "wiki", "--constraint", "node.role==manager", ...mount("wiki")],
+      ...[
+        ...create,
+        "--name",
+        "wiki",
+        "--replicas",
+        "2",
+        "--env",
+        "SLOT={{.Task.Slot}}",
+        ...mount("wiki"),
+      ],
       ...["--label", "io.fleet.backup.stop=true", "--stop-grace-period", "1s"],
       ...["busybox:latest", "sleep", "100000"],
     );
-    await lab.converged("wiki", 1);
-    await inTask(lab, "wiki", "echo pages >/data/word");
+    await lab.converged("wiki", 2);
+    for (const { host, id } of await lab.containers("wiki")) {
+      await lab.host(host).docker(["exec", id, "sh", "-c", "echo page$SLOT >/data/word"]);
+    }
     await until("the database answers", async () => await asked(lab, "SELECT 1") === "1");
     await inTask(lab, "db", "/pg/pgbench -h /tmp -U postgres -q -i -s 5 postgres");
     let saved = 0;
@@ -92,7 +124,7 @@ Deno.test("volumes are backed up on a schedule, and restored on the same or new 
       await until("the load runs", async () => (saved = await transactions(lab)) > 100);
       const done = await typed(lab, h1, "fleet volume backup db_data");
       console.log(done.trim());
-      assert.match(done, /Backed up db_data as \w{8}: [^]* pause of \d\.\d s/);
+      assert.match(done, /Backed up db_data, db_wal as \w{8}: [^]* pause of \d\.\d s/);
       assert.equal(await inTask(lab, "db", "cat /data/before /data/after"), "dump\nover");
       assert.match(await load, /number of failed transactions: 0|actually processed: \d+/);
     });
@@ -109,19 +141,25 @@ Deno.test("volumes are backed up on a schedule, and restored on the same or new 
     });
 
     await t.step("a service can be stopped for its backup", async () => {
-      const [before] = await lab.containers("wiki");
-      await typed(lab, h1, "fleet volume backup wiki");
-      const [after] = await lab.containers("wiki");
-      assert.notEqual(after?.id, before?.id);
-      assert.equal(await inTask(lab, "wiki", "cat /data/word"), "pages");
+      const [before, words] = [await lab.containers("wiki"), await pages(lab)];
+      for (const host of [h1, h2]) await typed(lab, h1, `fleet volume backup --node ${host} wiki`);
+      const after = await lab.containers("wiki");
+      assert.ok(after.every(({ id }) => before.every((old) => old.id !== id)));
+      assert.deepEqual(await pages(lab), words);
     });
 
-    await t.step("a restore brings lost data back, and sets the other data aside", async () => {
-      await asked(lab, "DROP TABLE pgbench_history");
+    await t.step("a restore brings data and log back, and can be undone", async () => {
+      await asked(lab, "ALTER TABLE pgbench_history RENAME TO later; CHECKPOINT");
       const said = await typed(lab, h1, "fleet volume restore --yes db_data");
-      assert.match(said, /Restored db_data: /);
+      assert.match(said, /Restored db_data, db_wal of db.1 on h2: /);
       await until("all transactions are back", async () => await transactions(lab) >= saved);
-      assert.match(await lab.fleet(h1, "volume", "ls"), /db_data@\S+ +h2 .*set aside/);
+      const [aside] = /db_wal@\S+(?= +h2 .*set aside)/.exec(await lab.fleet(h1, "volume", "ls"))!;
+      assert.match(
+        await typed(lab, h1, `fleet volume restore --yes ${aside}`),
+        /Restored db_data, db_wal/,
+      );
+      const later = async () => Number(await asked(lab, "SELECT count(*) FROM later"));
+      await until("the later state is back", async () => await later() >= saved);
     });
 
     await t.step("a whole cluster comes back on new machines, with its data", async () => {
@@ -138,17 +176,18 @@ Deno.test("volumes are backed up on a schedule, and restored on the same or new 
         `fleet restore --yes --passphrase-file ${nas}/backup.pass ${nas}/cluster.backup`,
       );
       await typed(lab, h3, "fleet node rm --force h2");
-      assert.match(await typed(lab, h3, "fleet join-token worker"), /fleet join --token/);
-      await lab.fleet(h3, "service", "update", "-d", "--constraint-rm", "node.role==worker", "db");
-      await until("an empty database runs", async () => await asked(lab, "SELECT 1") === "1");
-      assert.equal(await transactions(lab), 0);
+      const [join] = /fleet join --token.*/.exec(await typed(lab, h3, "fleet join-token worker"))!;
+      await typed(lab, h4, join);
+      await until("the database waits for its data", async () => {
+        const tasks = await lab.fleet(h3, "service", "ps", "--no-trunc", "db");
+        const nodes = await lab.fleet(h3, "node", "ls");
+        return /fleet volume restore db_data/.test(tasks) && /h4 +Ready/.test(nodes);
+      });
       const said = await typed(lab, h3, "fleet volume restore --all --yes");
-      assert.match(said, /Restored db_data: [^]*Restored wiki: /);
+      console.log(said.trim());
       await until("all transactions are back", async () => await transactions(lab) >= saved);
-      await until(
-        "the other service has its data",
-        async () => await inTask(lab, "wiki", "cat /data/word") === "pages",
-      );
+      const isBack = /^1 page1 on (h\d),2 page2 on (?!\1)/;
+      await until("each replica has its data", async () => isBack.test((await pages(lab)).join()));
     });
   });
   await Deno.remove(nas, { recursive: true });

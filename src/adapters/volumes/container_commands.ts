@@ -23,26 +23,24 @@ interface Listed {
   readonly Id: string;
   readonly Names?: readonly string[];
   readonly Labels?: Labels | null;
-  readonly Mounts?: readonly { readonly Type?: string; readonly Name?: string }[] | null;
 }
 
 /**
- * Runs the hook commands for one stage of a backup (`moment`) in each running container that uses
- * the volume. The commands come from container and service labels. Returns how many commands ran.
+ * Runs the hook commands for one stage of a backup (`moment`) in each of the containers `ids`.
+ * The commands come from container and service labels. Returns how many commands ran.
  * @throws FleetError conflict if a command fails; the message includes the tail of its output
  */
 export async function runCommands(
   engine: EngineApi,
-  volume: string,
+  ids: readonly string[],
   moment: CommandMoment,
   { services, execLabel }: CommandLabels,
   signal: AbortSignal,
 ): Promise<number> {
   const containers = await engineJson<Listed[]>(engine, "GET", "/containers/json", { signal });
   let count = 0;
-  for (const { Id, Names = [], Labels, Mounts } of containers) {
-    const uses = (Mounts ?? []).some(({ Type, Name }) => Type === "volume" && Name === volume);
-    if (!uses) continue;
+  for (const { Id, Names = [], Labels } of containers) {
+    if (!ids.includes(Id)) continue;
     const all = { ...services[Labels?.[SERVICE_NAME] ?? ""], ...Labels };
     for (const command of commandsAt(moment, all, execLabel)) {
       await runIn(engine, { id: Id, name: Names[0]?.slice(1) ?? Id }, command, signal);

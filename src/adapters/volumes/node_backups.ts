@@ -1,14 +1,17 @@
 import { basename, dirname } from "node:path";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import { NewestWins } from "../../base/newest_wins.ts";
-import type { RepositoryAccess, Snapshot } from "../../model/volume_backup.ts";
+import type { CommandMoment, RepositoryAccess, Snapshot } from "../../model/volume_backup.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { Gate } from "./gate.ts";
 import { runCommands } from "./container_commands.ts";
 import type { CommandLabels } from "./container_commands.ts";
+import { fetchSnapshot } from "./fetch_snapshot.ts";
+import { flush } from "./folders.ts";
 import type { NodeVolumes } from "./node_volumes.ts";
 import { endOrphans, Restic } from "./restic.ts";
-import { clusterTags, nodeTag, PASS, Snapshots, WHOLE } from "./snapshots.ts";
+import { tagsOf } from "./snapshot_tags.ts";
+import { Snapshots } from "./snapshots.ts";
 import type { Tidying } from "./snapshots.ts";
 
 /**
@@ -19,11 +22,40 @@ import type { Tidying } from "./snapshots.ts";
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 10_000;
 const NAMED_FILES = 3;
+const FORGET_MS = 60_000;
 
 export interface Backup {
   readonly access: RepositoryAccess;
   readonly name: string;
+  /** The other volumes and folders that go into the same snapshot. */
+  readonly others?: readonly string[];
+  /** The slots that use the data, by the data's name. */
+  readonly slots?: Readonly<Record<string, readonly string[]>>;
+  /** This node's name in the cluster, which can differ from its host name. */
+  readonly node?: string | undefined;
   readonly labels: CommandLabels;
+}
+
+const dataOf = ({ name, others = [], slots = {} }: Backup) =>
+  [name, ...others].map((name) => ({
+    name,
+    slots: Object.hasOwn(slots, name) ? slots[name]! : [],
+  }));
+
+const namesOf = ({ name, others = [] }: Backup): string[] => [name, ...others];
+
+/** One run of `restic backup`. */
+interface Run {
+  /** The paths of the backup's data, in the order of its names. */
+  readonly folders: readonly string[];
+  readonly isPass?: boolean;
+  readonly parent: string;
+  readonly gate?: string;
+}
+
+interface Outcome {
+  readonly saved: Omit<Saved, "pauseMs">;
+  readonly unread: readonly string[];
 }
 
 export interface Saved {
@@ -46,8 +78,8 @@ interface Summary {
  * read it can look unchanged. `chmod u+` updates only the file's ctime, which is enough to make
  * restic read it again.
  */
-async function readAgain(folder: string, mark: string): Promise<void> {
-  const args = [folder, "-type", "f", "-newer", mark, "-exec", "chmod", "u+", "{}", "+"];
+async function readAgain(folders: readonly string[], mark: string): Promise<void> {
+  const args = [...folders, "-type", "f", "-newer", mark, "-exec", "chmod", "u+", "{}", "+"];
   await new Deno.Command("find", { args, stderr: "null" }).output();
 }
 
@@ -105,31 +137,47 @@ export class NodeBackups {
    * command ran, takes preliminary snapshots again. Returns the id of the last snapshot, which the
    * caller passes to {@link save} as `parent`.
    */
-  readAhead({ access, name, labels }: Backup, caller: AbortSignal): Promise<string> {
-    return this.#steps.run(name, caller, async (signal) => {
-      const parent = await this.#pass(access, name, signal);
-      const commands = await runCommands(this.#engine, name, "before", labels, signal);
-      return commands > 0 ? await this.#pass(access, name, signal) : parent;
+  readAhead(backup: Backup, caller: AbortSignal): Promise<string> {
+    return this.#steps.run(backup.name, caller, async (signal) => {
+      const parent = await this.#pass(backup, signal);
+      const commands = await this.#runCommands(backup, "before", signal);
+      return commands > 0 ? await this.#pass(backup, signal) : parent;
     });
   }
 
-  async #pass(access: RepositoryAccess, name: string, signal: AbortSignal): Promise<string> {
+  async #pass(backup: Backup, signal: AbortSignal): Promise<string> {
     let parent = "";
     for (let pass = 1; pass <= MAX_PASSES; pass++) {
       const beganMs = performance.now();
-      parent = await this.#volumes.read(name, "use", async (folder) => {
-        const mark = await Deno.makeTempFile({ dir: this.#folder, prefix: "pass-" });
-        try {
-          const { saved } = await this.#save(access, { name, folder, tag: PASS, parent }, signal);
-          await readAgain(folder, mark);
-          return saved.snapshot;
-        } finally {
-          await Deno.remove(mark);
-        }
-      }, signal);
+      const save = (folders: string[]) =>
+        this.#save(backup, { folders, isPass: true, parent }, signal);
+      parent = (await this.#whileInUse(backup, save, signal)).saved.snapshot;
       if (performance.now() - beganMs < SHORT_PASS_MS) break;
     }
     return parent;
+  }
+
+  /**
+   * Runs `work` on data that tasks use, and has the next restic run read all files again that
+   * changed meanwhile. A write to a memory-mapped file sets the file's time only if its page has
+   * been flushed since the last write, so the data is flushed first.
+   */
+  #whileInUse<T>(
+    backup: Backup,
+    work: (folders: string[]) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    return this.#volumes.readAll(namesOf(backup), "use", async (folders) => {
+      const mark = await Deno.makeTempFile({ dir: this.#folder, prefix: "pass-" });
+      try {
+        const disks = new Map(folders.map((folder) => [Deno.statSync(folder).dev, folder]));
+        for (const folder of disks.values()) await flush(folder);
+        return await work(folders);
+      } finally {
+        await readAgain(folders, mark);
+        await Deno.remove(mark).catch(() => {});
+      }
+    }, signal);
   }
 
   /**
@@ -149,66 +197,65 @@ export class NodeBackups {
   }
 
   async #saveWhole(
-    { access, name }: Backup,
+    backup: Backup,
     quiet: "freeze" | "unused",
     parent: string,
     signal: AbortSignal,
   ): Promise<Saved> {
-    const saving = { access, name, parent };
-    const { saved, unread, pauseMs } = quiet === "freeze"
-      ? await this.#saveFrozen(saving, signal)
-      : await this.#volumes.read(
-        name,
-        quiet,
-        async (folder) => ({
-          ...await this.#save(access, { name, folder, tag: WHOLE, parent }, signal),
-          pauseMs: 0,
-        }),
-        signal,
-      );
-    if (unread.length > 0) {
-      // Remove the incomplete snapshot. Otherwise the next restore would mistake it for the newest
-      // good snapshot.
-      await this.#restic(access).command(["forget", saved.snapshot], { signal });
+    let saving: Promise<Outcome> | undefined;
+    const save = (run: Omit<Run, "parent">, limit: AbortSignal) =>
+      saving = this.#save(backup, { ...run, parent }, limit);
+    try {
+      const pauseMs = quiet === "freeze"
+        ? await this.#saveFrozen(backup, save, signal)
+        : await this.#volumes
+          .readAll(namesOf(backup), quiet, (folders) => save({ folders }, signal), signal)
+          .then(() => 0);
+      const { saved, unread } = await saving!;
+      if (unread.length === 0) return { ...saved, pauseMs };
       throw new FleetError(
         "invalid",
         `these files could not be read: ${unread.slice(0, NAMED_FILES).join(", ")}`,
       );
+    } catch (error) {
+      // Remove a snapshot that is incomplete or not of one moment. Otherwise the next restore would
+      // mistake it for the newest good snapshot.
+      const wrong = await saving?.catch(() => undefined);
+      const run = { signal: AbortSignal.timeout(FORGET_MS) };
+      if (wrong) await this.#restic(backup.access).command(["forget", wrong.saved.snapshot], run);
+      throw error;
     }
-    return { ...saved, pauseMs };
   }
 
   /**
-   * Saves the data while the containers are frozen. restic can take seconds to open the repository,
-   * so the containers are frozen only after the repository is open.
+   * Saves the data while the containers are frozen, and returns the length of the pause. restic can
+   * take seconds to open the repository, so the containers are frozen only after it is open.
    */
   async #saveFrozen(
-    { access, name, parent }: { access: RepositoryAccess; name: string; parent: string },
+    backup: Backup,
+    save: (run: Omit<Run, "parent">, signal: AbortSignal) => Promise<Outcome>,
     signal: AbortSignal,
-  ) {
+  ): Promise<number> {
     const stop = new AbortController();
-    const limit = AbortSignal.any([signal, stop.signal]);
     const gate = await Gate.make(this.#folder);
-    const work = async (folder: string) => {
-      const files = { name, folder, tag: WHOLE, parent, gate: gate.path };
-      const saving = this.#save(access, files, limit);
+    const work = async (folders: string[]) => {
+      const saving = save({ folders, gate: gate.path }, AbortSignal.any([signal, stop.signal]));
       // If the containers cannot be frozen, nothing awaits this promise, and its rejection must not
       // end the process.
       saving.catch(() => {});
       await Promise.race([gate.reached, saving]);
       const beganMs = performance.now();
-      return await this.#volumes.read(name, "freeze", async (_, frozen) => {
+      return await this.#volumes.readAll(namesOf(backup), "freeze", async (_, frozen) => {
         frozen.addEventListener("abort", () => stop.abort(frozen.reason), { once: true });
         await gate.open();
-        const done = await saving;
-        // If there is no container to freeze, `read` passes `signal` through as `frozen`. Nothing
-        // was paused in that case.
-        const pauseMs = frozen === signal ? 0 : Math.round(performance.now() - beganMs);
-        return { ...done, pauseMs };
+        await saving;
+        // If there is no container to freeze, `readAll` passes `signal` through as `frozen`.
+        // Nothing was paused in that case.
+        return frozen === signal ? 0 : Math.round(performance.now() - beganMs);
       }, signal);
     };
     try {
-      return await this.#volumes.read(name, "use", work, signal);
+      return await this.#whileInUse(backup, work, signal);
     } catch (error) {
       stop.abort(error);
       if (signal.aborted || kindOf(error) !== "timeout") throw error;
@@ -221,25 +268,20 @@ export class NodeBackups {
     }
   }
 
-  async #save(
-    access: RepositoryAccess,
-    { name, folder, tag, parent, gate }: {
-      name: string;
-      folder: string;
-      tag: string;
-      parent: string;
-      gate?: string;
-    },
-    signal: AbortSignal,
-  ) {
+  async #save(backup: Backup, run: Run, signal: AbortSignal): Promise<Outcome> {
+    const { access, name } = backup;
+    const { folders, isPass = false, parent, gate } = run;
     let summary: Summary | undefined;
-    const tags = [tag, ...clusterTags(access), nodeTag()].join(",");
-    const args = ["backup", "--json", "--host", name, "--tag", tags];
+    const parts = dataOf(backup).map((data, i) => ({ ...data, path: folders[i]! }));
+    const tags = tagsOf(backup, parts, isPass).flatMap((tag) => ["--tag", tag]);
+    const args = ["backup", "--json", "--host", name, ...tags];
     if (parent !== "") args.push("--parent", parent);
     if (gate !== undefined) args.push("--exclude-file", gate);
-    // Pass only the folder's base name, because its full path differs from node to node.
-    const unread = await this.#restic(access).command([...args, basename(folder)], {
-      cwd: dirname(folder),
+    // A single folder is saved under its base name, which older versions of fleet can restore too.
+    const [first, ...others] = folders as [string, ...string[]];
+    const paths = others.length === 0 ? [basename(first)] : folders;
+    const unread = await this.#restic(access).command([...args, "--", ...paths], {
+      cwd: dirname(first),
       signal,
       onLine: (line) => {
         if (line.includes('"summary"')) summary = JSON.parse(line) as Summary;
@@ -251,17 +293,36 @@ export class NodeBackups {
   }
 
   /** Runs the `after` commands. If the backup was saved, also runs the `stored` commands. */
-  commandsAfter({ name, labels }: Backup, isSaved: boolean, caller: AbortSignal): Promise<void> {
-    return this.#steps.run(name, caller, async (signal) => {
-      await runCommands(this.#engine, name, "after", labels, signal);
-      if (isSaved) await runCommands(this.#engine, name, "stored", labels, signal);
+  commandsAfter(backup: Backup, isSaved: boolean, caller: AbortSignal): Promise<void> {
+    return this.#steps.run(backup.name, caller, async (signal) => {
+      await this.#runCommands(backup, "after", signal);
+      if (isSaved) await this.#runCommands(backup, "stored", signal);
     });
   }
 
+  /** Runs the commands once in each container that uses any of the data. */
+  async #runCommands(backup: Backup, moment: CommandMoment, signal: AbortSignal): Promise<number> {
+    const { data } = this.#volumes;
+    const found = await Promise.all(namesOf(backup).map((name) => data.locate(name, signal)));
+    const users = await data.users(found.filter((each) => each !== undefined), signal);
+    return await runCommands(
+      this.#engine,
+      users.map(({ id }) => id),
+      moment,
+      backup.labels,
+      signal,
+    );
+  }
+
   /** See {@link Snapshots.tidy}. */
-  tidy({ access, name }: Backup, tidying: Tidying, caller: AbortSignal): Promise<void> {
-    const step = (signal: AbortSignal) => this.#snapshots(access).tidy(name, tidying, signal);
-    return this.#steps.run(name, caller, step);
+  tidy(backup: Backup, tidying: Tidying, caller: AbortSignal): Promise<void> {
+    const step = (signal: AbortSignal) =>
+      this.#snapshots(backup.access).tidy(
+        { data: dataOf(backup), node: backup.node },
+        tidying,
+        signal,
+      );
+    return this.#steps.run(backup.name, caller, step);
   }
 
   /** See {@link Snapshots.clearLocks}. */
@@ -279,39 +340,21 @@ export class NodeBackups {
     access: RepositoryAccess,
     name: string | undefined,
     signal: AbortSignal,
+    sets = false,
   ): Promise<Snapshot[]> {
-    return this.#snapshots(access).list(name, signal);
+    return this.#snapshots(access).list(name, sets, signal);
   }
 
-  /**
-   * Copies a snapshot's data to a folder beside the volumes. {@link ReceivedData.adopt} then puts
-   * the data into place. Returns the size of the data in bytes. restic reads without a lock, so the
-   * locks of a lost node cannot prevent a restore.
-   */
+  /** See {@link fetchSnapshot}. */
   async fetch(
     access: RepositoryAccess,
     name: string,
     snapshot: string,
-    caller: AbortSignal,
+    signal: AbortSignal,
   ): Promise<number> {
-    const restic = this.#restic(access);
-    // Estimate the space that the restore needs. `raw-data` counts duplicate data, such as
-    // identical files and the holes in sparse files, only once. The sum of all file sizes could be
-    // too high an estimate, and a restore that fits on the disk could then be refused.
-    const size = ["stats", "--no-lock", "--mode", "raw-data", snapshot];
-    const { total_size: least } = await restic.json<{ total_size: number }>(size, {
-      signal: caller,
-    });
-    return await this.#volumes.received.fill(name, least, async (folder, signal) => {
-      const args = ["restore", "--no-lock", snapshot, "--target", folder];
-      const unread = await restic.command([...args, "--sparse"], { signal }).catch((error) => {
-        // restic before 0.15 has no `--sparse`. Restore without it; holes in files then take up
-        // space.
-        if (!messageOf(error).includes("unknown flag")) throw error;
-        return restic.command(args, { signal });
-      });
-      if (unread.length > 0) throw new FleetError("unavailable", `restic: ${unread.join("; ")}`);
-    }, caller);
+    const parts = await this.#snapshots(access).parts(snapshot, signal);
+    const wish = { name, snapshot, parts };
+    return await fetchSnapshot(this.#restic(access), this.#volumes.received, wish, signal);
   }
 
   /** Verifies a snapshot by reading all its data, which makes restic validate the checksums. */

@@ -44,11 +44,14 @@ class OneContainer implements EngineApi {
       Deno.mkdirSync(volume(body.Name).Mountpoint, { recursive: true });
       return Response.json(volume(body.Name));
     }
+    if (path.startsWith("/volumes?")) return Response.json({ Volumes: [volume("db_data")] });
     if (path.startsWith("/volumes/")) return Response.json(volume(path.slice(9)));
     if (path.startsWith("/containers/json")) {
       const Mounts = [{ Type: "volume", Name: "db_data" }];
       return Response.json(
-        this.running ? [{ Id: "c1", Names: ["/db"], Labels: this.labels, Mounts }] : [],
+        this.running
+          ? [{ Id: "c1", State: "running", Names: ["/db"], Labels: this.labels, Mounts }]
+          : [],
       );
     }
     if (path === "/containers/c1/exec") {
@@ -276,7 +279,7 @@ Deno.test("locks of killed runs are removed, and those of living ones stay", () 
     await run.status;
     // The lock of the killed run does not affect backups, but prevents the removal of old
     // snapshots.
-    await backups.save(backup, "freeze", "", signal);
+    await backups.save(backup, "freeze", await backups.readAhead(backup, signal), signal);
     const tidying = { keep: { Last: 1 }, prune: false, hosts: [] };
     await assert.rejects(
       backups.tidy(backup, tidying, signal),
@@ -378,4 +381,82 @@ Deno.test("a new leader's backup cancels the old leader's removal of snapshots",
     const old = assert.rejects(tidying, { kind: "canceled" });
     await backups.save(backup, "freeze", "", signal);
     await old;
+  }));
+
+Deno.test("volumes, folders and files of a task are saved in one freeze, and each comes back", () =>
+  withBackups(async ({ engine, volumes, backups, backup, data }) => {
+    const outside = await Deno.makeTempDir({ prefix: "fleet-data-" });
+    // restic gives these characters a meaning in patterns and tags.
+    const [wal, empty, file] = [
+      `${outside}/wal [1],*=+&%`,
+      `${outside}/empty`,
+      `${outside}/acme.json`,
+    ];
+    try {
+      await Deno.mkdir(wal, { mode: 0o750 });
+      await Deno.mkdir(empty);
+      const files = [`${data}/word`, `${wal}/word`, file];
+      const write = (word: string) => Promise.all(files.map((to) => Deno.writeTextFile(to, word)));
+      const all = { ...backup, others: [wal, empty, file], slots: { [wal]: ["db.2"] } };
+      engine.labels = { "io.fleet.backup.before": "dump" };
+      await write("one");
+      const parent = await backups.readAhead(all, signal);
+      await write("two");
+      const { snapshot } = await backups.save(all, "freeze", parent, signal);
+      const count = (ending: string) => engine.calls.filter((call) => call.endsWith(ending)).length;
+      assert.deepEqual([count("/pause"), count("c1/exec")], [1, 1]);
+      await write("three");
+      await Deno.writeTextFile(`${empty}/word`, "three");
+
+      const { access } = backup;
+      assert.deepEqual(await backups.snapshots(access, wal, signal), [], "for an old manager");
+      const found = (await backups.snapshots(access, wal, signal, true))[1]!;
+      assert.deepEqual([found.Volume, found.With, found.Slots], [wal, ["db_data", empty, file], [
+        "db.2",
+      ]]);
+      engine.running = false;
+      for (const name of ["db_data", ...all.others]) {
+        await backups.fetch(access, name, snapshot, signal);
+        await volumes.received.adopt(name, "incoming", {}, signal);
+      }
+      assert.deepEqual(files.map((each) => Deno.readTextFileSync(each)), ["two", "two", "two"]);
+      assert.deepEqual([...Deno.readDirSync(empty)], []);
+      assert.equal((await Deno.stat(wal)).mode! & 0o777, 0o750);
+      await assert.rejects(backups.fetch(access, "other", snapshot, signal), /has no volume other/);
+    } finally {
+      await Deno.remove(outside, { recursive: true });
+    }
+  }));
+
+Deno.test("keep rules follow a replica through snapshots with and without its companions", () =>
+  withBackups(async ({ backups, backup, folder }) => {
+    await Deno.mkdir(`${folder}/volumes/wal/_data`, { recursive: true });
+    const of = (slot: string, ...others: string[]) => (
+      { ...backup, others, slots: { db_data: [slot], wal: [slot] } }
+    );
+    const save = async (what: typeof backup) =>
+      (await backups.save(what, "freeze", "", signal)).snapshot.slice(0, 8);
+    const left = async (what: typeof backup) => {
+      await backups.tidy(what, { keep: { Last: 1 }, prune: false, hosts: [] }, signal);
+      const found = await backups.snapshots(backup.access, undefined, signal, true);
+      return [...new Set(found.map(({ ID }) => ID))];
+    };
+    const sibling = await save(of("db.2", "wal"));
+    await save(backup);
+    const both = await save(of("db.1", "wal"));
+    assert.deepEqual(await left(of("db.1", "wal")), [both, sibling]);
+    const alone = await save(of("db.1"));
+    assert.deepEqual(await left(of("db.1")), [alone, both, sibling], "wal has no newer snapshot");
+  }));
+
+Deno.test("a snapshot is removed if a container started while it was taken", () =>
+  withBackups(async ({ engine, backups, backup }) => {
+    engine.running = false;
+    const request = engine.request.bind(engine);
+    engine.request = (method, path, call) => {
+      engine.running = [...Deno.readDirSync(`${backup.access.url}/snapshots`)].length > 0;
+      return request(method, path, call);
+    };
+    await assert.rejects(backups.save(backup, "unused", "", signal), /started or stopped/);
+    assert.deepEqual(await backups.snapshots(backup.access, undefined, signal, true), []);
   }));

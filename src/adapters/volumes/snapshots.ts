@@ -1,23 +1,23 @@
+import { FleetError } from "../../base/errors.ts";
 import { timeMs } from "../../model/meta.ts";
+import { kinship } from "../../model/volume_backup.ts";
 import type { KeepRules, RepositoryAccess, Snapshot } from "../../model/volume_backup.ts";
+import { keptByRules } from "./keep_rules.ts";
 import type { Restic } from "./restic.ts";
+import {
+  clusterOfTags,
+  isOfCluster,
+  nodeOf,
+  partsOf,
+  PASS,
+  SET,
+  taggedNode,
+  WHOLE,
+} from "./snapshot_tags.ts";
+import type { Part } from "./snapshot_tags.ts";
 
-/**
- * `WHOLE` is the tag of the snapshots that users see. `PASS` is the tag of preliminary snapshots,
- * which are only taken to shorten the time for which containers are frozen.
- */
-export const WHOLE = "fleet-volume";
-export const PASS = "fleet-pass";
-const CLUSTER_TAG = "fleet-cluster-";
-const clusterTag = (id: string) => `${CLUSTER_TAG}${id.replace(/[^0-9a-z]/g, "")}`;
-export const clusterTags = ({ cluster }: RepositoryAccess) =>
-  cluster === undefined ? [] : [clusterTag(cluster)];
-/**
- * Prefix of the tag that records which node a snapshot came from. The tag is needed because a
- * volume can have different data on each node.
- */
-const NODE_TAG = "fleet-node-";
-export const nodeTag = () => `${NODE_TAG}${Deno.hostname().replaceAll(",", "")}`;
+/** The maximum number of snapshots that one restic command removes. */
+const MAX_FORGOTTEN = 1_000;
 /**
  * A repository lock older than this was left behind by a restic run that has ended. A live run
  * renews its locks every 5 minutes, so the limit allows for two missed renewals.
@@ -29,7 +29,7 @@ export interface Tidying {
   readonly prune: boolean;
   /** Host names of the cluster's nodes. Stale repository locks held by these hosts are removed. */
   readonly hosts: readonly string[];
-  /** If true, the `keep` rules apply only to snapshots that were taken on this node. */
+  /** If true, other nodes have other data under these names, with snapshots of their own. */
   readonly ownHistory?: boolean;
 }
 
@@ -39,11 +39,6 @@ interface Listed {
   readonly time: string;
   readonly hostname: string;
   readonly summary?: { readonly total_bytes_processed?: number };
-}
-
-function nodeOf(tags: Listed["tags"]): Pick<Snapshot, "Node"> {
-  const tag = (tags ?? []).find((each) => each.startsWith(NODE_TAG));
-  return tag === undefined ? {} : { Node: tag.slice(NODE_TAG.length) };
 }
 
 /** Lists and removes the snapshots of a backup repository, and removes its stale locks. */
@@ -56,34 +51,46 @@ export class Snapshots {
     this.#access = access;
   }
 
-  /** Removes old snapshots, and with `prune` also the data that no snapshot needs. */
+  /**
+   * Removes old snapshots of the data, and with `prune` also the data that no snapshot needs. A
+   * snapshot of several names goes only if the rules keep it for none of them.
+   */
   async tidy(
-    name: string,
+    { data, node }: { data: readonly Pick<Part, "name" | "slots">[]; node: string | undefined },
     { keep, prune, hosts, ownHistory = false }: Tidying,
     signal: AbortSignal,
   ): Promise<void> {
-    const restic = this.#restic;
     await this.clearLocks(hosts, Date.now(), signal);
-    const own = clusterTags(this.#access);
+    const all = await this.#find([WHOLE, SET, PASS], signal);
+    const isOurs = ({ tags }: Listed) => isOfCluster(tags, this.#access);
     // Keep the preliminary snapshots of other clusters: their backups may still build on them.
-    const passes = (await this.#find(["--host", name, "--tag", PASS], signal))
-      .filter(({ tags }) =>
-        (tags ?? []).every((tag) => !tag.startsWith(CLUSTER_TAG) || own.includes(tag))
-      );
-    if (passes.length > 0) {
-      await restic.command(["forget", ...passes.map(({ id }) => id)], { signal });
+    const passes = all.filter((each) =>
+      each.tags?.includes(PASS) && data.some(({ name }) => name === each.hostname) &&
+      (isOurs(each) || clusterOfTags(each.tags) === undefined)
+    );
+    // Other clusters may use the repository, so apply the rules only to this cluster's snapshots.
+    const finished = all.filter((each) => !each.tags?.includes(PASS) && isOurs(each));
+    const surplus = new Map<Listed, number>();
+    for (const { name, slots } of data) {
+      const history = finished.filter((each) => {
+        const part = partsOf(each).find((part) => part.name === name);
+        if (!part) return false;
+        const kin = kinship(part.slots, slots);
+        return kin === "unknown"
+          ? !ownHistory || nodeOf(each.tags) === taggedNode(node)
+          : kin === "same";
+      });
+      const kept = keptByRules(history, keep);
+      for (const each of history) {
+        if (!kept.has(each)) surplus.set(each, (surplus.get(each) ?? 0) + 1);
+      }
     }
-    const rules = Object.entries(keep).flatMap(([which, count]) => [
-      `--keep-${which.toLowerCase()}`,
-      String(count),
-    ]);
-    if (rules.length > 0) {
-      // Other clusters may use the repository, so apply the rules only to this cluster's snapshots.
-      const tags = [WHOLE, ...own, ...(ownHistory ? [nodeTag()] : [])];
-      const which = ["--host", name, "--tag", tags.join(","), "--group-by", "host"];
-      await restic.command(["forget", ...which, ...rules], { signal });
+    const old = [...surplus].filter(([each, count]) => count === partsOf(each).length);
+    const ids = [...passes, ...old.map(([each]) => each)].map(({ id }) => id);
+    while (ids.length > 0) {
+      await this.#restic.command(["forget", ...ids.splice(0, MAX_FORGOTTEN)], { signal });
     }
-    if (prune) await restic.command(["prune"], { signal });
+    if (prune) await this.#restic.command(["prune"], { signal });
   }
 
   /**
@@ -113,30 +120,41 @@ export class Snapshots {
     await restic.command(["unlock", "--remove-all"], { signal });
   }
 
-  /** The snapshots of one volume, newest first; without a name, those of all volumes. */
-  async list(
-    name: string | undefined,
-    signal: AbortSignal,
-  ): Promise<Snapshot[]> {
-    const own = name === undefined ? [] : ["--host", name];
-    const found = await this.#find([...own, "--tag", WHOLE], signal);
-    const { cluster } = this.#access;
-    const isOwn = (tags: Listed["tags"]) =>
-      cluster === undefined || (tags ?? []).includes(clusterTag(cluster));
-    return found.map(({ id, time, hostname, summary, tags }) => ({
-      ID: id.slice(0, 8),
-      Volume: hostname,
-      ...nodeOf(tags),
-      ...(isOwn(tags) ? {} : { Foreign: true }),
-      Time: time.replace(/\.\d+/, ""),
-      ...(summary?.total_bytes_processed === undefined
-        ? {}
-        : { Bytes: summary.total_bytes_processed }),
-    })).sort((a, b) => timeMs(b.Time) - timeMs(a.Time));
+  /**
+   * The snapshots of one volume or folder, newest first; without a name, those of all. With `sets`,
+   * the snapshots of several names are listed too, with an entry for each of their names.
+   */
+  async list(name: string | undefined, sets: boolean, signal: AbortSignal): Promise<Snapshot[]> {
+    const found = await this.#find(sets ? [WHOLE, SET] : [WHOLE], signal);
+    return found.sort((a, b) => timeMs(b.time) - timeMs(a.time)).flatMap((each) => {
+      const { id, time, summary, tags } = each;
+      const [parts, Node] = [partsOf(each), nodeOf(tags)];
+      const names = parts.map(({ name }) => name);
+      const Bytes = summary?.total_bytes_processed;
+      return name !== undefined && !names.includes(name) ? [] : parts.map((part) => ({
+        ID: id.slice(0, 8),
+        Volume: part.name,
+        ...(Node === undefined ? {} : { Node }),
+        ...(parts.length > 1 ? { With: names.filter((other) => other !== part.name) } : {}),
+        ...(part.slots.length > 0 ? { Slots: part.slots } : {}),
+        ...(isOfCluster(tags, this.#access) ? {} : { Foreign: true }),
+        Time: time.replace(/\.\d+/, ""),
+        ...(Bytes === undefined ? {} : { Bytes }),
+      }));
+    });
   }
 
-  async #find(which: string[], signal: AbortSignal): Promise<Listed[]> {
-    const args = ["snapshots", "--no-lock", ...which];
+  /** The volumes and folders in a snapshot. @throws FleetError not-found */
+  async parts(id: string, signal: AbortSignal): Promise<Part[]> {
+    const args = ["snapshots", "--no-lock", id];
+    const [found] = await this.#restic.json<Listed[] | null>(args, { signal }) ?? [];
+    if (found) return partsOf(found);
+    throw new FleetError("not-found", `the repository has no snapshot ${id}`);
+  }
+
+  /** The snapshots that have any of the tags. */
+  async #find(tags: readonly string[], signal: AbortSignal): Promise<Listed[]> {
+    const args = ["snapshots", "--no-lock", ...tags.flatMap((tag) => ["--tag", tag])];
     return await this.#restic.json<Listed[] | null>(args, { signal }) ?? [];
   }
 }

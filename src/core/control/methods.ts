@@ -12,7 +12,13 @@ import type { UpdateOrder } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { SignOn, UserChange, UserSpec } from "../../model/user.ts";
 import type { CopyPlan, MoveResult, NodeData, VolumeCopy, VolumeMove } from "../../model/volume.ts";
-import type { BackupPlan, JobKind, JobResult, VolumeJob } from "../../model/volume_backup.ts";
+import type {
+  BackupPlan,
+  JobKind,
+  JobResult,
+  RestorePart,
+  VolumeJob,
+} from "../../model/volume_backup.ts";
 
 /**
  * All control methods by name. Arguments and results are plain JSON, because a follower forwards
@@ -290,12 +296,24 @@ export interface ControlMethods {
    * Starts a backup, restore or check job. A scheduled job that cannot start is recorded as failed.
    */
   "volume.start-job": {
-    args: { name: string; kind: JobKind; nodeId?: string; snapshot?: string; scheduled?: boolean };
+    args: {
+      name: string;
+      kind: JobKind;
+      nodeId?: string;
+      snapshot?: string;
+      scheduled?: boolean;
+      /** All that a restore brings back on `nodeId`. Without it, only `name` is restored. */
+      parts?: readonly RestorePart[];
+    };
     result: { id: string };
   };
   /** Records the progress of a job. The result is false if the job was aborted. */
   "volume.job-progress": {
-    args: { name: string; id: string; job: Partial<Pick<VolumeJob, "Phase" | "Bytes" | "Total">> };
+    args: {
+      name: string;
+      id: string;
+      job: Partial<Pick<VolumeJob, "Phase" | "Bytes" | "Total" | "Replacing" | "Problem">>;
+    };
     result: boolean;
   };
   "volume.job-ended": {

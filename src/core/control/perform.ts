@@ -42,16 +42,9 @@ import {
   setPassword,
   updateUser,
 } from "./users.ts";
-import {
-  cancelJob,
-  endJob,
-  planBackups,
-  progressJob,
-  recordPrune,
-  removeRepository,
-  setRepository,
-  startJob,
-} from "./volume_backups.ts";
+import { planBackups, recordPrune, removeRepository, setRepository } from "./volume_backups.ts";
+import { cancelJob, endJob, progressJob } from "./volume_job_ends.ts";
+import { startJob } from "./volume_jobs.ts";
 import { endTakeOver, planCopies, recordCopy, takeOver } from "./volume_copies.ts";
 import { endLoss, recordDoubt, recordLease, releaseWitness } from "./volume_leases.ts";
 import { cancelMove, endMove, moveVolume, progressMove } from "./volume_moves.ts";

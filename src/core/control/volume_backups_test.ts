@@ -6,15 +6,9 @@ import type { Node } from "../../model/node.ts";
 import { backupTrouble } from "../volumes/backup_state.ts";
 import { dueBackups } from "../volumes/backups.ts";
 import type { ControlContext } from "./context.ts";
-import {
-  cancelJob,
-  doubtVolumes,
-  endJob,
-  planBackups,
-  progressJob,
-  setRepository,
-  startJob,
-} from "./volume_backups.ts";
+import { doubtVolumes, planBackups, setRepository } from "./volume_backups.ts";
+import { cancelJob, endJob, progressJob } from "./volume_job_ends.ts";
+import { startJob } from "./volume_jobs.ts";
 import { endMove } from "./volume_moves.ts";
 import { reportVolumes } from "./volume_reports.ts";
 
@@ -106,7 +100,7 @@ Deno.test("scheduled backups never save an empty volume in place of lost data", 
   assert.match(volume().LastBackup!.Problem!, /fleet volume restore db_data/);
 });
 
-Deno.test("a restore sets aside the copy on its node, and leaves other copies", () => {
+Deno.test("a restore sets aside the copy on its node, and keeps other copies apart from the new data", () => {
   const { context, tx, volume } = world();
   const copy = (NodeID: string) => ({
     NodeID,
@@ -114,11 +108,12 @@ Deno.test("a restore sets aside the copy on its node, and leaves other copies", 
     At: "2026-01-01T00:00:00Z",
     Bytes: 1,
   });
+  tx.create("node", { ...tx.get("node", "node2")!, ID: "node3", Description: {} });
   tx.update("volume", { ...volume(), Copies: [copy("node2"), copy("node3")] });
   const wish = { name: "db_data", kind: "restore", nodeId: "node2", snapshot: "12345678" } as const;
   const { id } = startJob(context, wish);
   endJob(context, { name: "db_data", id, result: {} });
-  assert.deepEqual(volume().Copies, [copy("node3")]);
+  assert.deepEqual(volume().Copies, [{ ...copy("node3"), From: "node3" }]);
 });
 
 Deno.test("the node that made the last backup checks it, because others may not have the folder", () => {
@@ -238,9 +233,8 @@ Deno.test("after a restore, the service's tasks use the restored data", () => {
   const [old, restored] = volume().Places;
   assert.deepEqual([old!.NodeID, restored!.NodeID], ["node1", "node2"]);
   assert.deepEqual(restored!.Users?.map(({ Slot }) => Slot), ["db.1"]);
-  // No task uses the volume and no node is known to hold it, so the user must name a node.
-  assert.throws(() => begin("new_data"), /name the node that volume new_data goes to, with --node/);
-  begin("new_data", "node1");
+  // No task uses the volume and no node is known to hold it, so any node takes it.
+  begin("new_data");
 });
 
 Deno.test("invalid input is refused with the fix", () => {

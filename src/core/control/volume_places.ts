@@ -64,7 +64,7 @@ export function withoutOrigin(volume: Volume, nodeId: string): Volume {
     copy.From === nodeId ? { ...copy, From: copy.NodeID } : copy
   );
   const Places = volume.Places.map((place) => {
-    const { Backup: _, ...rest } = place;
+    const { Backup: _, Saved: __, ...rest } = place;
     return place.NodeID === nodeId ? rest : place;
   });
   return {

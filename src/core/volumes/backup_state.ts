@@ -3,7 +3,10 @@ import { timeMs } from "../../model/meta.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import type { Volume } from "../../model/volume.ts";
+import { kinship } from "../../model/volume_backup.ts";
 import type { JobResult } from "../../model/volume_backup.ts";
+import { homeOf } from "./home.ts";
+import { serviceOfSlot } from "./task_data.ts";
 
 /** How late a scheduled backup may be before users are warned. */
 const LATE_MS = 60 * 60_000;
@@ -11,6 +14,13 @@ const LATE_MS = 60 * 60_000;
 /** The newest backup that can be restored. */
 export function goodBackup({ LastBackup, GoodBackup }: Volume): JobResult | undefined {
   return LastBackup && LastBackup.Problem === undefined ? LastBackup : GoodBackup;
+}
+
+/** Like {@link goodBackup}, for one slot's data. Replicas have their own backups. */
+export function goodBackupOf(volume: Volume, slot: string): JobResult | undefined {
+  const { Backup } = homeOf(volume, slot) ?? {};
+  if (Backup && Backup.Problem === undefined) return Backup;
+  return kinship([slot], volume.SavedSlots ?? []) === "sibling" ? undefined : goodBackup(volume);
 }
 
 /**
@@ -41,28 +51,25 @@ export function backupTrouble(volume: Volume, nowMs: number): string | undefined
 export function isStopped(volume: Volume, task: Task): boolean {
   const { Job } = volume;
   if (Job?.Phase !== "stop") return false;
-  if (task.NodeID === undefined || task.NodeID === Job.NodeID) return true;
+  const slot = slotName(task);
+  // The scheduler asks again when it has chosen a node for a task without data.
+  if ((task.NodeID ?? homeOf(volume, slot)?.NodeID) === Job.NodeID) return true;
   // A restore also stops those tasks on other nodes that will use the restored data afterwards.
-  return Job.Kind === "restore" && restoredSlots(volume, Job.NodeID).includes(slotName(task));
+  return Job.Kind === "restore" && restoredSlots(volume).includes(slot);
 }
 
 /**
- * Returns the slots that will use the data restored on the node `nodeId`. A slot is included if it
- * last used the volume on that node, or if no other slot of its service has used the volume. Other
- * replicas keep their own data.
+ * Returns the slots that will use the data of the volume's running restore. The job of an older
+ * version does not name them. A slot is then included if its data is on the job's node, or if no
+ * other slot of its service has used the volume.
  */
-export function restoredSlots({ Places }: Pick<Volume, "Places">, nodeId: string): string[] {
-  const uses = Places.flatMap(({ NodeID, Users = [] }) =>
-    Users.map((user) => ({ ...user, NodeID }))
-  )
-    .sort((a, b) => a.At < b.At ? 1 : -1);
-  const newest = new Map<string, string>();
-  for (const { Slot, NodeID } of uses) if (!newest.has(Slot)) newest.set(Slot, NodeID);
-  const serviceOf = (slot: string) => slot.slice(0, slot.lastIndexOf("."));
-  const slots = [...newest.keys()];
+export function restoredSlots(volume: Volume): readonly string[] {
+  const { Slots, NodeID } = volume.Job!;
+  if (Slots) return Slots;
+  const slots = [...new Set(volume.Places.flatMap(({ Users = [] }) => Users.map((u) => u.Slot)))];
   return slots.filter((slot) =>
-    newest.get(slot) === nodeId ||
-    slots.every((other) => other === slot || serviceOf(other) !== serviceOf(slot))
+    homeOf(volume, slot)?.NodeID === NodeID ||
+    slots.every((other) => other === slot || serviceOfSlot(other) !== serviceOfSlot(slot))
   ).sort();
 }
 

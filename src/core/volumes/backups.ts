@@ -1,30 +1,32 @@
 import { FleetError } from "../../base/errors.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/node.ts";
-import { isOnNode } from "../../model/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import { dataNames } from "../../model/task_data.ts";
+import { dataNames, dataTitle } from "../../model/task_data.ts";
 import type { Volume } from "../../model/volume.ts";
 import { backupLabels, stopsForBackup } from "../../model/volume_backup.ts";
+import type { KeepRules } from "../../model/volume_backup.ts";
 import { nextBackupMs } from "./backup_state.ts";
+import { isWanted, ownPlaces } from "./holdings.ts";
+import { slotsAtHome } from "./home.ts";
 import { tasksWith } from "./listing.ts";
+import { hasDataLevel } from "./looks.ts";
 import { nameOfNode } from "./reasons.ts";
 
 /** How long after a failure a scheduled backup is tried again. */
 const RETRY_MS = 60 * 60_000;
 
 /**
- * The nodes on which tasks use the volume. Each node has its own data; a global service, for
- * example, uses several nodes. Tasks that are about to start also count, so that a node stays in
- * the list while its task restarts.
+ * The nodes on which tasks use the volume, or will use it when their service starts again. Each
+ * node has its own data; a global service, for example, uses several nodes.
  */
-export function nodesInUse(view: View, { ID: name, Places }: Volume): string[] {
+export function nodesInUse(view: View, volume: Volume): string[] {
   const isUsed = (nodeId: string) =>
     [...view.tasksOfNode(nodeId)].some((task) =>
-      ["ready", "running"].includes(task.DesiredState) && dataNames(task).includes(name)
-    );
-  return Places.map(({ NodeID }) => NodeID)
+      ["ready", "running"].includes(task.DesiredState) && dataNames(task).includes(volume.ID)
+    ) || slotsAtHome(volume, nodeId).some((slot) => isWanted(view, slot, volume.ID));
+  return ownPlaces(volume).map(({ NodeID }) => NodeID)
     .filter((id) => view.get("node", id) !== undefined && isUsed(id)).sort();
 }
 
@@ -38,12 +40,11 @@ export const hasOwnHistories = (view: View, volume: Volume): boolean =>
 /**
  * True if retention rules apply to each node's snapshots separately. This is the case if several
  * nodes hold data for the volume, or if a task without a slot (as in a global service) uses the
- * volume. Nodes that are down count too, because their snapshots are the most important to keep.
+ * volume. Lost nodes count too, because their snapshots are the most important to keep.
  */
 export function isCountedApart(view: View, { ID: name, Places }: Volume): boolean {
-  const known = Places.filter(({ NodeID }) => view.get("node", NodeID) !== undefined);
-  return known.length > 1 ||
-    known.some(({ NodeID }) =>
+  return Places.length > 1 ||
+    Places.some(({ NodeID }) =>
       tasksWith(view, NodeID, name).some(({ Slot }) => Slot === undefined)
     );
 }
@@ -67,18 +68,32 @@ export function nextInRound(view: View, volume: Volume, nowMs: number): string |
 /** Names of the volumes whose backup should start now. */
 export function dueBackups(view: View, nowMs: number): string[] {
   if (!clusterOf(view)?.BackupRepository) return [];
-  const isDue = (volume: Volume) => {
-    const { BackupPlan: plan, LastBackup, Job } = volume;
-    if (plan?.Schedule === undefined || Job) return false;
-    if (nextInRound(view, volume, nowMs) !== undefined) return true;
-    const isRound = plan.RoundAt !== undefined && hasOwnHistories(view, volume);
-    const failedMs = isRound || LastBackup?.Problem === undefined
-      ? undefined
-      : timeMs(LastBackup.At);
-    if (failedMs !== undefined && failedMs + RETRY_MS <= nowMs) return true;
-    return (nextBackupMs(volume, timeMs(plan.Since)) ?? Infinity) <= nowMs;
-  };
-  return [...view.all("volume")].filter(isDue).map(({ ID }) => ID).sort();
+  return [...view.all("volume")].filter((volume) => isBackupDue(view, volume, nowMs))
+    .map(({ ID }) => ID).sort();
+}
+
+export function isBackupDue(view: View, volume: Volume, nowMs: number): boolean {
+  const { BackupPlan: plan, LastBackup, Job } = volume;
+  if (plan?.Schedule === undefined || Job) return false;
+  if (nextInRound(view, volume, nowMs) !== undefined) return true;
+  const isRound = plan.RoundAt !== undefined && hasOwnHistories(view, volume);
+  const failedMs = isRound || LastBackup?.Problem === undefined ? undefined : timeMs(LastBackup.At);
+  if (failedMs !== undefined && failedMs + RETRY_MS <= nowMs) return true;
+  return (nextBackupMs(volume, timeMs(plan.Since)) ?? Infinity) <= nowMs;
+}
+
+/**
+ * The rules for the snapshots of data that is backed up together. A snapshot stays if any of the
+ * plans keeps it, and a schedule without rules keeps all.
+ */
+export function keepRulesOf(view: View, names: readonly string[]): KeepRules {
+  const plans = names.flatMap((name) => view.get("volume", name)?.BackupPlan ?? []);
+  if (plans.some(({ Schedule, Keep }) => Schedule !== undefined && !Keep)) return {};
+  const rules: Record<string, number> = {};
+  for (const [which, count] of plans.flatMap(({ Keep = {} }) => Object.entries(Keep))) {
+    rules[which] = Math.max(rules[which] ?? 0, count);
+  }
+  return rules;
 }
 
 /**
@@ -88,67 +103,60 @@ export function dueBackups(view: View, nowMs: number): string[] {
  * @throws FleetError not-found if the given node lacks the volume, or if no node has it
  */
 export function backupNode(view: View, volume: Volume, nodeId?: string): string {
-  const places = volume.Places.filter(({ NodeID }) => view.get("node", NodeID) !== undefined)
+  const title = dataTitle(volume.ID);
+  const places = ownPlaces(volume).filter(({ NodeID }) => view.get("node", NodeID) !== undefined)
     .toSorted((a, b) => (a.UsedAt ?? "") > (b.UsedAt ?? "") ? -1 : 1);
   if (nodeId !== undefined) {
     if (places.some(({ NodeID }) => NodeID === nodeId)) return nodeId;
-    throw new FleetError("not-found", `${nameOfNode(view, nodeId)} has no volume ${volume.ID}`);
+    throw new FleetError("not-found", `${nameOfNode(view, nodeId)} has no ${title}`);
   }
   const used = places.filter(({ NodeID }) => tasksWith(view, NodeID, volume.ID).length > 0);
   if (used.length > 1) {
     const names = used.map(({ NodeID }) => nameOfNode(view, NodeID)).sort().join(", ");
     throw new FleetError(
       "invalid",
-      `tasks use different data of volume ${volume.ID} on ${names}: name one with --node`,
+      `tasks use different data of ${title} on ${names}: name one with --node`,
     );
   }
-  const [main] = used.length > 0 ? used : places;
+  const needed = nodesInUse(view, volume);
+  const main = used[0] ?? places.find(({ NodeID }) => needed.includes(NodeID)) ?? places[0];
   if (main) return main.NodeID;
-  throw new FleetError("not-found", `no node has data of volume ${volume.ID}`);
+  throw new FleetError("not-found", `no node has data of ${title}`);
 }
+
+/** Returns a manager whose version of fleet would handle only one volume of a job. */
+export const managerWithoutSets = (view: View): Node | undefined =>
+  [...view.all("node")].find((node) =>
+    node.Role === "manager" && node.Description !== undefined && !hasDataLevel(node)
+  );
 
 /**
- * Chooses the node on which to restore a volume. In order of preference:
- * 1. the node on which tasks use the volume
- * 2. the node that holds the volume's most recently used data
- * 3. any node with access to the backup repository
- * @throws FleetError invalid if there are several candidates or none
+ * Returns the node that must be upgraded before several volumes on `nodeId` can be backed up or
+ * restored at one moment: that node itself, or a manager.
  */
-export function restoreNode(view: View, name: string): string {
-  const isReady = (id: string) => view.get("node", id)?.Status.State === "ready";
-  const wanted = [...view.all("task")].filter((task) =>
-    task.NodeID !== undefined && isReady(task.NodeID) && isOnNode(task.Status.State) &&
-    task.DesiredState === "running" && dataNames(task).includes(name)
-  ).map(({ NodeID }) => NodeID!);
-  const places = (view.get("volume", name)?.Places ?? []).filter(({ NodeID }) => isReady(NodeID))
-    .toSorted((a, b) => (a.UsedAt ?? "") > (b.UsedAt ?? "") ? -1 : 1).map(({ NodeID }) => NodeID);
-  const nodes = nodesForBackups(view);
-  const [first, ...others] = new Set(
-    wanted.length > 0 ? wanted : places.length > 0 ? places.slice(0, 1) : nodes.map(({ ID }) => ID),
-  );
-  if (first !== undefined && others.length === 0) return first;
-  throw new FleetError("invalid", `name the node that volume ${name} goes to, with --node`);
+export function nodeWithoutSets(view: View, nodeId: string): Node | undefined {
+  const node = view.get("node", nodeId);
+  return hasDataLevel(node) ? managerWithoutSets(view) : node;
 }
 
-/** Returns the ready nodes that can read and write the backup repository. */
+/** Returns the ready nodes that can use the backup repository. Upgraded nodes come first. */
 export function nodesForBackups(view: View): Node[] {
   return [...view.all("node")].filter(({ Status, Description }) =>
     Status.State === "ready" && Description?.Volumes !== undefined &&
     Description.Volumes.BackupProblem === undefined
-  ).sort((a, b) => a.ID < b.ID ? -1 : 1);
+  ).sort((a, b) => Number(hasDataLevel(b)) - Number(hasDataLevel(a)) || (a.ID < b.ID ? -1 : 1));
 }
 
 /**
- * The backup-related labels of each service whose tasks use the volume on this node, by service
- * name.
+ * The backup-related labels of each service whose tasks use the data on this node, by service name.
  */
 export function serviceLabels(
   view: View,
-  name: string,
+  names: readonly string[],
   nodeId: string,
 ): Record<string, Record<string, string>> {
   const found: Record<string, Record<string, string>> = {};
-  for (const task of tasksWith(view, nodeId, name)) {
+  for (const task of names.flatMap((name) => tasksWith(view, nodeId, name))) {
     const service = view.get("service", task.ServiceID ?? "");
     if (!service) continue;
     found[service.Spec.Name ?? service.ID] = {
@@ -160,8 +168,8 @@ export function serviceLabels(
 }
 
 /**
- * True if a backup of the volume must stop tasks on the node, because a service's labels ask for
+ * True if a backup of the data must stop tasks on the node, because a service's labels ask for
  * that. A task that belongs to no service is never stopped; its container is only paused.
  */
-export const hasToStop = (view: View, name: string, nodeId: string): boolean =>
-  Object.values(serviceLabels(view, name, nodeId)).some(stopsForBackup);
+export const hasToStop = (view: View, names: readonly string[], nodeId: string): boolean =>
+  Object.values(serviceLabels(view, names, nodeId)).some(stopsForBackup);

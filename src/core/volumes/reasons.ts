@@ -8,9 +8,9 @@ import { dataNames, dataTitle, isFolder } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import { SHARED_DATA_LABEL } from "../../model/volume.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
-import { goodBackup } from "./backup_state.ts";
+import { goodBackup, goodBackupOf } from "./backup_state.ts";
 import { copiedSetOf, copiesOn } from "./copied_sets.ts";
-import { placeOn } from "./home.ts";
+import { homeOf, placeOn } from "./home.ts";
 import { whyNotAutomatic } from "./lease_notes.ts";
 import { moveTarget, obstacle } from "./obstacles.ts";
 import { usableCopy } from "./take_overs.ts";
@@ -93,6 +93,8 @@ function waysOut(view: View, task: Task, { name, nodeId }: Blocked, nowMs: numbe
   const lost = dataOf(view, task).filter(({ counts }) => counts).flatMap((data) => {
     const volume = view.get("volume", data.name);
     const place = placeOn(volume, nodeId);
+    // A restore may have given the slot this data on another node already.
+    if ((homeOf(volume, slotName(task)) ?? place) !== place) return [];
     return place && !place.Shared && !place.Dismissed && (!isReady || place.GoneAt)
       ? [volume!]
       : [];
@@ -107,9 +109,9 @@ function waysOut(view: View, task: Task, { name, nodeId }: Blocked, nowMs: numbe
     }: fleet volume use-copy ${shellWord(name)}`;
     ways.push({ at: copy.at, text });
   }
-  const saved = lost.find(goodBackup);
+  const saved = lost.find((volume) => goodBackupOf(volume, slotName(task)));
   if (saved) {
-    const { At: at } = goodBackup(saved)!;
+    const { At: at } = goodBackupOf(saved, slotName(task))!;
     const command = `fleet volume restore ${shellWord(saved.ID)}`;
     ways.push({ at, text: `restore the backup of ${clockText(at, nowMs)}: ${command}` });
   }

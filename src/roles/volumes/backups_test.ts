@@ -12,15 +12,16 @@ import { Transaction } from "../../core/store/transaction.ts";
 import type { Cluster } from "../../model/cluster.ts";
 import type { Node } from "../../model/node.ts";
 import type { Service } from "../../model/service.ts";
+import { DATA_LEVEL } from "../../model/volume.ts";
 import { VolumeBackups } from "./backups.ts";
-import type { BackupRequest } from "./backups.ts";
+import type { BackupRequest } from "./backup_requests.ts";
 import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
 
 const SAVED = { snapshot: "1234567890", bytes: 100, added: 10, pauseMs: 5 };
 
 /** Sets up a leader with a store, and a fake node whose responses the test supplies. */
-function world() {
+function world(Volumes: { Level?: number } = {}) {
   const clock = new ManualClock();
   const store = new MemoryStore();
   let ids = 0;
@@ -56,7 +57,7 @@ function world() {
       "cluster",
       { ID: "c", Spec: { Name: "default" }, RootCA, BackupRepository } as Cluster,
     );
-    const Description = { Hostname: "node1", Volumes: {} };
+    const Description = { Hostname: "node1", Volumes };
     const node = { ID: "node1", Role: "worker", Spec: {}, Status: { State: "ready" }, Description };
     tx.create("node", node as Node);
     for (const ID of ["a", "b"]) tx.create("volume", { ID, Places: [{ NodeID: "node1" }] });
@@ -66,7 +67,8 @@ function world() {
   const seen: string[] = [];
   const ask = (_node: string, path: string, signal: AbortSignal): Promise<HttpAnswer> => {
     const [what = "", query] = path.split("?");
-    const request = JSON.parse(new URLSearchParams(query).get("request") ?? "{}");
+    const { request: text, ...plain } = Object.fromEntries(new URLSearchParams(query));
+    const request = text === undefined ? plain : JSON.parse(text);
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     seen.push(`${what} ${request.name ?? ""}`.trim());
     asked.push({ what, request, answer: resolve });
@@ -97,7 +99,34 @@ function world() {
   };
   const begin = (name: string) => call("volume.start-job", { name, kind: "backup" });
   const volume = (name: string) => store.get("volume", name)!;
-  return { clock, write, asked, seen, lead, answer, begin, volume, call, refusals };
+  /** Adds a running task of `db` that uses both volumes. */
+  const useBoth = () =>
+    write((tx) => {
+      const Mounts = ["a", "b"].map((Source) => ({ Type: "volume" as const, Source }));
+      const more = { ServiceAnnotations: { Name: "db" }, container: { Mounts } };
+      tx.create("task", makeTask("t", { Status: { State: "running" }, ...more }));
+    });
+  const restoreBoth = () => {
+    const parts = ["a", "b"].map((Name) => ({ Name, Snapshot: "11111111", Time: "", Slots: [] }));
+    return call("volume.start-job", { name: "b", kind: "restore", nodeId: "node1", parts });
+  };
+  const cancel = () =>
+    call("volume.cancel-job" as "volume.start-job", { name: "a", kind: "check" });
+  return {
+    useBoth,
+    restoreBoth,
+    cancel,
+    clock,
+    write,
+    asked,
+    seen,
+    lead,
+    answer,
+    begin,
+    volume,
+    call,
+    refusals,
+  };
 }
 
 Deno.test("backups run one after the other, and old snapshots are removed while no other run uses the repository", async () => {
@@ -214,6 +243,7 @@ Deno.test("the pause of a job counts from the stop of the tasks, also after a ch
   await answer("backup-fetch", 100);
   stop = await changeLeader(stop);
   await answer("volume-adopt");
+  await answer("volume-flush");
   assert.equal(volume("a").LastRestore?.PauseMs, 40_000);
 
   write((tx) => {
@@ -240,6 +270,7 @@ Deno.test("a restore ends well although the connection breaks while the data tak
   await answer("volume-adopt", new FleetError("unavailable", "the node ended before it answered"));
   await clock.advance(5_000);
   await answer("volume-adopt");
+  await answer("volume-flush");
   assert.equal(volume("a").LastRestore?.Bytes, 100);
   assert.equal(volume("a").LastRestore?.Problem, undefined);
 });
@@ -281,4 +312,86 @@ Deno.test("a backup whose state cannot be stored is tried again after a pause", 
   await answer("backup-read", "11111111");
   assert.equal(volume("a").Job?.Phase, "run");
   stop();
+});
+
+Deno.test("two scheduled volumes of one task get one backup, with the rules that keep most", async () => {
+  const { lead, answer, volume, useBoth, write, clock, asked } = world({ Level: DATA_LEVEL });
+  useBoth();
+  const Since = new Date(clock.now()).toISOString();
+  write((tx) => {
+    for (const [name, Keep] of [["a", { Last: 2, Daily: 7 }], ["b", { Last: 5 }]] as const) {
+      const BackupPlan = { Schedule: "@every 1h", Keep, Since };
+      tx.update("volume", { ...tx.get("volume", name)!, BackupPlan });
+    }
+  });
+  const stop = lead();
+  await clock.advance(3_620_000);
+  const { name, others, slots } = await answer("backup-read", "11111111");
+  assert.deepEqual([name, others, slots], ["a", ["b"], { a: ["db.1"], b: ["db.1"] }]);
+  await answer("backup-save", SAVED);
+  await answer("backup-after");
+  assert.deepEqual((await answer("backup-tidy")).keep, { Last: 5, Daily: 7 });
+  await clock.advance(60_000);
+  assert.deepEqual(asked, []);
+  assert.deepEqual(volume("b").LastBackup, volume("a").LastBackup);
+  assert.deepEqual(volume("b").LastBackup?.Names, ["a", "b"]);
+  stop();
+});
+
+Deno.test("an old node backs up a task's volumes one by one, with a note to upgrade it", async () => {
+  const { lead, answer, begin, volume, useBoth } = world();
+  useBoth();
+  const stop = lead();
+  await begin("b");
+  for (const each of ["a", "b"]) {
+    const { name, others } = await answer("backup-read", "11111111");
+    assert.deepEqual([name, others], [each, []]);
+    await answer("backup-save", SAVED);
+    await answer("backup-after");
+    await answer("backup-tidy");
+    assert.match(volume(each).LastBackup!.Note!, /not backed up at one moment.*: upgrade node1/);
+  }
+  stop();
+});
+
+Deno.test("a restore that has replaced one volume outlasts a failure, a cancellation and its leader", async () => {
+  const { lead, answer, volume, restoreBoth, cancel, clock, asked } = world({ Level: DATA_LEVEL });
+  const stop = lead();
+  await restoreBoth();
+  for (const what of ["fetch", "fetch", "unused", "unused"]) await answer(`backup-${what}`, 100);
+  await answer("volume-adopt");
+  await answer("volume-adopt", new FleetError("invalid", "the disk is read-only"));
+  await assert.rejects(cancel(), /has begun to replace the data/);
+  for (const name of ["a", "b"]) {
+    const { Phase, Problem } = volume(name).Job!;
+    assert.deepEqual([Phase, Problem], ["stop", "the disk is read-only"]);
+  }
+  stop();
+  await clock.settle();
+  asked.splice(0);
+  lead();
+  await answer("volume-adopt");
+  await answer("volume-adopt", new FleetError("not-found", "a person has pruned it"));
+  assert.equal((await answer("backup-fetch", 100)).name, "b");
+  await answer("volume-adopt");
+  await answer("volume-flush");
+  assert.ok(volume("a").Job, "the job ends only after the last flush");
+  await answer("volume-flush");
+  assert.deepEqual([volume("a").Job, volume("b").LastRestore?.Bytes], [undefined, 200]);
+});
+
+Deno.test("a restore replaces nothing until all its data has arrived and is unused", async () => {
+  const { lead, answer, volume, restoreBoth, cancel, seen, clock } = world({ Level: DATA_LEVEL });
+  lead();
+  await restoreBoth();
+  await answer("backup-fetch", 100);
+  await answer("backup-fetch", new FleetError("invalid", "no space"));
+  assert.deepEqual([volume("a").Job, volume("a").LastRestore?.Problem], [undefined, "no space"]);
+  await restoreBoth();
+  for (const what of ["fetch", "fetch", "unused"]) await answer(`backup-${what}`, 100);
+  await answer("backup-unused", new FleetError("conflict", "in use"));
+  await cancel();
+  await clock.advance(1_000);
+  assert.equal(volume("b").LastRestore?.Problem, "it was cancelled");
+  assert.deepEqual(seen.filter((what) => what.startsWith("volume-adopt")), []);
 });

@@ -1,23 +1,20 @@
 import type { Hono } from "hono";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
 import { checkNewPassword } from "../../../core/control/volume_backups.ts";
 import { backupTrouble, goodBackup } from "../../../core/volumes/backup_state.ts";
-import { hasOwnHistories, nodesForBackups } from "../../../core/volumes/backups.ts";
+import { hasOwnHistories } from "../../../core/volumes/backups.ts";
 import { labels, obj, opt, str } from "../../../model/json.ts";
 import { nodeName } from "../../../model/node.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
-import { accessOf, checkRepository, KeepRules, shownUrl } from "../../../model/volume_backup.ts";
-import type { JobKind, RepositoryAccess, Snapshot } from "../../../model/volume_backup.ts";
+import { checkRepository, KeepRules, shownUrl } from "../../../model/volume_backup.ts";
+import type { RepositoryAccess } from "../../../model/volume_backup.ts";
 import type { Backend } from "../../backend.ts";
-import { answerOfNode } from "../../node_answer.ts";
-import { lookUp } from "../lookup.ts";
 import { bodyOf } from "../query.ts";
 import { learnOf } from "./learn.ts";
+import { askRepository, chosenSnapshot, repositoryNodes, snapshotsOf } from "./repository.ts";
+import { nodeIdOf, restoreRoutes } from "./restores.ts";
 
-/** Time limit for a node to open the repository or to list its snapshots. */
-const OPEN_TIMEOUT_MS = 120_000;
 const PASSWORD_BYTES = 24;
 
 const RepositoryBody = obj({ URL: str, Password: opt(str), Env: opt(labels) });
@@ -31,19 +28,8 @@ const PlanBody = obj({
 
 /** Routes for the backup repository, and for backups of volumes. */
 export function volumeBackupRoutes(app: Hono, backend: Backend): void {
-  const ask = async <T>(nodeId: string, what: string, request: object, signal: AbortSignal) => {
-    const query = new URLSearchParams({ request: JSON.stringify(request) });
-    const asked = { taskId: "", nodeId, path: `${what}?${query}` };
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(OPEN_TIMEOUT_MS)]);
-    return await resultOf<T>(await answerOfNode(backend, asked, limit));
-  };
-  const nodes = async () => {
-    const { value } = await backend.read((view) =>
-      nodesForBackups(view).map((node) => ({ id: node.ID, name: nodeName(node) }))
-    );
-    if (value.length > 0) return value;
-    throw new FleetError("unavailable", "no node has restic: install the package restic");
-  };
+  const ask = (nodeId: string, what: string, request: object, signal: AbortSignal) =>
+    askRepository(backend, { nodeId, what, request }, signal);
 
   app.get("/fleet/repository", async (c) => {
     const { value } = await backend.read((view) => repositoryJson(view, Date.now()));
@@ -57,7 +43,7 @@ export function volumeBackupRoutes(app: Hono, backend: Backend): void {
     const password = Password ??
       crypto.getRandomValues(new Uint8Array(PASSWORD_BYTES)).toBase64({ alphabet: "base64url" });
     const access: RepositoryAccess = { url, password, env };
-    const [first, ...others] = await nodes();
+    const [first, ...others] = await repositoryNodes(backend);
     const isNew = await ask(first!.id, "backup-open", { access }, signal).then(
       () => false,
       (error: unknown) => {
@@ -93,66 +79,44 @@ export function volumeBackupRoutes(app: Hono, backend: Backend): void {
     return c.body(null, 204);
   });
 
-  const snapshots = async (name: string | undefined, signal: AbortSignal) => {
-    const { value: cluster } = await backend.read(clusterOf);
-    const repository = cluster?.BackupRepository;
-    if (!repository) {
-      throw new FleetError(
-        "not-found",
-        "the cluster has no backup repository: fleet volume repository URL",
-      );
-    }
-    const access = accessOf(repository, cluster.ID);
-    const request = { access, ...(name === undefined ? {} : { name }) };
-    const problems: string[] = [];
-    for (const node of await nodes()) {
-      try {
-        return await ask<Snapshot[]>(node.id, "backup-list", request, signal);
-      } catch (error) {
-        signal.throwIfAborted();
-        problems.push(`${node.name}: ${messageOf(error)}`);
-      }
-    }
-    throw new FleetError("unavailable", problems.join("; "));
-  };
-  app.get(
-    "/fleet/repository/snapshots",
-    async (c) => c.json(await snapshots(c.req.query("volume") || undefined, c.req.raw.signal)),
-  );
+  app.get("/fleet/repository/snapshots", async (c) => {
+    const name = c.req.query("volume") || undefined;
+    const found = await snapshotsOf(backend, name, c.req.raw.signal);
+    return c.json(found.filter(({ Volume }) => name === undefined || Volume === name));
+  });
 
-  const startJob = (kind: JobKind) =>
-    app.post(`/fleet/volumes/:name/${kind}`, async (c) => {
-      const name = c.req.param("name")!;
-      const { signal } = c.req.raw;
-      const { Node, Snapshot: wanted = "" } = await bodyOf(c, JobBody, kind);
-      if (kind === "backup") await learnOf(backend, name, signal);
-      const { value: { nodeId, from } } = await backend.read((
-        view,
-      ): { nodeId?: string; from?: string } => {
-        if (Node === undefined) return {};
-        const node = lookUp(view, "node", Node);
-        const volume = view.get("volume", name);
-        const isOwn = volume !== undefined && hasOwnHistories(view, volume);
-        return { nodeId: node.ID, ...(isOwn ? { from: nodeName(node) } : {}) };
-      });
-      const found = kind === "backup"
-        ? undefined
-        : chosen(await snapshots(name, signal), wanted, from);
-      if (kind !== "backup" && !found) {
-        const which = wanted === "" ? "no backup" : `no snapshot ${wanted}`;
-        throw new FleetError("not-found", `the repository has ${which} of volume ${name}`);
-      }
-      const { id } = await backend.call("volume.start-job", {
-        name,
-        kind,
-        ...(nodeId === undefined ? {} : { nodeId }),
-        ...(found ? { snapshot: found.ID } : {}),
-      }, signal);
-      return c.json({ ID: id, ...(found ? { Snapshot: found } : {}) }, 201);
+  app.post("/fleet/volumes/:name/backup", async (c) => {
+    const name = c.req.param("name");
+    const { signal } = c.req.raw;
+    const { Node } = await bodyOf(c, JobBody, "backup");
+    await learnOf(backend, name, signal);
+    const args = { name, kind: "backup", ...await nodeIdOf(backend, Node) } as const;
+    const { id } = await backend.call("volume.start-job", args, signal);
+    const { value: Names } = await backend.read((view) =>
+      [...view.all("volume")].filter(({ Job, LastBackup }) =>
+        Job?.ID === id || LastBackup?.ID === id
+      )
+        .map(({ ID }) => ID).sort()
+    );
+    return c.json({ ID: id, Names }, 201);
+  });
+
+  app.post("/fleet/volumes/:name/check", async (c) => {
+    const name = c.req.param("name");
+    const { signal } = c.req.raw;
+    const { Node, Snapshot: wanted = "" } = await bodyOf(c, JobBody, "check");
+    const where = await nodeIdOf(backend, Node);
+    const { value: from } = await backend.read((view) => {
+      const [volume, node] = [view.get("volume", name), view.get("node", where.nodeId ?? "")];
+      return volume && node && hasOwnHistories(view, volume) ? nodeName(node) : undefined;
     });
-  startJob("backup");
-  startJob("restore");
-  startJob("check");
+    const found = chosenSnapshot(await snapshotsOf(backend, name, signal), name, wanted, from);
+    const args = { name, kind: "check", snapshot: found.ID, ...where } as const;
+    const { id } = await backend.call("volume.start-job", args, signal);
+    return c.json({ ID: id, Snapshot: found }, 201);
+  });
+
+  restoreRoutes(app, backend);
 
   app.post("/fleet/volumes/:name/cancel-job", async (c) => {
     await backend.call("volume.cancel-job", { name: c.req.param("name") }, c.req.raw.signal);
@@ -189,31 +153,4 @@ function repositoryJson(view: View, nowMs: number) {
   if (!repository) return { Volumes: volumes };
   const { URL, Env, CreatedAt } = repository;
   return { URL: shownUrl(URL), Variables: Object.keys(Env).sort(), CreatedAt, Volumes: volumes };
-}
-
-/**
- * Chooses the snapshot to restore or check: the one whose id begins with `wanted`. If `wanted` is
- * empty, chooses the newest snapshot, preferring first those taken on the node `from`, and then
- * those made by this cluster. `from` is the node that runs the job. It is set only if several nodes
- * each have their own data for the volume.
- * @throws FleetError invalid if several ids begin with `wanted`
- */
-function chosen(
-  all: readonly Snapshot[],
-  wanted: string,
-  from?: string,
-): Snapshot | undefined {
-  if (wanted !== "") {
-    // The snapshot lists that nodes return contain only the first 8 characters of each id, so
-    // compare only those characters.
-    const [found, ...others] = all.filter(({ ID }) => ID.startsWith(wanted.slice(0, 8)));
-    if (others.length === 0) return found;
-    throw new FleetError(
-      "invalid",
-      `several snapshots begin with ${wanted}: give more characters of the id`,
-    );
-  }
-  const own = all.filter(({ Foreign }) => !Foreign);
-  const ofNode = ({ Node }: Snapshot) => from !== undefined && Node === from;
-  return own.find(ofNode) ?? all.find(ofNode) ?? own[0] ?? all[0];
 }
