@@ -120,11 +120,12 @@ export function updateVerb(kind: FileKind): Verb<UpdateFlags> {
       );
       print(ID);
       const { waitForService } = await import("./service/wait.ts");
+      const { startFirstWarnings } = await import("../src/model/data_warnings.ts");
       for (const name of Services) {
         print(`Updating service ${name}`);
-        if (flags.detach) continue;
         const service = await client.get<ApiService>(`/services/${segment(name)}`);
-        await waitForService(context, service.ID, {});
+        for (const warning of startFirstWarnings(service.Spec)) context.warn(warning);
+        if (!flags.detach) await waitForService(context, service.ID, {});
       }
     },
   };

@@ -83,7 +83,7 @@ Deno.test("Ctrl-C lets the current restart finish and starts no other", async ()
   const env = new FakeEnvironment({ variables: { FLEET_HOST: agent.host } });
   strictEqual(await runCli(["restart", "--all", "web*"], env), 0);
   strictEqual(agent.writes.length, 1, "nothing is restored while the update runs");
-  strictEqual(agent.writes[0]!.query["order"], "start-first");
+  strictEqual(agent.writes[0]!.query["order"], "stop-first", "the service has a volume");
   const web2 = SERVICES.find(({ Spec }) => Spec.Name === "web2")!;
   const sent = agent.writes[0]!.body as { UpdateConfig?: unknown };
   deepStrictEqual(sent.UpdateConfig, (web2.Spec as Record<string, unknown>)["UpdateConfig"]);
@@ -94,4 +94,16 @@ Deno.test("Ctrl-C lets the current restart finish and starts no other", async ()
     ),
     env.out.text,
   );
+});
+
+Deno.test("with writable data, only the service's own settings make a restart start first", () => {
+  const mount = { Type: "bind" as const, Source: "/srv/db", Target: "/db" };
+  const TaskTemplate = { ContainerSpec: { Mounts: [mount] } };
+  strictEqual(restartOrder({ TaskTemplate }), "stop-first");
+  strictEqual(
+    restartOrder({ TaskTemplate, UpdateConfig: { Order: "start-first" } }),
+    "start-first",
+  );
+  const Mounts = [{ ...mount, ReadOnly: true }];
+  strictEqual(restartOrder({ TaskTemplate: { ContainerSpec: { Mounts } } }), "start-first");
 });

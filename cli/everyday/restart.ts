@@ -6,6 +6,11 @@ import { waitForService } from "../service/wait.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { chosenServices } from "./services.ts";
 import { resumedSpec } from "../../src/model/stopped.ts";
+import { warningOnce } from "../warning_once.ts";
+import { maybeListedVolumes } from "../node/left_data.ts";
+import { checkDataIsOn } from "./data_elsewhere.ts";
+import { startFirstWarnings } from "../../src/model/data_warnings.ts";
+import { writtenSources } from "../../src/model/task_data.ts";
 
 interface Flags {
   readonly node?: string;
@@ -22,15 +27,25 @@ export const verb: Verb<Flags> = {
       .addHelpText(
         "after",
         "\nEach new task runs before the old one stops, whatever the service's update order. With ports in\n" +
-          "host mode the old task stops first, because only one task on a node can have the port.",
+          "host mode the old task stops first, because only one task on a node can have the port. With a writable\n" +
+          "volume or bind mount it stops first too, unless the service's update order is start-first.\n" +
+          "--node moves no data: fleet volume move does, and the service follows.",
       )
       .examples("fleet restart web", "fleet restart --node h2 web");
   },
-  async run(context, patterns, { node, all = false, quiet = false }) {
+  async run(given, patterns, { node, all = false, quiet = false }) {
+    const context = warningOnce(given);
     const services = await chosenServices(context.client, patterns, all);
     const nodeId = node === undefined ? undefined : (await getNode(context.client, node)).ID;
     // Validate all services before restarting any of them.
     for (const { Spec } of services) restartedSpec(Spec, nodeId);
+    const mounting = services.filter(({ Spec }) =>
+      Spec.TaskTemplate?.ContainerSpec?.Mounts?.length
+    );
+    if (nodeId !== undefined && mounting.length > 0) {
+      const rows = await maybeListedVolumes(context.client) ?? [];
+      for (const { Spec } of mounting) checkDataIsOn({ id: nodeId, name: node! }, Spec, rows);
+    }
     for (const [i, { ID, Spec }] of services.entries()) {
       if (await restart(context, ID, nodeId, quiet)) {
         context.print(`${Spec.Name} restarted`);
@@ -55,14 +70,27 @@ async function restart(
 ): Promise<boolean> {
   const service = await getService(context, id);
   const order = restartOrder(service.Spec);
+  // An older leader does not warn.
+  if (!resumedSpec(service.Spec)) {
+    for (const warning of startFirstWarnings(service.Spec, ["update", "rollback"])) {
+      context.warn(warning);
+    }
+  }
   await putService(context, service, restartedSpec(service.Spec, nodeId), { query: { order } });
   return await waitForService(context, id, { quiet });
 }
 
-/** Uses stop-first if the service has host ports: only one task per node can bind such a port. */
-export function restartOrder({ EndpointSpec }: ServiceSpec): "start-first" | "stop-first" {
+/**
+ * Uses stop-first if the service has host ports: only one task per node can bind such a port. With
+ * writable data, only the service's own settings choose start-first. An older leader obeys this
+ * order without looking at the data.
+ */
+export function restartOrder(
+  { EndpointSpec, TaskTemplate, UpdateConfig }: ServiceSpec,
+): "start-first" | "stop-first" {
   const hostPorts = EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === "host");
-  return hostPorts ? "stop-first" : "start-first";
+  const isUnsafe = writtenSources(TaskTemplate).length > 0 && UpdateConfig?.Order !== "start-first";
+  return hostPorts || isUnsafe ? "stop-first" : "start-first";
 }
 
 /** @throws FleetError invalid for jobs, which run once */

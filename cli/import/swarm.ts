@@ -15,6 +15,8 @@ import { referencesOf, withIds } from "../../src/core/stack/references.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { importLines, planImport } from "./plan.ts";
 import type { ClusterPicture, FullNetwork, ImportPlan } from "./plan.ts";
+import { commonMounts } from "../../src/model/task_data.ts";
+import type { Policy } from "../../src/model/cluster.ts";
 
 interface Flags {
   readonly from?: string;
@@ -60,6 +62,7 @@ export const verb: Verb<Flags> = {
       const lines = importLines(plan);
       for (const line of lines) context.print(line);
       if (lines.length === 0) context.print("nothing to import: everything already exists");
+      await warnOfData(context, plan);
       if (flags.dryRun) return EXIT.ok;
       return await apply(context, plan, secretData);
     } finally {
@@ -67,6 +70,21 @@ export const verb: Verb<Flags> = {
     }
   },
 };
+
+/** In Swarm, a task starts on any node, with or without its data. */
+async function warnOfData({ client, warn }: VerbContext, { services }: ImportPlan): Promise<void> {
+  const names = services.filter(({ Mode, TaskTemplate }) =>
+    !Mode?.Global && !Mode?.GlobalJob && commonMounts(TaskTemplate).some(({ writes }) => writes)
+  ).map(({ Name }) => Name);
+  if (names.length === 0) return;
+  const policy = await client.get<Policy>("/fleet/policy").catch(() => undefined);
+  if (policy?.Volumes !== "stay") return;
+  warn(
+    `Unlike in Swarm, the tasks of ${
+      names.join(", ")
+    } wait for the node with their data, and the import copies no data. The label fleet.volumes=anywhere lets them start empty.`,
+  );
+}
 
 async function connectToEngine(host: string, env: CliEnvironment): Promise<ApiClient> {
   const folder = env.variable("FLEET_CERT_PATH") || env.variable("DOCKER_CERT_PATH");

@@ -12,6 +12,7 @@ import { hostname } from "../upgrade/nodes.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { findMachine, knownNodes } from "./find.ts";
 import { onMachine, SUDO } from "./ssh.ts";
+import { warnOfLeftData } from "../node/left_data.ts";
 
 interface Flags {
   readonly uninstall?: boolean;
@@ -32,7 +33,7 @@ export const verb: Verb<Flags> = {
       .addHelpText(
         "after",
         "\nMakes the machine leave its cluster and removes its node. A manager is demoted first. The machine's\n" +
-          "tasks start on other nodes.",
+          "tasks start on other nodes. Its volumes and folders stay on it: fleet node drain --move-volumes moves them.",
       )
       .examples("fleet machine rm root@192.168.10.7", "fleet machine rm --uninstall h3");
   },
@@ -40,6 +41,7 @@ export const verb: Verb<Flags> = {
     const { client, env, print, warn } = context;
     const { node, destination } = await findMachine(client, text);
     if (node?.Spec.Role === "manager") await refuseOwnManager(client, node);
+    if (node) await warnOfLeftData(context, [node.ID], "remove");
     await confirm(env, `Remove ${text} from its cluster?`, yes);
     if (node?.Spec.Role === "manager") await demote(context, node);
     if (!node) await refuseUnknownManager(context, destination);

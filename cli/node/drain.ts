@@ -1,13 +1,14 @@
-import { shellWord } from "../../src/base/shell_words.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
 import type { Verb } from "../verb.ts";
 import { addWaitFlags, drainOne } from "./drained.ts";
 import type { WaitFlags } from "./drained.ts";
-import { moveVolumes, volumesInUse } from "./move_volumes.ts";
+import { moveVolumes } from "./move_volumes.ts";
 import { getNode } from "./shared.ts";
+import { confirmDrain } from "./left_data.ts";
 
 interface Flags extends WaitFlags {
   readonly moveVolumes?: boolean;
+  readonly yes?: boolean;
 }
 
 export const verb: Verb<Flags> = {
@@ -16,26 +17,19 @@ export const verb: Verb<Flags> = {
       command.argument("<node>", "Host name or id, or self"),
       "Wait until no task is left on the node",
       parseNonNegativeDuration,
-    ).flag("--move-volumes", "First move the volumes that its tasks use to other nodes")
+    ).flag("--move-volumes", "First move the volumes and folders that services need to other nodes")
+      .flag("-y, --yes", "Do not ask before data is left behind")
       .addHelpText(
         "after",
         "\nTasks move to other nodes with the order and parallelism of their service's update settings. With\n" +
-          "start-first the new task runs before the old one stops.",
+          "start-first the new task runs before the old one stops. Data stays on the node unless you move it;\n" +
+          "--wait ends with exit code 3 if a task then waits for its data.",
       ).examples("fleet node drain --wait h2", "fleet node drain --wait --timeout 10m h2");
   },
   async run(context, [reference = ""], flags) {
     const { ID } = await getNode(context.client, reference);
     if (flags.moveVolumes) await moveVolumes(context, ID);
-    // Ignore errors, because managers of older versions cannot list volumes.
-    const volumes = await volumesInUse(context, ID).catch(() => []);
-    if (volumes.length > 0) {
-      const names = volumes.map(({ Name }) => Name).join(", ");
-      context.warn(
-        `the data of ${names} stays on ${reference}: fleet node drain --move-volumes ${
-          shellWord(reference)
-        } moves it`,
-      );
-    }
+    await confirmDrain(context, { id: ID, name: reference }, flags.yes);
     await drainOne(context, reference, flags);
   },
 };

@@ -9,6 +9,7 @@ import { filtersText, segment } from "../query.ts";
 import { fetchNames } from "../tasks.ts";
 import type { VerbContext } from "../verb.ts";
 import { getNode, putNode } from "./shared.ts";
+import { waitsForPerson } from "../../src/model/data_waits.ts";
 
 export interface WaitFlags {
   readonly wait?: boolean;
@@ -22,6 +23,8 @@ const POLL_MS = 500;
  * or an agent restart.
  */
 const MAX_FAILURES = 60;
+/** The wait ends once only tasks that need a person have held it up for this long. */
+const STUCK_MS = 5_000;
 const NS_PER_MS = 1e6;
 /** A message lists at most this many tasks by name, and gives a count of the rest. */
 const MAX_NAMED = 3;
@@ -54,7 +57,7 @@ export async function drainOne(
  * Waits until a drained node has no tasks left, and then says whether the node can be stopped.
  * Meanwhile, prints the remaining tasks and why they are still there. Ctrl-C ends the wait, not the
  * draining.
- * @throws NotConvergedError when the timeout has passed
+ * @throws NotConvergedError when the timeout has passed, or a task cannot go on without its data
  */
 export async function waitUntilDrained(
   context: VerbContext,
@@ -66,10 +69,18 @@ export async function waitUntilDrained(
   const stopListening = env.onInterrupt(() => controller.abort());
   const deadline = flags.timeout ? env.now() + flags.timeout / NS_PER_MS : Infinity;
   let told = "";
+  let stuckSince: number | undefined;
   try {
     for (;;) {
       const left = await patiently(context, () => leftOn(client, nodeId), controller.signal);
       if (left === "down" || left.length === 0) break;
+      const stuck = left.find(({ isStuck }) => isStuck);
+      if (stuck && !left.some(({ isStuck }) => isStuck === false)) {
+        stuckSince ??= env.now();
+        if (env.now() - stuckSince >= STUCK_MS) {
+          throw new NotConvergedError(`the drain leaves ${stuck.name} waiting: ${stuck.why}`);
+        }
+      } else stuckSince = undefined;
       const sentence = describe(left);
       if (sentence !== told) print(sentence);
       told = sentence;
@@ -90,6 +101,8 @@ export async function waitUntilDrained(
 interface Left {
   readonly name: string;
   readonly why: string;
+  /** True if the slot's next task waits for a person; undefined if the slot waits for its turn. */
+  readonly isStuck: boolean | undefined;
 }
 
 /**
@@ -108,15 +121,30 @@ async function leftOn(client: ApiClient, nodeId: string): Promise<Left[] | "down
     task.ServiceID && !ENDED.has(task.Status?.State ?? "new") &&
     !readsProxyFolder(task.Spec?.ContainerSpec)
   );
-  if (left.length === 0) return [];
-  const services = [...new Set(left.map((task) => task.ServiceID!))];
+  const withData = here.filter((task) =>
+    task.ServiceID && task.Spec?.ContainerSpec?.Mounts?.length
+  );
+  if (left.length === 0 && withData.length === 0) return [];
+  // An ended task's service may be gone, and a filter with its id would fail.
+  const filter: Record<string, string[]> = withData.length > 0
+    ? { "desired-state": ["ready", "running", "complete"] }
+    : { service: [...new Set(left.map((task) => task.ServiceID!))] };
   const all = await client.get<ApiTask[]>("/tasks", {
-    query: { filters: filtersText([], { service: services }) },
+    query: { filters: filtersText([], filter) },
   });
+  const isSameSlot = (a: ApiTask) => (b: ApiTask) =>
+    a.ServiceID === b.ServiceID && a.Slot === b.Slot;
+  const waiting = all.filter((task) =>
+    waitsForPerson(task) && withData.some(isSameSlot(task)) && !left.some(isSameSlot(task))
+  ).map((task): Left => ({
+    name: `${names.service(task.ServiceID!)}.${task.Slot}`,
+    why: task.Status.Err!,
+    isStuck: true,
+  }));
   return left.map((task): Left => {
     const slot = `${names.service(task.ServiceID!)}.${task.Slot ?? names.node(nodeId)}`;
     if (task.DesiredState === "shutdown" || task.DesiredState === "remove") {
-      return { name: slot, why: "stops" };
+      return { name: slot, why: "stops", isStuck: false };
     }
     const next = all.find((other) =>
       other.ServiceID === task.ServiceID && other.Slot === task.Slot && other.ID !== task.ID &&
@@ -124,8 +152,8 @@ async function leftOn(client: ApiClient, nodeId: string): Promise<Left[] | "down
     );
     const why = next?.Status?.Err ??
       (next ? `its replacement is ${next.Status?.State}` : "waiting for its turn");
-    return { name: slot, why };
-  }).sort((a, b) => compareText(a.name, b.name));
+    return { name: slot, why, isStuck: next && waitsForPerson(next) };
+  }).concat(waiting).sort((a, b) => compareText(a.name, b.name));
 }
 
 function describe(left: readonly Left[]): string {

@@ -1,30 +1,26 @@
-import type { ListedVolume } from "../../src/model/volume_list.ts";
+import { isSpare, nextToMove } from "../../src/model/left_behind.ts";
+import { ApiError } from "../client.ts";
+import { errorLine } from "../several.ts";
 import { moveTo } from "../volume/move.ts";
 import type { VerbContext } from "../verb.ts";
-
-/** Returns the volumes in use on a node, except those of global services, which cannot move. */
-export async function volumesInUse(
-  { client }: VerbContext,
-  nodeId: string,
-): Promise<ListedVolume[]> {
-  const { Volumes } = await client.get<{ Volumes: ListedVolume[] }>("/fleet/volumes", {
-    query: { brief: true },
-  });
-  return Volumes.filter(({ NodeID, Tasks, Fixed }) =>
-    NodeID === nodeId && Tasks.length > 0 && !Fixed
-  );
-}
+import { listedVolumes } from "./left_data.ts";
 
 /**
- * Moves all volumes that a node is using to other nodes.
+ * Moves the volumes and folders that services need from a node to other nodes. The data of replicas
+ * that were scaled away stays if no node can take it.
  * @throws FleetError
  */
 export async function moveVolumes(context: VerbContext, nodeId: string): Promise<void> {
-  // Fetch the list again after each move: moving one volume also moves the other volumes that its
-  // tasks use.
+  const tried = new Set<string>();
   for (;;) {
-    const [volume] = await volumesInUse(context, nodeId);
+    const volume = nextToMove(await listedVolumes(context.client), nodeId, tried);
     if (!volume) return;
-    await moveTo(context, { name: volume.Name, from: nodeId });
+    tried.add(volume.Name);
+    try {
+      await moveTo(context, { name: volume.Name, from: nodeId });
+    } catch (error) {
+      if (!(error instanceof ApiError && isSpare(volume))) throw error;
+      context.warn(errorLine(error));
+    }
   }
 }

@@ -2,7 +2,8 @@ import { confirmOnTerminal } from "../confirm.ts";
 import { segment } from "../query.ts";
 import { forEachReference } from "../several.ts";
 import type { Verb } from "../verb.ts";
-import { nodeReference } from "./shared.ts";
+import { getNode, nodeReference } from "./shared.ts";
+import { warnOfLeftData } from "./left_data.ts";
 
 export const verb: Verb<{ readonly force?: boolean; readonly yes?: boolean }> = {
   define(command) {
@@ -12,6 +13,10 @@ export const verb: Verb<{ readonly force?: boolean; readonly yes?: boolean }> = 
       .examples("fleet node rm h3", "fleet node rm --force h3");
   },
   async run(context, args, { force, yes }) {
+    // The removal below reports the references that name no node.
+    const nodes = await Promise.allSettled(args.map((text) => getNode(context.client, text)));
+    const ids = nodes.flatMap((found) => found.status === "fulfilled" ? [found.value.ID] : []);
+    await warnOfLeftData(context, ids, "remove");
     const question = `Remove ${args.join(", ")} from the cluster for good?`;
     await confirmOnTerminal(context.env, question, yes);
     return await forEachReference(context, args, async (reference) => {

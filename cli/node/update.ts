@@ -7,12 +7,14 @@ import type { Verb } from "../verb.ts";
 import { addWaitFlags, waitUntilDrained } from "./drained.ts";
 import type { WaitFlags } from "./drained.ts";
 import { getNode, putNode } from "./shared.ts";
+import { confirmDrain } from "./left_data.ts";
 
 interface Flags extends WaitFlags {
   readonly role?: "worker" | "manager";
   readonly availability?: "active" | "pause" | "drain";
   readonly labelAdd?: readonly string[];
   readonly labelRm?: readonly string[];
+  readonly yes?: boolean;
 }
 
 export const verb: Verb<Flags> = {
@@ -26,7 +28,10 @@ export const verb: Verb<Flags> = {
       .value("--availability <word>", "active, pause or drain", choice("active", "pause", "drain"))
       .value("--role <word>", "worker or manager", choice("worker", "manager"))
       .list("--label-add <label>", "Add or change a label (key=value)")
-      .list("--label-rm <key>", "Remove a label")
+      .list("--label-rm <key>", "Remove a label").flag(
+        "-y, --yes",
+        "Do not ask before data is left behind",
+      )
       .examples(
         "fleet node update --availability drain h2",
         "fleet node update --label-add zone=a h1",
@@ -38,7 +43,11 @@ export const verb: Verb<Flags> = {
       throw new FleetError("invalid", "--wait needs --availability drain");
     }
     const node = await getNode(client, reference);
-    await putNode(client, node, changedNodeSpec(node.Spec, flags));
+    const spec = changedNodeSpec(node.Spec, flags);
+    if (flags.availability === "drain") {
+      await confirmDrain(context, { id: node.ID, name: reference }, flags.yes);
+    }
+    await putNode(client, node, spec);
     print(reference);
     if (flags.wait) await waitUntilDrained(context, node.ID, flags);
   },

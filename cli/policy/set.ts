@@ -37,7 +37,7 @@ export const verb: Verb<Flags> = {
       .value("--image-gc <percent>", "Same as --image-cleanup", parsePercent)
       .value(
         "--volumes <word>",
-        "If a task's volume is on a lost node: stay (wait for the node) or anywhere (start empty)",
+        "If a task's data is on a lost or drained node: stay (wait for the node) or anywhere (start empty)",
         choice(...VOLUME_POLICIES),
       )
       .value(
@@ -50,7 +50,8 @@ export const verb: Verb<Flags> = {
       .addHelpText(
         "after",
         "\nWith privileged containers or devices allowed, everybody who can create services has root access to\n" +
-          "the nodes. --privileged=false forbids them again; running containers are not stopped.",
+          "the nodes. --privileged=false forbids them again; running containers are not stopped.\n" +
+          "New clusters have --volumes stay. Clusters that an older version of fleet created have anywhere.",
       )
       .examples(
         "fleet policy set --rebalance on-join --moves-per-minute 5",

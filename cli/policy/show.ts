@@ -4,7 +4,10 @@ import type { Verb, VerbContext } from "../verb.ts";
 
 export const verb: Verb = {
   define(command) {
-    command.examples("fleet policy show");
+    command.addHelpText(
+      "after",
+      "\nNew clusters have --volumes stay. Clusters that an older version of fleet created have anywhere.",
+    ).examples("fleet policy show");
   },
   run: showPolicy,
 };

@@ -8,6 +8,7 @@ import { progressDisplay } from "../render/progress_display.ts";
 import { INITIAL_PROGRESS } from "../render/progress_state.ts";
 import type { Observation, Outcome } from "../render/progress_state.ts";
 import type { VerbContext } from "../verb.ts";
+import { DataWatch } from "./data_watch.ts";
 
 /** Time between polls, as in Docker's client. */
 const POLL_MS = 200;
@@ -26,7 +27,8 @@ export interface WaitOptions {
 /**
  * Shows a service's progress until the service has converged. Returns false if the user presses
  * Ctrl-C, which stops the wait but not the deployment.
- * @throws NotConvergedError when the update was paused or rolled back
+ * @throws NotConvergedError when the update was paused or rolled back, or a task needs a person to
+ * reach its data
  */
 export async function waitForService(
   context: VerbContext,
@@ -34,14 +36,19 @@ export async function waitForService(
   options: WaitOptions,
 ): Promise<boolean> {
   const { env } = context;
-  const display = options.quiet ? undefined : progressDisplay(env.stdout);
+  let display = options.quiet ? undefined : progressDisplay(env.stdout);
   const controller = new AbortController();
   const stopListening = env.onInterrupt(() => controller.abort());
   let state = INITIAL_PROGRESS;
+  const data = new DataWatch();
   try {
     while (state.outcome === undefined) {
       const seen = await lookPatiently(context, id, controller.signal);
       state = stepProgress(state, seen, env.now());
+      const reasons = state.outcome === undefined ? data.look(seen, env.now()) : [];
+      for (const text of reasons) context.warn(text);
+      // The display redraws its last lines, so it begins anew below the warnings.
+      if (display && reasons.length > 0) display = progressDisplay(env.stdout);
       display?.show(state.lines);
       if (state.outcome === undefined) await env.sleep(POLL_MS, controller.signal);
     }

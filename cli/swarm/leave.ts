@@ -1,5 +1,6 @@
 import { confirmOnTerminal } from "../confirm.ts";
 import type { Verb } from "../verb.ts";
+import { ownDataLines } from "./own_data.ts";
 
 export const verb: Verb<{ readonly force?: boolean; readonly yes?: boolean }> = {
   define(command) {
@@ -7,11 +8,16 @@ export const verb: Verb<{ readonly force?: boolean; readonly yes?: boolean }> = 
       .flag("-y, --yes", "Do not ask for confirmation")
       .examples("fleet leave", "fleet leave --force");
   },
-  async run({ client, env, print }, _args, { force, yes }) {
+  async run(context, _args, { force, yes }) {
+    const { client, env, print, warn } = context;
+    const lines = await ownDataLines(context);
+    for (const line of lines) warn(line);
     if (force) {
       const question =
         "Force this node to leave? Cluster state that only this node has is lost, and its tasks stop.";
       await confirmOnTerminal(env, question, yes);
+    } else if (lines.length > 0) {
+      await confirmOnTerminal(env, "Leave without moving the data?", yes);
     }
     await client.post("/swarm/leave", { query: { force: force ? true : undefined } });
     print("Node left the swarm.");

@@ -9,6 +9,17 @@ export interface ListedVolume {
   readonly Available: boolean;
   /** Slots of existing services that need this data, also while they are stopped or wait. */
   readonly Slots?: readonly string[];
+  /** The `Slots` that never start without this data. Older managers leave it out. */
+  readonly Staying?: readonly string[];
+  /** The `Slots` of services without replicas, and those that were scaled away. */
+  readonly Stopped?: readonly string[];
+  readonly Spare?: readonly string[];
+  /** The copy that replaces this data without a person if its node is removed. */
+  readonly TakeOver?: { readonly Node: string; readonly At: string };
+  /** Set if the node has reported that the data is gone. */
+  readonly Missing?: boolean;
+  /** Set if the node was removed from the cluster. */
+  readonly Removed?: boolean;
   /** Slots of the tasks that use the data now. */
   readonly Tasks: readonly string[];
   /**

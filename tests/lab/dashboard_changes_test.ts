@@ -336,6 +336,29 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.waitForSelector("tr:has-text('is being moved to h3')");
     });
 
+    await t.step("a folder gets copies, and data that is lost can be forgotten", async () => {
+      const Places = [
+        { NodeID: "node1" },
+        { NodeID: "node3", GoneAt: meta().CreatedAt },
+        { NodeID: "gone", NodeName: "old" },
+      ];
+      const object = { ...meta(), ID: "/srv/my db", Places };
+      world.store.apply(world.store.index + 1, [{ op: "create", table: "volume", object }]);
+      const folder = () => world.store.get("volume", "/srv/my db");
+      await openPage(page, world, "#/volumes");
+      for (const state of ["the node was removed", "the data is missing"]) {
+        await page.click(`tr:has-text('${state}') >> text=Remove…`);
+        await confirm(page);
+      }
+      assert.deepEqual(folder()?.Places.map(({ NodeID }) => NodeID), ["node1"]);
+      await page.click("text=Copies… /srv/my db on h1");
+      await confirm(page);
+      assert.equal(folder()?.CopyPlan?.Count, 2);
+      await openPage(page, world, "#/node/node1/remove");
+      await page.waitForSelector("dialog :text('folder /srv/my db stays on h1')");
+      await page.click("dialog >> text=Cancel");
+    });
+
     await t.step(
       "a domain shows its target and its problem, and its certificate can be ordered again",
       async () => {

@@ -14,6 +14,7 @@ import {
   Table,
   unreadable,
   VERBATIM,
+  Warnings,
 } from "../parts/basics.tsx";
 import { ServiceLinks } from "../parts/service_links.tsx";
 import type { Store } from "../store.ts";
@@ -224,6 +225,7 @@ function Rotate({ kind, file, users }: FileProps) {
           ? "No service uses it."
           : `${names} will be updated: their tasks are replaced, as the update settings say.`}
       </p>
+      <Warnings of={users.map(({ updateWarning }) => updateWarning)} />
     </Dialog>
   );
 }

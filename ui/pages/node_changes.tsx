@@ -1,10 +1,11 @@
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import type { NodeRow } from "../../src/api/ui/rows.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { getJson, send } from "../api.ts";
 import { labelsOf, linesOfLabels, mergedLabels } from "../label_lines.ts";
 import { Command, Dialog, VERBATIM } from "../parts/basics.tsx";
 import { store } from "../store.ts";
+import { moveData, useLeftData } from "../parts/left_data.tsx";
 
 interface FullNode {
   readonly Version: { readonly Index: number };
@@ -28,7 +29,7 @@ interface Props {
 
 /** The confirmation dialog for an action on a node. It describes the action's effects. */
 export function NodeChange({ action, ...props }: Props & { readonly action: NodeAction }) {
-  const { node, running, onClose } = props;
+  const { node, onClose } = props;
   const set: SetSpec = async (change) => {
     const { Version, Spec } = await getJson<FullNode>(`/api/nodes/${node.id}`);
     await send("POST", `/api/nodes/${node.id}/update?version=${Version.Index}`, {
@@ -39,21 +40,7 @@ export function NodeChange({ action, ...props }: Props & { readonly action: Node
   const managers = store.cluster?.managers.length ?? 1;
   switch (action) {
     case "drain":
-      return (
-        <Dialog
-          title={`Drain ${node.name}`}
-          confirm="Drain"
-          danger
-          onClose={onClose}
-          onConfirm={() => set({ Availability: "drain" })}
-        >
-          <p class="plan">
-            {running}{" "}
-            tasks will be stopped here and started on other nodes, as far as those fit; global
-            services lose their task here.
-          </p>
-        </Dialog>
-      );
+      return <Drain {...props} set={set} />;
     case "activate":
       return (
         <Dialog
@@ -96,6 +83,48 @@ export function NodeChange({ action, ...props }: Props & { readonly action: Node
     case "remove":
       return <Remove {...props} />;
   }
+}
+
+function Drain({ node, running, set, onClose }: Props & { readonly set: SetSpec }) {
+  const { isLoading, canMove, warnings } = useLeftData(node.id, "drain");
+  const [wantsMove, setWantsMove] = useState(true);
+  const [moving, setMoving] = useState("");
+  const [closed] = useState(() => new AbortController());
+  useEffect(() => () => closed.abort(), []);
+  const moves = canMove && wantsMove;
+  return (
+    <Dialog
+      title={`Drain ${node.name}`}
+      confirm={moves ? "Move the data and drain" : "Drain"}
+      danger
+      missing={isLoading ? "Looking for its data…" : ""}
+      onClose={onClose}
+      onConfirm={async () => {
+        if (moves) await moveData(node.id, closed.signal, setMoving).finally(() => setMoving(""));
+        await set({ Availability: "drain" });
+      }}
+    >
+      <p class="plan">
+        {running}{" "}
+        tasks will be stopped here and started on other nodes, as far as those fit; global services
+        lose their task here.
+      </p>
+      {canMove && <p>Without a move:</p>}
+      {warnings}
+      {canMove && (
+        <label class="check">
+          <input
+            type="checkbox"
+            checked={wantsMove}
+            disabled={moving !== ""}
+            onChange={(event) => setWantsMove(event.currentTarget.checked)}
+          />{" "}
+          First move the data to other nodes; its tasks stop for a moment
+        </label>
+      )}
+      {moving && <p role="status">Moving {moving}. If you close this, the node is not drained.</p>}
+    </Dialog>
+  );
 }
 
 function survival(managers: number): string {
@@ -145,10 +174,13 @@ function LabelsDialog(
 function Remove({ node, running, onClose }: Props) {
   const answers = node.state !== "down";
   const [anyway, setAnyway] = useState(false);
+  const { isLoading, canMove, warnings } = useLeftData(node.id, "remove");
   const missing = node.role === "manager"
     ? "It is a manager: demote it first."
     : answers && !anyway
     ? "It still answers: run fleet leave there, or tick the box."
+    : isLoading
+    ? "Looking for its data…"
     : "";
   return (
     <Dialog
@@ -166,6 +198,8 @@ function Remove({ node, running, onClose }: Props) {
         Its certificate is blocked from now on, and its {running}{" "}
         tasks start on other nodes, as far as those fit. To come back, it must join again.
       </p>
+      {warnings}
+      {canMove && <p>To take the data along, drain the node first.</p>}
       {answers && node.role !== "manager" && (
         <label class="check">
           <input

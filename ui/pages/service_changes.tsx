@@ -4,7 +4,7 @@ import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { resumedSpec, stoppedSpec } from "../../src/model/stopped.ts";
 import { send } from "../api.ts";
 import { mergedLines } from "../merged_lines.ts";
-import { Dialog, VERBATIM } from "../parts/basics.tsx";
+import { Dialog, VERBATIM, Warnings } from "../parts/basics.tsx";
 import { SpecDifference } from "../parts/spec_difference.tsx";
 import { fieldsOf, withFields } from "../spec_fields.ts";
 import type { SpecFields } from "../spec_fields.ts";
@@ -43,12 +43,15 @@ export function ServiceChange({ action, ...props }: Props & { readonly action: S
   return <Chosen {...props} />;
 }
 
-function update({ service, full }: Props, spec: ServiceSpec, more = ""): Promise<void> {
-  return send(
+/** Returns the API's warnings, except those that the dialog has shown before. */
+async function update({ service, full }: Props, spec: ServiceSpec, more = ""): Promise<string[]> {
+  const answer = await send<{ Warnings?: string[] | null } | undefined>(
     "POST",
     `/api/services/${service.id}/update?version=${full.Version.Index}${more}`,
     spec,
   );
+  const shown = [service.updateWarning, service.rollbackWarning];
+  return (answer?.Warnings ?? []).filter((text) => !shown.includes(text));
 }
 
 function Scale(props: Props) {
@@ -147,6 +150,7 @@ function Restart(props: Props) {
         will be replaced by new ones of the same spec, as the service's update settings say:{" "}
         {updateSettings(full.Spec)}.
       </p>
+      <Warnings of={[service.updateWarning]} />
     </Dialog>
   );
 }
@@ -169,6 +173,7 @@ function Renew(props: Props) {
       <p class="plan">
         {running} {noun(running)} will be replaced, {updateSettings(full.Spec)}.
       </p>
+      <Warnings of={[service.updateWarning]} />
     </Dialog>
   );
 }
@@ -188,6 +193,7 @@ function RollBack(props: Props) {
         <div class="plan">
           <p>The spec goes back to what it was before the last change:</p>
           <SpecDifference from={full.Spec} to={full.PreviousSpec} />
+          <Warnings of={[service.rollbackWarning]} />
         </div>
       )}
     </Dialog>
@@ -301,6 +307,7 @@ function Change(props: Props) {
               ? `${running} ${noun(running)} will be replaced, ${updateSettings(full.Spec)}.`
               : "No task is replaced."}
           </p>
+          {replaces && <Warnings of={[service.updateWarning]} />}
         </div>
       )}
     </Dialog>

@@ -78,7 +78,11 @@ function List(
           </td>
           <td>{volume.Node}</td>
           <td>{volume.Bytes === undefined ? "" : bytes(volume.Bytes)}</td>
-          <td>{volume.Tasks.join(", ")}</td>
+          <td>
+            {[...new Set([...volume.Tasks, ...volume.Slots ?? []])].map((slot) =>
+              volume.Tasks.includes(slot) ? slot : `${slot} (not running)`
+            ).join(", ")}
+          </td>
           <td>
             {volume.Copies.map(({ Node, At }) => `${Node}, ${ago(Date.parse(At), now)}`).join("; ")}
           </td>
@@ -87,16 +91,19 @@ function List(
             <State volume={volume} />
           </td>
           <td class="actions">
-            {isOperator() && (["move", "copies", "remove"] as const).map((action) => (
-              <button
-                key={action}
-                type="button"
-                onClick={() => showPage(`${PAGE}/${action}/${keyOf(volume)}`)}
-              >
-                {{ move: "Move…", copies: "Copies…", remove: "Remove…" }[action]}{" "}
-                <span class="hidden-text">{volume.Name} on {volume.Node}</span>
-              </button>
-            ))}
+            {isOperator() &&
+              (["move", "copies", "remove"] as const).filter((action) =>
+                action !== "move" || volume.Available
+              ).map((action) => (
+                <button
+                  key={action}
+                  type="button"
+                  onClick={() => showPage(`${PAGE}/${action}/${keyOf(volume)}`)}
+                >
+                  {{ move: "Move…", copies: "Copies…", remove: "Remove…" }[action]}{" "}
+                  <span class="hidden-text">{volume.Name} on {volume.Node}</span>
+                </button>
+              ))}
           </td>
         </tr>
       ))}
@@ -120,7 +127,12 @@ function State({ volume }: { volume: ListedVolume }) {
     const { Bytes = 0, Total = 0, ToName } = move;
     return <Bar value={Bytes} of={Total} label={`is being moved to ${ToName}`} />;
   }
-  const wrong = Available ? Note ?? CopyProblem ?? BackupProblem : "the node does not answer";
+  const lost = volume.Removed
+    ? "the node was removed"
+    : volume.Missing
+    ? "the data is missing on the node"
+    : "the node does not answer";
+  const wrong = Available ? Note ?? CopyProblem ?? BackupProblem : lost;
   return wrong === undefined ? null : <span class="wrong">{wrong}</span>;
 }
 
@@ -204,16 +216,23 @@ function Copies({ volume }: { volume: ListedVolume }) {
 }
 
 function Remove({ volume }: { volume: ListedVolume }) {
+  const isOnlyRecord = volume.Name.startsWith("/") || volume.Missing || volume.Removed;
+  // The API knows a removed node by its name only.
+  const node = encodeURIComponent(volume.Removed ? volume.Node : volume.NodeID);
   return (
     <Dialog
       title={`Remove ${volume.Name} on ${volume.Node}`}
-      confirm="Remove the data"
+      confirm={isOnlyRecord ? "Forget the data" : "Remove the data"}
       danger
       missing={volume.Tasks.length === 0 ? "" : `${volume.Tasks.join(", ")} uses it.`}
       onClose={close}
-      onConfirm={() => send("DELETE", `${path(volume)}?node=${volume.NodeID}`)}
+      onConfirm={() => send("DELETE", `${path(volume)}?node=${node}`)}
     >
-      <p class="plan">The data cannot be brought back, except from a backup.</p>
+      <p class="plan">
+        {isOnlyRecord
+          ? "The cluster forgets this data. Nothing is deleted on the machine."
+          : "The data cannot be brought back, except from a backup."}
+      </p>
     </Dialog>
   );
 }

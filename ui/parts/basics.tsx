@@ -24,6 +24,10 @@ export function Failure({ message }: { message: string }) {
   return <p class="failure" role="alert">{message}</p>;
 }
 
+export function Warnings({ of }: { of: readonly (string | undefined)[] }) {
+  return <>{of.map((text) => text && <p class="wrong" key={text}>{text}</p>)}</>;
+}
+
 /** Shown instead of an error while the page tries to resume a stream after a lost connection. */
 export function CutNote() {
   return (
@@ -136,7 +140,8 @@ export interface DialogProps {
   readonly isResult?: boolean;
   /** The dialog's body: the form fields and a description of the change's effect. */
   readonly children: ComponentChildren;
-  readonly onConfirm: () => Promise<void>;
+  /** Makes the change. If it returns warnings, the dialog stays open and shows them. */
+  readonly onConfirm: () => Promise<void | readonly string[]>;
   readonly onClose: () => void;
 }
 
@@ -152,19 +157,34 @@ export function Dialog(
   const element = useRef<HTMLDialogElement>(null);
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState("");
+  const [warnings, setWarnings] = useState<readonly string[]>();
   useEffect(() => element.current?.showModal(), []);
   const run = async () => {
     setBusy(true);
     setError("");
     try {
-      await props.onConfirm();
-      if (keepOpen) setBusy(false);
+      const result = await props.onConfirm();
+      if (Array.isArray(result) && result.length > 0) setWarnings(result);
+      else if (keepOpen) setBusy(false);
       else element.current?.close();
     } catch (failure) {
       setError(failure instanceof Error ? failure.message : String(failure));
       setBusy(false);
     }
   };
+  const body = warnings && (
+    <>
+      <div role="status">
+        <p>The change is made, with warnings:</p>
+        <Warnings of={warnings} />
+      </div>
+      <div class="buttons">
+        <button type="button" class="primary" autoFocus onClick={() => element.current?.close()}>
+          Done
+        </button>
+      </div>
+    </>
+  );
   return (
     <dialog
       ref={element}
@@ -173,24 +193,28 @@ export function Dialog(
       onClose={onClose}
     >
       <h2 id="dialog-title">{title}</h2>
-      {children}
-      {missing && <p class="missing" role="status">{missing}</p>}
-      {error && <Failure message={error} />}
-      <div class="buttons">
-        {!isResult && (
-          <button type="button" onClick={() => element.current?.close()}>
-            Cancel
-          </button>
-        )}
-        <button
-          type="button"
-          class={danger ? "danger" : "primary"}
-          disabled={busy || missing !== ""}
-          onClick={() => void run()}
-        >
-          {busy ? "Working…" : confirm}
-        </button>
-      </div>
+      {body ?? (
+        <>
+          {children}
+          {missing && <p class="missing" role="status">{missing}</p>}
+          {error && <Failure message={error} />}
+          <div class="buttons">
+            {!isResult && (
+              <button type="button" onClick={() => element.current?.close()}>
+                Cancel
+              </button>
+            )}
+            <button
+              type="button"
+              class={danger ? "danger" : "primary"}
+              disabled={busy || missing !== ""}
+              onClick={() => void run()}
+            >
+              {busy ? "Working…" : confirm}
+            </button>
+          </div>
+        </>
+      )}
     </dialog>
   );
 }

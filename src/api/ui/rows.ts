@@ -12,6 +12,7 @@ import { modeOf, replicasOf } from "../../model/service.ts";
 import type { ModeName, Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import type { Volume } from "../../model/volume.ts";
+import { startFirstWarnings } from "../../model/data_warnings.ts";
 
 /**
  * A node as the dashboard shows it. The dashboard receives one small row for each object in the
@@ -65,6 +66,9 @@ export interface ServiceRow {
   /** The spec version; tasks with this version are up to date. */
   readonly spec: number;
   readonly canRollBack: boolean;
+  /** Set if start-first gives the service's data a second writer in an update, or in a rollback. */
+  readonly updateWarning?: string;
+  readonly rollbackWarning?: string;
   readonly cpus: number;
   readonly memory: number;
   readonly created: number;
@@ -271,6 +275,8 @@ function serviceRow(service: Service): ServiceRow {
   const { Spec: spec, UpdateStatus: update } = service;
   const template = spec.TaskTemplate;
   const labels = spec.Labels ?? {};
+  const [updateWarning] = startFirstWarnings(spec);
+  const [rollbackWarning] = startFirstWarnings(service.PreviousSpec ?? {}, ["rollback"]);
   return {
     id: service.ID,
     v: service.Version.Index,
@@ -295,6 +301,8 @@ function serviceRow(service: Service): ServiceRow {
     updateStarted: timeMs(update?.StartedAt),
     spec: service.SpecVersion?.Index ?? 0,
     canRollBack: service.PreviousSpec !== undefined,
+    ...(updateWarning ? { updateWarning } : {}),
+    ...(rollbackWarning ? { rollbackWarning } : {}),
     cpus: template?.Resources?.Reservations?.NanoCPUs ?? 0,
     memory: template?.Resources?.Reservations?.MemoryBytes ?? 0,
     created: timeMs(service.CreatedAt),

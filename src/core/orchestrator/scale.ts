@@ -24,6 +24,8 @@ const FIELDS = { CPU: "cpus", memory: "memory", requests: "requests" } as const;
 export interface Load {
   /** The usage of each running task that was measured. */
   readonly uses: readonly TaskUse[];
+  /** How many replicas wait for a node that has no other replica's data. They carry no load. */
+  readonly waiting?: number;
   /** Why a task could not be measured; undefined if all tasks were. */
   readonly problem?: string | undefined;
   /** Why the number of requests to the service is unknown; undefined if it is known. */
@@ -104,7 +106,7 @@ export function decideScale(
     }
     return decide(scaled(service, highest, why, nowMs), wish);
   }
-  const carried = Math.max(now, Math.min(allowed, load.capacity(allowed)));
+  const carried = load.waiting ? now : Math.max(now, Math.min(allowed, load.capacity(allowed)));
   if (carried === now) {
     return decide(
       say("full", `${why}, which needs ${allowed} replicas, but the nodes have no room for more`),
@@ -120,12 +122,12 @@ export function decideScale(
  */
 function wantedReplicas(
   targets: readonly Target[],
-  { uses, unrequested }: Load,
+  { uses, unrequested, waiting = 0 }: Load,
   now: number,
 ): { replicas: number; why: string } {
   // Tasks without a measurement count as idle when scaling up, and as running at the target load
   // when scaling down.
-  const unknown = Math.max(0, now - uses.length);
+  const unknown = Math.max(0, now - uses.length - waiting);
   const wishes = targets.map(({ resource, target, perTask }) => {
     const sum = uses.reduce((total, use) => total + use[FIELDS[resource]], 0);
     const needed = sum / perTask;

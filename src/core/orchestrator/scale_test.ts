@@ -146,3 +146,9 @@ Deno.test("whatever the load does, there is one change per cool-down, within the
     }
   }
 });
+
+Deno.test("replicas that wait for a node of their own are not added to, and go when idle", () => {
+  assert.deepEqual(decide(service(3), [2, 2], { waiting: 1 }).slice(0, 2), [3, "full"]);
+  const wishes = [{ atMs: NOW - 3 * MINUTE, replicas: 2 }];
+  assert.deepEqual(decide(service(4), [0.01], { waiting: 3, wishes }).slice(0, 2), [2, "scaled"]);
+});

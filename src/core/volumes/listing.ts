@@ -9,6 +9,7 @@ import { copiedSets } from "./copied_sets.ts";
 import { slotsAtHome } from "./home.ts";
 import { dataNote, nameOfNode, nameOfPlace } from "./reasons.ts";
 import { dataOf, nextTaskOf } from "./task_data.ts";
+import { prospects } from "./prospects.ts";
 
 /** Lists the volumes. A volume has one row for each node that holds data for it. */
 export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
@@ -27,18 +28,22 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
       ...(LastMove ? { LastMove } : {}),
     };
     for (const place of volume.Places.filter(({ Shared }) => !Shared)) {
-      const plan = sets.find(({ names, from }) => from === place.NodeID && names.includes(Name))
-        ?.plan;
+      const set = sets.find(({ names, from }) => from === place.NodeID && names.includes(Name));
+      const Slots = slotsAtHome(volume, place.NodeID).filter((slot) => needs(view, slot, Name))
+        .sort();
       const tasks = tasksWith(view, place.NodeID, Name);
       const node = view.get("node", place.NodeID);
       const [note] = tasks.flatMap((task) => dataNote(view, task) ?? []);
       rows.push({
         ...shared,
-        ...(plan ? { CopyPlan: plan } : {}),
+        ...(set ? { CopyPlan: set.plan } : {}),
         Node: nameOfPlace(view, place),
         NodeID: place.NodeID,
         Available: node?.Status.State === "ready" && !place.GoneAt,
-        Slots: slotsAtHome(volume, place.NodeID).filter((slot) => needs(view, slot, Name)).sort(),
+        ...(place.GoneAt ? { Missing: true } : {}),
+        ...(node ? {} : { Removed: true }),
+        Slots,
+        ...prospects(view, Name, Slots, set),
         Tasks: tasks.map(slotName).sort(),
         ...(tasks.some(({ Slot }) => Slot === undefined) ? { Fixed: true } : {}),
         ...(place.UsedAt === undefined ? {} : { UsedAt: place.UsedAt }),

@@ -17,6 +17,7 @@ import type { Task } from "../../model/task.ts";
 import { isLostRace } from "./control_loop.ts";
 import type { RequestRates } from "./request_rates.ts";
 import type { Writer } from "./writer.ts";
+import { waitsForOwnNode } from "../../model/data_waits.ts";
 
 /** Time between two measurements; the CPU use is the average over this time. */
 const LOOK_MS = 10_000;
@@ -114,7 +115,8 @@ export class LoadScaler {
         const service = tx.get("service", id);
         if (!service) return;
         const capacity = (wanted: number) => this.#capacity(service, running[0], scaling, wanted);
-        const load = { uses, problem, unrequested, wishes, capacity };
+        const waiting = [...store.tasksOfService(id)].filter(waitsForOwnNode).length;
+        const load = { uses, waiting, problem, unrequested, wishes, capacity };
         const decision = decideScale(service, scaling, load, nowMs);
         if (decision.wish) this.#wishes.set(id, [...wishes, decision.wish]);
         if (!decision.service) return;

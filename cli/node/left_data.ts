@@ -1,0 +1,56 @@
+/** Tells people about the data that a node would leave behind. */
+import { leftBehind, wayOut } from "../../src/model/left_behind.ts";
+import type { Parting } from "../../src/model/left_behind.ts";
+import type { ListedVolume } from "../../src/model/volume_list.ts";
+import type { ApiClient } from "../client.ts";
+import { confirmOnTerminal } from "../confirm.ts";
+import type { VerbContext } from "../verb.ts";
+
+/** A list that only serves a warning must not hold up the command for longer. */
+export const LIST_TIMEOUT_MS = 5_000;
+
+/** The volumes and folders that the managers know, without asking the nodes. */
+export async function listedVolumes(
+  client: ApiClient,
+  signal?: AbortSignal,
+): Promise<ListedVolume[]> {
+  const options = { query: { brief: true }, ...(signal ? { signal } : {}) };
+  return (await client.get<{ Volumes?: ListedVolume[] }>("/fleet/volumes", options)).Volumes ?? [];
+}
+
+/** Like {@link listedVolumes}, but returns undefined if no manager gives the list in time. */
+export const maybeListedVolumes = (client: ApiClient): Promise<ListedVolume[] | undefined> =>
+  listedVolumes(client, AbortSignal.timeout(LIST_TIMEOUT_MS)).catch(() => undefined);
+
+/** The lines about a node's data, and the way to keep it. */
+export function leftLines(
+  { env }: VerbContext,
+  rows: readonly ListedVolume[],
+  nodeId: string,
+  parting: Parting,
+): string[] {
+  const lines = leftBehind(rows, nodeId, { parting, nowMs: env.now() });
+  return lines.concat(wayOut(rows, nodeId) ?? []);
+}
+
+/** Warns of the data that the nodes leave behind, as far as it can be listed. */
+export async function warnOfLeftData(
+  context: VerbContext,
+  nodeIds: readonly string[],
+  parting: Parting,
+): Promise<boolean> {
+  const rows = await maybeListedVolumes(context.client) ?? [];
+  const lines = nodeIds.flatMap((id) => leftLines(context, rows, id, parting));
+  for (const line of lines) context.warn(line);
+  return lines.length > 0;
+}
+
+/** Warns of the data that a drain leaves behind, and then asks on a terminal. @throws FleetError */
+export async function confirmDrain(
+  context: VerbContext,
+  { id, name }: { readonly id: string; readonly name: string },
+  yes: boolean | undefined,
+): Promise<void> {
+  if (!await warnOfLeftData(context, [id], "drain")) return;
+  await confirmOnTerminal(context.env, `Drain ${name} without its data?`, yes);
+}

@@ -1,0 +1,87 @@
+/** Commands that part a service from its data, against an agent that lists this data. */
+import assert from "node:assert/strict";
+import type { ListedVolume } from "../../src/model/volume_list.ts";
+import { FakeAgent, refusal } from "../testing/fake_agent.ts";
+import { runFleet } from "../testing/fake_environment.ts";
+import { answerFixture, NODES, SERVICES, TASKS } from "../testing/fixture.ts";
+
+const H1 = NODES.find(({ Description }) => Description.Hostname === "h1")!.ID;
+const row = (Name: string, more: Partial<ListedVolume> = {}): ListedVolume => ({
+  ...{ Name, Node: "h1", NodeID: H1, Available: true, Tasks: [], Copies: [] },
+  ...{ Slots: ["db.1"], Staying: ["db.1"], ...more },
+});
+const DRAINED =
+  "waits for volume data on h1, which takes no tasks (drain): fleet volume move data h2";
+const Mounts = [{ Type: "volume", Source: "data", Target: "/data" }];
+
+function agentWith(answers: Record<string, () => unknown>) {
+  return new FakeAgent((request) => answers[request.path]?.() ?? answerFixture(request));
+}
+
+Deno.test("a node's data is named before it goes: scripts go on, and a terminal asks", async () => {
+  for (const command of ["node rm", "node drain", "node update --availability drain"]) {
+    await using agent = agentWith({ "/fleet/volumes": () => ({ Volumes: [row("/srv/db")] }) });
+    const args = [...command.split(" "), "h1"];
+    const asked = await runFleet(args, { host: agent.host, isTTY: true, stdin: "n\n" });
+    assert.equal(asked.code, 1, command);
+    assert.deepEqual(agent.writes, []);
+    const { code, err } = await runFleet(args, { host: agent.host });
+    assert.equal(code, 0, err);
+    assert.match(err, /folder \/srv\/db stays on h1: db.1 will wait for it\n.*--move-volumes h1\n/);
+    assert.equal(agent.writes.length, 1);
+  }
+});
+
+Deno.test("commands go on if the data cannot be listed", async () => {
+  await using agent = agentWith({ "/fleet/volumes": () => refusal(503, "no leader") });
+  for (const args of [["node", "rm", "h1"], ["node", "drain", "h1"], ["leave"]]) {
+    assert.equal((await runFleet(args, { host: agent.host })).code, 0);
+  }
+  assert.equal(agent.writes.length, 3);
+});
+
+Deno.test("a drain moves each set once, folders of stopped services too", async () => {
+  let rows = [row("/srv/db", { Stopped: ["db.1"] }), row("wal"), row("old", { Slots: [] })];
+  await using agent = agentWith({
+    "/fleet/volumes": () => ({ Volumes: rows }),
+    "/fleet/volumes/%2Fsrv%2Fdb/move": () => (rows = rows.slice(2), { ID: "m", To: "h2" }),
+    "/fleet/volumes/%2Fsrv%2Fdb": () => ({ LastMove: { ID: "m" } }),
+  });
+  const { out, err } = await runFleet(["node", "drain", "--move-volumes", "h1"], {
+    host: agent.host,
+  });
+  assert.match(out, /^Moved \/srv\/db to h2[^\n]*\nh1\n$/);
+  assert.equal(err, "");
+});
+
+Deno.test("a wait ends with the reason if a task needs a person to reach its data", async () => {
+  const old = { ...TASKS[0]!, Spec: { ContainerSpec: { Mounts } } };
+  const next = { ...old, ID: "next", Status: { State: "pending", Err: DRAINED } };
+  await using agent = new FakeAgent((request) => {
+    if (/^\/services\/\w+$/.test(request.path)) {
+      return { ...answerFixture(request) as object, UpdateStatus: undefined };
+    }
+    if (request.path !== "/tasks") return answerFixture(request);
+    return request.query["filters"]!.includes('"node"')
+      ? [{ ...old, Status: { State: "shutdown" } }]
+      : [{ ...next, DesiredState: "running" }];
+  });
+  for (const command of ["node drain --wait h1", "service scale web2=2", "restart -q web2"]) {
+    const { code, out, err } = await runFleet(command.split(" "), { host: agent.host });
+    assert.equal(code, 3, `${command}: ${out}${err}`);
+    assert(err.includes(DRAINED), err);
+    assert.doesNotMatch(out, /safe to stop|restarted/);
+  }
+});
+
+Deno.test("restart --node is refused while the service's data is on another node", async () => {
+  const TaskTemplate = { ContainerSpec: { Mounts }, Placement: { Constraints: ["node.id==x"] } };
+  await using agent = agentWith({
+    "/services": () => [{ ...SERVICES[0]!, Spec: { Name: "db", TaskTemplate } }],
+    "/fleet/volumes": () => ({ Volumes: [row("data")] }),
+  });
+  const { code, err } = await runFleet(["restart", "--node", "h2", "db"], { host: agent.host });
+  assert.equal(code, 1);
+  assert.match(err, /db needs volume data on h1.*--constraint-rm .* && fleet volume move data h2/);
+  assert.deepEqual(agent.writes, []);
+});

@@ -1,0 +1,56 @@
+import { isSpare, leftBehind, nextToMove } from "../../src/model/left_behind.ts";
+import type { Parting } from "../../src/model/left_behind.ts";
+import type { ListedVolume } from "../../src/model/volume_list.ts";
+import { getJson, send } from "../api.ts";
+import { useLoaded } from "../hooks.ts";
+import { Warnings } from "./basics.tsx";
+
+const LOOK_EVERY_MS = 5_000;
+const MOVE_LOOK_MS = 500;
+
+const listed = async (signal: AbortSignal) =>
+  (await getJson<{ Volumes: ListedVolume[] }>("/api/fleet/volumes?brief=1", signal)).Volumes;
+
+/** The data that a node would leave behind. A list that cannot be loaded forbids nothing. */
+export function useLeftData(nodeId: string, parting: Parting) {
+  const loaded = useLoaded(nodeId, listed, LOOK_EVERY_MS);
+  const rows = loaded.kind === "loading" || loaded.kind === "failed" ? [] : loaded.value;
+  const lines = loaded.kind === "failed"
+    ? [`The node's data cannot be listed: ${loaded.message}`]
+    : leftBehind(rows, nodeId, { parting, nowMs: Date.now() });
+  return {
+    isLoading: loaded.kind === "loading",
+    canMove: nextToMove(rows, nodeId, new Set())?.Available === true,
+    warnings: <Warnings of={lines} />,
+  };
+}
+
+/** Moves the data that services need off a node, one set after the other. @throws Error */
+export async function moveData(
+  nodeId: string,
+  signal: AbortSignal,
+  onMove: (name: string) => void,
+): Promise<void> {
+  const tried = new Set<string>();
+  for (;;) {
+    const row = nextToMove(await listed(signal), nodeId, tried);
+    if (!row) return;
+    tried.add(row.Name);
+    onMove(row.Name);
+    await move(row, signal).catch((error) => {
+      if (!isSpare(row)) throw error;
+    });
+  }
+}
+
+async function move({ Name, NodeID }: ListedVolume, signal: AbortSignal): Promise<void> {
+  const path = `/api/fleet/volumes/${encodeURIComponent(Name)}/move`;
+  const { ID } = await send<{ ID: string }>("POST", path, { From: NodeID });
+  for (;;) {
+    await new Promise((resolve) => setTimeout(resolve, MOVE_LOOK_MS));
+    const row = (await listed(signal)).find((row) => row.Name === Name && row.NodeID === NodeID);
+    if (!row) return;
+    if (row.Move?.ID === ID) continue;
+    throw new Error(`${Name} was not moved: ${row.LastMove?.Problem ?? "see the page Volumes"}`);
+  }
+}
