@@ -37,6 +37,7 @@ export async function ownDataLines(context: VerbContext): Promise<string[]> {
   return lines.length === 0 ? [] : [
     ...lines,
     "Services that need this data will wait for it, start empty or start from a copy, as their policy says.",
+    "Only a manager knows the folders of stopped services: see fleet volume ls there.",
     `To take the data along, run on a manager: fleet node drain --move-volumes ${info.NodeID}`,
   ];
 }

@@ -52,8 +52,10 @@ export function replicaWarnings(spec: ServiceSpec, policy: Policy | undefined): 
   const isScaled = workingScaling(spec) !== undefined;
   const stays = (ownLabel(spec.Labels, VOLUMES_LABEL) || policy?.Volumes || "anywhere") !==
     "anywhere";
-  const then = stays || (isScaled && !names.every(isFolder))
-    ? "a replica that is added later waits for a node of its own"
+  const then = isScaled && (stays || !names.every(isFolder))
+    ? "the load only adds replicas on free nodes"
+    : stays
+    ? "a replica that finds no free node either waits or writes to another replica's files"
     : "replicas on one node write to the same files";
   const label = shellWord(`${SHARED_DATA_LABEL.replace("io.", "")}=${names.join(",")}`);
   return [

@@ -111,6 +111,9 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.waitForSelector(".diff ins:has-text('MODE=fast')");
       await page.screenshot({ path: `${SHOTS}/service-change.png` });
       assert.deepEqual(await violations(page), []);
+      await page.click("dialog[open] .buttons button:last-child");
+      await page.waitForSelector("dialog :text('2 replicas write to volume data')");
+      assert.deepEqual(await violations(page), []);
       await confirm(page);
       assert.deepEqual(container("shop_web")?.Env, ["MODE=fast"]);
       assert.equal(container("shop_web")?.Mounts?.[0]?.Source, "data");
