@@ -85,3 +85,25 @@ Deno.test("restart --node is refused while the service's data is on another node
   assert.match(err, /db needs volume data on h1.*--constraint-rm .* && fleet volume move data h2/);
   assert.deepEqual(agent.writes, []);
 });
+
+Deno.test("a worker that leaves names the data that its engine knows", async () => {
+  const folder = (Source: string, RW = true) => ({ Type: "bind", Source, RW });
+  const volume = (Name: string) => ({ Name, Driver: "local" });
+  const Mounts = [folder("/srv/db"), folder("/run/docker.sock"), folder("/srv/conf", false)];
+  await using agent = agentWith({
+    "/fleet/info": () => ({ NodeID: H1 }),
+    "/fleet/volumes": () => refusal(503, "This node is not a swarm manager"),
+    "/nodes": () => refusal(503, "This node is not a swarm manager"),
+    "/volumes": () => ({ Volumes: [volume("idle"), volume("private")] }),
+    "/containers/json": () => [
+      { Labels: { "com.docker.swarm.service.name": "db" }, Mounts },
+      { Mounts: [{ Type: "volume", Name: "private" }] },
+    ],
+  });
+  const { code, err } = await runFleet(["leave"], { host: agent.host });
+  assert.equal(code, 0, err);
+  assert.deepEqual(err.split("\n").filter((line) => line.includes("stays")), [
+    "folder /srv/db stays on this machine: used by db",
+    "volume idle stays on this machine: a stopped service may need it",
+  ]);
+});

@@ -23,7 +23,7 @@ export const isSpare = (row: ListedVolume): boolean =>
   slotsOf(row).every((slot) => row.Spare?.includes(slot));
 
 /** The data on a node that replicas need, and that is not missing. */
-export const neededOn = (rows: readonly ListedVolume[], nodeId: string): ListedVolume[] =>
+const neededOn = (rows: readonly ListedVolume[], nodeId: string): ListedVolume[] =>
   rows.filter((row) => row.NodeID === nodeId && !row.Missing && slotsOf(row).length > 0);
 
 /**
