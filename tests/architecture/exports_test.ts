@@ -15,6 +15,7 @@ const STAND_INS = [
   "src/base/random.ts: SeededRandom",
   "src/core/raft/conf_change.ts: bootstrap",
   "src/core/raft/memory_storage.ts: MemoryStorage",
+  "src/roles/agent/lease_ports.ts: MemoryLeaseStorage",
   "src/roles/agent/task_store.ts: MemoryTaskStore",
 ];
 

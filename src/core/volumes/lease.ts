@@ -26,7 +26,7 @@ export const witnessesToTakeOver = (witnesses: number): number =>
 export const killAfterMs = (takeOverMs: number): number => takeOverMs - KILL_MS;
 
 /** The age of the last renewal at which the lease is over, and the node asks the tasks to stop. */
-export const stopAfterMs = (takeOverMs: number): number =>
+const stopAfterMs = (takeOverMs: number): number =>
   killAfterMs(takeOverMs) - Math.min(takeOverMs / 3, MAX_GRACE_MS);
 
 export const renewEveryMs = (data: readonly LeasedData[]): number =>

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import type { TaskStatusUpdate } from "../../model/session.ts";
 import type { TaskStatus } from "../../model/task.ts";
+import { AsyncTime } from "../../../tests/sim/control/async_time.ts";
 import { StatusReporter } from "./status_reporter.ts";
 
 const running = (PID: number): TaskStatus => ({
@@ -37,4 +38,25 @@ Deno.test("a new session gets the newest of several unacknowledged statuses with
   assert.deepEqual(pids.sort(), [["t1", 2], ["t2", 3]]);
   second.abort();
   await clock.settle();
+});
+
+Deno.test("only the acknowledgement of its own message answers a ping", async () => {
+  const clock = new AsyncTime();
+  const reporter = new StatusReporter(clock);
+  assert.equal(await reporter.ping(), false);
+  const session = new AbortController();
+  const running = reporter.run(() => Promise.resolve(), session.signal).catch(() => {});
+  reporter.put("task", { State: "running" });
+  await clock.pass(100);
+  const answers: boolean[] = [];
+  void reporter.ping().then((isHeard) => answers.push(isHeard));
+  for (const count of [1, 2]) {
+    await clock.pass(100);
+    assert.equal(answers.length, 0);
+    reporter.acknowledged(count);
+  }
+  const unanswered = reporter.ping();
+  session.abort();
+  await running;
+  assert.deepEqual([...answers, await unanswered], [true, false]);
 });

@@ -54,7 +54,7 @@ export class Lapses {
     }
     const beganMs = clock.monotonic();
     const downMs = beganMs - this.#silentSince.get(keyOf(node))!;
-    if (downMs < waitMs) return undefined;
+    if (downMs < waitMs) return void await this.#note(node, undefined);
     const { ID: leaseId, Witnesses } = node.Lease!;
     const quietMs = await Promise.all(Witnesses.map(async ({ NodeID }) => {
       // All times must count back from the same moment.
