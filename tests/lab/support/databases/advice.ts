@@ -74,7 +74,7 @@ const REPORTED_MS = 5_000;
 /** Whether a task of the database has waited so long that the doctor reports it. */
 export async function waitsLong({ site, service }: Turn): Promise<boolean> {
   return (await site.lab.tasks(service, site.desk)).some(({ DesiredState, Status }) =>
-    DesiredState === "running" && Status.State === "pending" &&
+    ["running", "ready"].includes(DesiredState) && Status.State === "pending" &&
     Date.now() - Date.parse(Status.Timestamp ?? "") > REPORTED_MS
   );
 }

@@ -1,4 +1,5 @@
 /** Steps in which a person changes services and nodes. */
+import assert from "node:assert/strict";
 import { followDoctor, followDoctorUntilServed, waitsLong } from "./advice.ts";
 import { chance, pick, shuffled } from "./step.ts";
 import type { Step, Turn } from "./step.ts";
@@ -15,20 +16,40 @@ export async function ensureWorker({ site }: Turn, host: string): Promise<void> 
   await site.setManagers(others.length % 2 === 0 && successor ? [...others, successor] : others);
 }
 
-async function typo(turn: Turn): Promise<void> {
-  const { site, service, writers } = turn;
-  const failedIds = async () =>
-    (await site.lab.tasks(service, site.desk)).filter(({ Status }) => Status.State === "failed")
-      .map(({ ID }) => ID);
-  const failed = new Set(await failedIds());
-  const wanted = failed.size + FAILURES;
-  await site.type(`fleet service update -d --args='${writers.database.typo}' ${service}`);
+/** Makes a mistake, and waits until tasks have failed again and again, always beside their data. */
+async function failAfter(turn: Turn, mistake: () => Promise<unknown>): Promise<void> {
+  const { site, service, home } = turn;
+  const { ID: homeId } = (await site.node(home))!;
+  const old = new Set((await site.lab.tasks(service, site.desk)).map(({ ID }) => ID));
+  const failed = new Set<string>();
+  await mistake();
   await site.until(`${FAILURES} tasks fail`, async () => {
-    for (const id of await failedIds()) failed.add(id);
-    return failed.size >= wanted;
+    for (const { ID, NodeID = homeId, Status } of await site.lab.tasks(service, site.desk)) {
+      if (old.has(ID)) continue;
+      assert(NodeID === homeId, `a task of ${service} has left its data on ${home}`);
+      if (Status.State === "failed") failed.add(ID);
+    }
+    return failed.size >= FAILURES;
   });
   await followDoctor(turn);
+}
+
+async function typo(turn: Turn): Promise<void> {
+  const { site, service, writers } = turn;
+  const update = `fleet service update -d --args='${writers.database.typo}' ${service}`;
+  await failAfter(turn, () => site.type(update));
   await site.type(`fleet service rollback -q ${service}`);
+}
+
+/** A typo among the data stops the server only there. With empty volumes, it would start. */
+async function typoInData(turn: Turn): Promise<void> {
+  const { site, service, writers, home } = turn;
+  const [path, line] = writers.database.settings;
+  const file = site.lab.host(home).layout.folder + path;
+  site.log(`  ${home}$ echo '${line}' >${path}`);
+  await Deno.writeTextFile(file, `${line}\n`);
+  await failAfter(turn, () => site.type(`fleet service update -d --force ${service}`));
+  await Deno.writeTextFile(file, "");
 }
 
 async function scale(turn: Turn): Promise<void> {
@@ -90,6 +111,7 @@ export const COMMANDS: Readonly<Record<string, Step>> = {
     run: ({ site, service }) => site.type(`fleet service update -q --force ${service}`),
   },
   "typo": { run: typo },
+  "typo-in-data": { run: typoInData },
   "secret": {
     overlaps: true,
     async run({ site, random }) {

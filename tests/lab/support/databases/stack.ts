@@ -14,6 +14,8 @@ export interface Database {
   readonly integrity: string;
   /** Arguments with a typo, which make the server exit. */
   readonly typo: string;
+  /** A file with settings among its data, below a host's folder, and a line with a typo for it. */
+  readonly settings: readonly [path: string, typo: string];
 }
 
 /** Each transaction adds a row and counts it, so a transaction that is there in part shows. */
@@ -35,6 +37,7 @@ export const POSTGRES: Database = {
   integrity: "SELECT bt_index_check('entries_pkey', true); " +
     `SELECT msg FROM verify_heapam('entries'); ${TOTAL}`,
   typo: "-c shared_bufers=16MB",
+  settings: ["/docker/volumes/shop_data/_data/db/postgresql.auto.conf", "shared_bufers = 16MB"],
 };
 
 export const FOLDER = "/srv/notes";
@@ -46,6 +49,7 @@ export const SQLITE: Database = {
   checkpoint: "PRAGMA wal_checkpoint;",
   integrity: `SELECT * FROM pragma_integrity_check WHERE integrity_check <> 'ok'; ${TOTAL}`,
   typo: "-mmpa 1000000",
+  settings: [`${FOLDER}/options`, "-mmpa 1000000"],
 };
 
 export const DATABASES: readonly Database[] = [POSTGRES, SQLITE];
@@ -59,7 +63,7 @@ exec /pg/postgres -D /data/db -c unix_socket_directories=/tmp -c min_wal_size=2M
 
 /** Each connection gets a process in the container, which maps the database into its memory. */
 const START_SQLITE = `set -e
-sqlite3 "$$@" :memory: 'SELECT 1'
+sqlite3 "$$@" $$(cat /notes/options 2>/dev/null) :memory: 'SELECT 1'
 echo 'exec sqlite3 -bail -mmap 268435456 -cmd ".timeout 20000" /notes/notes.db 2>&1' >/tmp/serve
 trap exit TERM
 nc -ll -p 7000 -e sh /tmp/serve &
