@@ -1,10 +1,11 @@
 /** Reads from a command's output which rows fleet says are lost. */
 import type { Loss } from "./ledger.ts";
-import type { Database } from "./stack.ts";
+import type { Writers } from "./writers.ts";
 
 const TIME = String.raw`(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)?)`;
 const COPY = new RegExp(
-  String.raw`(\S+) is a copy of ${TIME} UTC, (?:up to )?(\d+) (s|min) older than what was lost`,
+  String.raw`(\S+) is a copy of ${TIME} UTC, (?:up to )?(\d+) (s|min) older than what was lost` +
+    "(, or more)?",
   "g",
 );
 const RESTORED = new RegExp(String.raw`^Restored (.*?): .*as of ${TIME}`, "gm");
@@ -14,13 +15,19 @@ const CUT_MS = 1_000;
 export const parseTime = (text: string): number =>
   Date.parse(`${new RegExp(TIME).exec(text)?.[1]?.replace(" ", "T")}Z`);
 
-/** The age of a copy counts only with `mayTakeOver`. */
-export function announcedLosses(text: string, { data }: Database, mayTakeOver: boolean): Loss[] {
+/**
+ * The age of a copy counts only with `mayTakeOver`. An age without a limit counts only if a person
+ * has given up a node that could still write.
+ */
+export function announcedLosses(text: string, writers: Writers, mayTakeOver: boolean): Loss[] {
+  const { database: { data }, mayOverlap } = writers;
   const own = (pattern: RegExp) =>
     [...text.matchAll(pattern)].filter(([, names]) => data.some((name) => names!.includes(name)));
-  const copies = own(COPY).map(([, , time, age, unit]) => ({
+  const copies = own(COPY).map(([, , time, age, unit, more]) => ({
     fromMs: parseTime(time!),
-    toMs: parseTime(time!) + CUT_MS + Number(age) * (unit === "s" ? 1_000 : 60_000),
+    toMs: more && mayOverlap
+      ? Date.now()
+      : parseTime(time!) + CUT_MS + Number(age) * (unit === "s" ? 1_000 : 60_000),
   }));
   const restores = own(RESTORED)
     .map(([, , time]) => ({ fromMs: parseTime(time!), toMs: Date.now() }));

@@ -72,7 +72,7 @@ async function rejoin(turn: Turn): Promise<void> {
   await site.type("fleet leave --yes", home);
   const isRemovedFirst = chance(random, 0.5);
   if (isRemovedFirst) await site.type(`fleet node rm --force --yes ${ID}`);
-  await site.rejoin(home);
+  await site.join(home);
   if (!isRemovedFirst) await site.try(`fleet node rm --force --yes ${ID}`);
 }
 
@@ -134,7 +134,8 @@ export const COMMANDS: Readonly<Record<string, Step>> = {
   },
   "drain": {
     async run(turn) {
-      await turn.site.type(`fleet node drain --wait ${turn.home}`);
+      // The exit code says that the database waits for its data.
+      await turn.site.try(`fleet node drain --wait ${turn.home}`);
       await followDoctorUntilServed(turn);
     },
   },

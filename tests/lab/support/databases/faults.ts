@@ -12,6 +12,7 @@ import type { Step, Turn } from "./step.ts";
 import { ensureCopy, TAKE_OVER } from "./volume_commands.ts";
 
 const MAX_BRIEF_MS = 3_000;
+const BEYOND_TAKE_OVER_MS = 38_000;
 
 async function breakBriefly(turn: Turn, host: string, fault: Fault): Promise<void> {
   await turn.site.break(host, fault);
@@ -47,6 +48,36 @@ const takeOver = (fault: Fault): Step => ({
     await followDoctor(turn);
   },
 });
+
+/** The containers run on without their agent, so no copy may take over. */
+async function loseAgent(turn: Turn): Promise<void> {
+  await ensureCopy(turn, TAKE_OVER);
+  await loseHome(turn, "kill the agent of");
+  await outlastTakeOver(turn);
+}
+
+/** A cluster that has only lost its manager keeps its databases running. */
+async function loseManager(turn: Turn): Promise<void> {
+  const { site, random, home } = turn;
+  await site.setManagers([pick(random, site.hosts.filter((host) => host !== home))]);
+  await ensureCopy(turn, TAKE_OVER);
+  await site.break(site.desk, "crash");
+  await outlastTakeOver(turn);
+}
+
+/** Waits until the database's container has acknowledged rows beyond the take-over time. */
+async function outlastTakeOver({ site, writers, service }: Turn): Promise<void> {
+  const [container] = writers.containers();
+  const endMs = Date.now() + BEYOND_TAKE_OVER_MS;
+  await site.until(`${service} goes on`, () => {
+    assert.deepEqual(
+      writers.containers().map(({ id }) => id),
+      [container?.id],
+      `${service} moved or stopped`,
+    );
+    return writers.last!.sentMs > endMs;
+  });
+}
 
 /** The host stays lost, and a person chooses a copy or a backup. */
 async function giveUp(turn: Turn): Promise<void> {
@@ -123,6 +154,8 @@ export const FAULTS: Readonly<Record<string, Step>> = {
   },
   "take-over-crash": takeOver("crash"),
   "take-over-cut": takeOver("cut off"),
+  "lose-agent": { run: loseAgent },
+  "lose-manager": { run: loseManager },
   "give-up": { run: giveUp },
   "start-empty": { run: startEmpty },
   "delete-data": { run: deleteData },

@@ -13,7 +13,9 @@ export async function mendNodes(site: Site): Promise<void> {
   await site.until("every host is a ready node", async () => {
     const nodes = await site.nodes();
     for (const host of site.hosts) {
-      if (!nodes.some((node) => hostOf(node) === host)) await site.rejoin(host);
+      if (nodes.some((node) => hostOf(node) === host)) continue;
+      await site.try("fleet leave --force --yes", host);
+      await site.join(host);
     }
     const ready = nodes.filter(({ Status }) => Status.State === "ready");
     const closed = ready.filter(({ Spec }) => Spec.Availability !== "active");

@@ -15,7 +15,7 @@ import { COMPOSE_FILE, DATABASES, FOLDER } from "./stack.ts";
 import type { Database } from "./stack.ts";
 import { Writers } from "./writers.ts";
 
-const PATIENCE_MS = 150_000;
+const PATIENCE_MS = 90_000;
 /** When a person interrupts a command that another step keeps from its goal. */
 const INTERRUPT_MS = 20_000;
 const POLL_MS = 100;
@@ -95,7 +95,7 @@ export class Site {
     });
     const text = `${output.stdout}${output.stderr}`;
     for (const writers of this.writers) {
-      writers.losses.push(...announcedLosses(text, writers.database, this.isStruck));
+      writers.losses.push(...announcedLosses(text, writers, this.isStruck));
     }
     if (output.code !== 0) {
       const said = (output.stderr || text).trim().replaceAll("\n", " | ").slice(-SHOWN_CHARS);
@@ -178,9 +178,7 @@ export class Site {
     }
   }
 
-  /** Joins a host again that has left or was removed. */
-  async rejoin(host: string): Promise<void> {
-    await this.try("fleet leave --force --yes", host);
+  async join(host: string): Promise<void> {
     const token = (await this.lab.fleet(this.desk, "join-token", "-q", "worker")).trim();
     const manager = `${this.lab.host(this.desk).address}:2377`;
     this.log(`  ${host}$ fleet join --token TOKEN ${manager}`);
