@@ -32,6 +32,8 @@ interface Shared {
   readonly target: BulkTarget;
   readonly connected: Promise<RpcCaller>;
   streams: number;
+  /** A retired connection takes no new streams. */
+  isRetired?: true;
   cancelIdle: () => void;
 }
 
@@ -77,6 +79,14 @@ export class BulkStreams {
     }
   }
 
+  /**
+   * Makes later streams use new connections. Call it when the node has a new certificate, because a
+   * connection keeps the role of the certificate that opened it.
+   */
+  retire(): void {
+    for (const shared of this.#shared) shared.isRetired = true;
+  }
+
   close(): void {
     for (const shared of [...this.#shared]) this.#drop(shared);
   }
@@ -89,7 +99,9 @@ export class BulkStreams {
     const same = [...this.#shared].filter((shared) =>
       shared.target.addr === target.addr && shared.target.nodeId === target.nodeId
     );
-    const free = same.find(({ streams }) => streams < STREAMS_PER_CONNECTION);
+    const free = same.find(({ streams, isRetired }) =>
+      !isRetired && streams < STREAMS_PER_CONNECTION
+    );
     if (!free && same.length >= MAX_CONNECTIONS) {
       throw new FleetError(
         "unavailable",

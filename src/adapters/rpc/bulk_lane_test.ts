@@ -96,3 +96,27 @@ Deno.test("messages of the bulk lane stay intact while later reads reuse the soc
   assert.deepEqual(await Array.fromAsync(caller.open("read")), sent);
   caller.close();
 });
+
+Deno.test("after a new certificate, open streams go on and new streams get a new connection", async () => {
+  const { worker } = await fixtures();
+  await using lab = await startLab(followable());
+  const dialer = lab.dialer(worker);
+  const callers: RpcCaller[] = [];
+  const streams = new BulkStreams({
+    clock: new ManualClock(),
+    dialer: {
+      async connect(address, options) {
+        callers.push(await dialer.connect(address, options));
+        return callers.at(-1)!;
+      },
+    },
+  });
+  const follow = () =>
+    streams.open({ addr: lab.address, nodeId: "mgr1" }, "follow", 0, new AbortController().signal);
+  await follow();
+  streams.retire();
+  await follow();
+  await follow();
+  assert.deepEqual(callers.map(({ closed }) => closed.aborted), [false, false]);
+  streams.close();
+});

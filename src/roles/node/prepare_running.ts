@@ -57,6 +57,7 @@ export function prepareRunning(
       },
       onRenewed: async (renewed, role) => {
         saveCredentials(files, renewed);
+        running.bulk.retire();
         followToldRoot(options, running);
         await hooks.onRole(running, role);
         running.retirement?.goOn();
