@@ -24,7 +24,7 @@ export const verb: Verb<Flags> = {
       )
       .value(
         "--take-over <duration>",
-        "Start from the copy when the node has been lost for this long (default 10m); 0 waits for use-copy",
+        "Start from the copy when the node has been lost for this long (default 10m, at least 30s; needs 3 nodes); 0 waits for use-copy",
         parseNonNegativeDuration,
       );
     addBackupFlags(command)

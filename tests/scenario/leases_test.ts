@@ -4,7 +4,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { copiedSetOf } from "../../src/core/volumes/copied_sets.ts";
 import { mayStillRun, takeOverNote } from "../../src/core/volumes/lease_notes.ts";
 import { waitsForData } from "../../src/core/volumes/reasons.ts";
-import { removedSentence } from "../../src/model/node_removal.ts";
+import { LEFT_CLUSTER, removedSentence } from "../../src/model/node_removal.ts";
 import { isEvicted } from "../../src/model/task.ts";
 import { LeaseWorld } from "../support/lease_world.ts";
 
@@ -196,4 +196,15 @@ Deno.test("no sequence of partitions lets a node and its copy both run", async (
     { numRuns: 150 },
   );
   assert(takeOvers > 0);
+});
+
+Deno.test("a node that has left the cluster needs no lease, because it has removed its tasks", async () => {
+  const w = await started(2);
+  await w.stopAgent("n1");
+  await w.pass(0);
+  w.change("n1", { Status: { State: "down", Message: LEFT_CLUSTER } });
+  await w.pass(50_000);
+  assert(!w.hasTakenOver && warning(w) === "" && !reason(w).includes("by itself"));
+  await w.pass(20_000);
+  assert.equal(fromCopy(w).MayRunOn, undefined);
 });

@@ -4,7 +4,7 @@ import { dataTitle } from "../../model/task_data.ts";
 import type { CopyPlan, VolumePlace } from "../../model/volume.ts";
 import { copiedSetOf, copiesOn, hasOtherData } from "../volumes/copied_sets.ts";
 import { placeOn, slotsAtHome, timeOfUse } from "../volumes/home.ts";
-import { hasStopped } from "../volumes/lease_terms.ts";
+import { hasLeft, hasStopped } from "../volumes/lease_terms.ts";
 import { nameOfNode } from "../volumes/reasons.ts";
 import { isLostForGood } from "../volumes/take_overs.ts";
 import { withPlace } from "../volumes/uses.ts";
@@ -108,7 +108,8 @@ export function takeOver(
       `${nameOfNode(tx, set.from)} is back, and its tasks use the data`,
     );
   }
-  const mayRun = set.from !== "" && isAway(tx, set.from) && !hasStopped(tx, set, lapse);
+  const isStopped = hasStopped(tx, set, lapse) || (isDue && hasLeft(tx.get("node", set.from)));
+  const mayRun = set.from !== "" && isAway(tx, set.from) && !isStopped;
   for (const [i, each] of set.names.entries()) {
     const volume = findVolume(tx, each);
     if (volume.Move || volume.Job?.Kind === "restore") {

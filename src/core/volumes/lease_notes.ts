@@ -4,13 +4,13 @@ import { nodeName } from "../../model/node.ts";
 import type { View } from "../../model/view.ts";
 import type { CopiedSet } from "./copied_sets.ts";
 import { MIN_TAKE_OVER_MS, MIN_WITNESSES, witnessesToTakeOver } from "./lease.ts";
-import { chooseWitnesses, hasSignedOff, leasedMs } from "./lease_terms.ts";
+import { chooseWitnesses, hasLeft, hasSignedOff, leasedMs } from "./lease_terms.ts";
 import { hasDataLevel } from "./looks.ts";
 
 /** Why no copy replaces the set's data by itself when its node is down, although the plan says so. */
 export function whyNotAutomatic(view: View, set: CopiedSet, nowMs: number): string | undefined {
   const node = view.get("node", set.from);
-  if (!node || set.plan.TakeOverMs === 0 || !hasDataLevel(node)) return undefined;
+  if (!node || set.plan.TakeOverMs === 0 || !hasDataLevel(node) || hasLeft(node)) return undefined;
   const name = nodeName(node);
   if (node.Status.State !== "down") {
     if (chooseWitnesses(view, node, nowMs).length < MIN_WITNESSES) return tooFew(view, name);

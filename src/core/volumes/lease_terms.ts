@@ -2,6 +2,7 @@
 import type { Lapse, LeasedData, NodeLease } from "../../model/lease.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/node.ts";
+import { LEFT_CLUSTER } from "../../model/node_removal.ts";
 import type { View } from "../../model/view.ts";
 import { copiedSets } from "./copied_sets.ts";
 import type { CopiedSet } from "./copied_sets.ts";
@@ -120,9 +121,11 @@ export function leasedMs(view: View, { names, from, plan }: CopiedSet): number |
   return times.includes(undefined) ? undefined : Math.max(plan.TakeOverMs, ...times as number[]);
 }
 
+export const hasLeft = (node: Node | undefined): boolean =>
+  node?.Status.State === "down" && node.Status.Message === LEFT_CLUSTER;
+
 /** Whether the node itself has said that it runs no tasks any more. */
-export const hasSignedOff = ({ Away, HostnameReleased, MayReturn, Role }: Node): boolean =>
-  Away === true || (HostnameReleased === true && !MayReturn && Role === "worker");
+export const hasSignedOff = (node: Node): boolean => node.Away === true || hasLeft(node);
 
 /** Whether the node has provably stopped all tasks that use the set's data. */
 export function hasStopped(view: View, set: CopiedSet, lapse: Lapse | undefined): boolean {

@@ -6,7 +6,8 @@ import type { View } from "../../model/view.ts";
 import { copiedSets, copiesOn, hasOtherData, momentOf } from "./copied_sets.ts";
 import type { CopiedSet } from "./copied_sets.ts";
 import { placeOn } from "./home.ts";
-import { hasStopped } from "./lease_terms.ts";
+import { MIN_TAKE_OVER_MS } from "./lease.ts";
+import { hasLeft, hasStopped } from "./lease_terms.ts";
 import { hasDataLevel } from "./looks.ts";
 import { obstacle, usersOn } from "./obstacles.ts";
 
@@ -82,10 +83,10 @@ export function isLostForGood(view: View, set: CopiedSet, nowMs: number, lapse?:
   }
   if (node.Status.State === "down") {
     if (plan.TakeOverMs === 0) return false;
+    const downMs = nowMs - timeMs(node.DownSince);
+    if (hasLeft(node)) return downMs >= Math.max(plan.TakeOverMs, MIN_TAKE_OVER_MS);
     // An older node takes no lease and never stops its tasks, so only the time counts.
-    return hasDataLevel(node)
-      ? hasStopped(view, set, lapse)
-      : nowMs - timeMs(node.DownSince) >= plan.TakeOverMs;
+    return hasDataLevel(node) ? hasStopped(view, set, lapse) : downMs >= plan.TakeOverMs;
   }
   // A missing folder may be on a disk that is not mounted yet. And if only a part of the data is
   // missing, the copy would replace the rest with older data. A person decides both cases.

@@ -247,7 +247,8 @@ export class Agent {
           error: messageOf(error),
         });
       }
-      const limit = Math.min(FIRST_BACKOFF_MS * 2 ** failures++, LAST_BACKOFF_MS);
+      const lastMs = Math.min(LAST_BACKOFF_MS, this.#leases?.maxBackoffMs ?? Infinity);
+      const limit = Math.min(FIRST_BACKOFF_MS * 2 ** failures++, lastMs);
       await sleep(clock, limit * (0.5 + random.float() / 2), signal).catch(() => {});
     }
   }

@@ -6,6 +6,7 @@ import { newId } from "../../base/ids.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { Executor } from "../../core/task/controller.ts";
+import { renewEveryMs } from "../../core/volumes/lease.ts";
 import { decode } from "../../model/json.ts";
 import { LeaseTerms } from "../../model/lease.ts";
 import type { LeaseState } from "../../model/lease.ts";
@@ -72,6 +73,12 @@ export class NodeLeases {
   close(): void {
     this.#stop.abort(new FleetError("unavailable", "this node's agent stops"));
     this.#duties.close();
+  }
+
+  /** The longest pause between attempts to open a session. Without one, the lease can run out. */
+  get maxBackoffMs(): number {
+    const { terms } = this.#held;
+    return terms ? renewEveryMs(terms.data) : Infinity;
   }
 
   sessionOpened(): void {
