@@ -250,7 +250,7 @@ Deno.test("an old snapshot restores alone with a warning, and its companion foll
   cluster.lose("n1");
   assert.match(
     cluster.plan().restores[0]!.Warnings.join(),
-    /also use volume wal, which is not restored/,
+    /also use volume wal, which this restore leaves out/,
   );
   await cluster.restore(cluster.plan({ names: ["data"], nodeId: "n3" }));
   assert.match(cluster.places("db")[0]!, /fleet volume restore wal/);
@@ -314,11 +314,10 @@ Deno.test("data that a move has set aside comes back with its companions, withou
 Deno.test("an old node is not asked for a snapshot of several volumes", async () => {
   const cluster = await Cluster.with(["n1"], ["data", "wal"]);
   cluster.backUp();
+  const [planned] = cluster.plan().restores;
   cluster.updateNode("n1", (node) => ({ ...node, Description: { Hostname: "n1", Volumes: {} } }));
-  assert.throws(
-    () => cluster.begin(cluster.plan().restores[0]!),
-    /^.*n1 has a version .*upgrade it/,
-  );
+  assert.match(told(cluster.plan()).join(), /^n1 has a version .*: upgrade it first/);
+  assert.throws(() => cluster.begin(planned!), /n1 has a version .*: upgrade it first/);
 });
 
 Deno.test("replicas that began on one node of a new cluster get their own data and nodes", async () => {

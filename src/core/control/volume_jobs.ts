@@ -17,6 +17,7 @@ import {
   nodesForBackups,
   nodesInUse,
   nodeWithoutSets,
+  tooOld,
 } from "../volumes/backups.ts";
 import { companions } from "../volumes/companions.ts";
 import { isReady } from "../volumes/holdings.ts";
@@ -169,7 +170,7 @@ function startRestore(context: ControlContext, wish: Wish, job: NewJob): void {
   const old = nodeWithoutSets(tx, NodeID);
   const isOneSnapshot = new Set(Parts.map(({ Snapshot }) => Snapshot)).size < Parts.length;
   if (old && isAside) throw tooOld(old, "restore data that was set aside");
-  if (old && isOneSnapshot) throw tooOld(old, "restore several volumes from one snapshot");
+  if (old && isOneSnapshot) throw tooOld(old, "restore a snapshot of several volumes");
   if (names.some(isFolder) && !hasDataLevel(node)) throw tooOld(node, "restore folders");
   for (const name of names) checkName(tx, name);
   const volumes = names.map((name) => volumeToFill(context, name));
@@ -243,14 +244,6 @@ function workingNode(view: View, id: string, needsRestic = true): Node {
   if (problem === undefined || !needsRestic) return node;
   throw new FleetError("unavailable", `${nodeName(node)} cannot do this: ${problem}`);
 }
-
-const tooOld = (node: Node, what: string) =>
-  new FleetError(
-    "unavailable",
-    `${
-      nodeName(node)
-    } has a version of fleet that cannot ${what}: upgrade it first (fleet upgrade --all)`,
-  );
 
 function checkName(view: View, name: string): void {
   if (!isDataName(name)) throw new FleetError("invalid", `"${name}" is not a volume name`);

@@ -1,5 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import { timeMs } from "../../model/meta.ts";
+import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
@@ -138,6 +139,14 @@ export function nodeWithoutSets(view: View, nodeId: string): Node | undefined {
   const node = view.get("node", nodeId);
   return hasDataLevel(node) ? managerWithoutSets(view) : node;
 }
+
+export const tooOld = (node: Node, what: string): FleetError =>
+  new FleetError(
+    "unavailable",
+    `${
+      nodeName(node)
+    } has a version of fleet that cannot ${what}: upgrade it first (fleet upgrade --all)`,
+  );
 
 /** Returns the ready nodes that can use the backup repository. Upgraded nodes come first. */
 export function nodesForBackups(view: View): Node[] {

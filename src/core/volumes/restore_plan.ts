@@ -5,7 +5,7 @@ import { dataTitle } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import { isReplica, kinship } from "../../model/volume_backup.ts";
 import type { PlannedRestore, Snapshot } from "../../model/volume_backup.ts";
-import { managerWithoutSets } from "./backups.ts";
+import { managerWithoutSets, nodeWithoutSets, tooOld } from "./backups.ts";
 import { companions } from "./companions.ts";
 import { holdingsOf } from "./holdings.ts";
 import type { Holding } from "./holdings.ts";
@@ -51,7 +51,10 @@ export function planRestores(
   const restores: PlannedRestore[] = [];
   for (const group of groups) {
     const node = wish.nodeId ?? nodes!.get(group)!;
+    const isSet = group.some(({ snapshot }) => snapshot.ID !== "" && snapshot.With);
+    const old = isSet && typeof node === "string" ? nodeWithoutSets(view, node) : undefined;
     if (node instanceof FleetError) problems.push(node);
+    else if (old) problems.push(tooOld(old, "restore a snapshot of several volumes"));
     else restores.push(plannedOn(view, group, node));
   }
   return { restores, problems };
@@ -185,7 +188,7 @@ function warningsOf(view: View, group: Group): string[] {
   if (left.size > 0) {
     const others = [...left].sort().map(dataTitle).join(", ");
     warnings.push(
-      `the tasks of ${names.join(", ")} also use ${others}, which is not restored; ${danger}`,
+      `the tasks of ${names.join(", ")} also use ${others}, which this restore leaves out; ${danger}`,
     );
   }
   if (new Set(group.map(({ snapshot }) => snapshot.ID)).size > 1) {
