@@ -336,3 +336,19 @@ Deno.test("replicas that began on one node of a new cluster get their own data a
   await cluster.restore(cluster.plan({}));
   assert.deepEqual(cluster.places("db"), ["a", "b", "c"]);
 });
+
+Deno.test("the schedule follows a replica whose copy has taken over", async () => {
+  const cluster = await Cluster.with(THREE, ["data"], replicas(2));
+  cluster.schedule();
+  assert.deepEqual(cluster.night(), ["n1", "n2"]);
+  cluster.perform("volume.update", { name: "data", plan: { Count: 2 } });
+  const copy = { NodeID: "n3", From: "n1", At: timeText(cluster.nowMs), Bytes: 1 };
+  cluster.perform("volume.copied", { name: "data", copy });
+  cluster.lose("n1");
+  await cluster.run();
+  cluster.perform("volume.take-over", { name: "data", nodeId: "n3" });
+  cluster.put("n3", "data");
+  cluster.perform("volume.taken-over", { names: ["data"], nodeId: "n3" });
+  await cluster.run();
+  assert.deepEqual(cluster.night(), ["n2", "n3"]);
+});

@@ -98,7 +98,8 @@ async function withBackups(
     folder: string;
   }) => Promise<void>,
 ): Promise<void> {
-  const folder = await Deno.makeTempDir({ prefix: "fleet-restic-" });
+  // /tmp can be a tmpfs, where writes to a memory-mapped file never change the file's time.
+  const folder = await Deno.makeTempDir({ dir: "/var/tmp", prefix: "fleet-restic-" });
   try {
     const engine = new OneContainer(folder);
     const data = `${folder}/volumes/db_data/_data`;
@@ -459,4 +460,44 @@ Deno.test("a snapshot is removed if a container started while it was taken", () 
     };
     await assert.rejects(backups.save(backup, "unused", "", signal), /started or stopped/);
     assert.deepEqual(await backups.snapshots(backup.access, undefined, signal, true), []);
+  }));
+
+/** Maps a file's first page into memory, as SQLite and LMDB do. */
+function mapped(path: string): { page: Uint8Array } & Disposable {
+  const [READ_WRITE, READ_AND_WRITE_PAGES, SHARED, PAGE] = [2, 3, 1, 4096n];
+  const libc = Deno.dlopen("libc.so.6", {
+    open: { parameters: ["buffer", "i32"], result: "i32" },
+    close: { parameters: ["i32"], result: "i32" },
+    mmap: { parameters: ["pointer", "usize", "i32", "i32", "i32", "i64"], result: "pointer" },
+    munmap: { parameters: ["pointer", "usize"], result: "i32" },
+  });
+  const { open, close, mmap, munmap } = libc.symbols;
+  const file = open(new TextEncoder().encode(`${path}\0`), READ_WRITE);
+  const address = mmap(null, PAGE, READ_AND_WRITE_PAGES, SHARED, file, 0n)!;
+  close(file);
+  return {
+    page: new Uint8Array(Deno.UnsafePointerView.getArrayBuffer(address, Number(PAGE))),
+    [Symbol.dispose]() {
+      munmap(address, PAGE);
+      libc.close();
+    },
+  };
+}
+
+Deno.test("a backup has the writes to a memory-mapped file, although they leave its time as it is", () =>
+  withBackups(async ({ engine, backups, backup, data, folder }) => {
+    await Deno.writeFile(`${data}/pages`, new Uint8Array(4096));
+    using file = mapped(`${data}/pages`);
+    const savedByte = async () => {
+      const parent = await backups.readAhead(backup, signal);
+      const { snapshot } = await backups.save(backup, "freeze", parent, signal);
+      await backups.fetch(backup.access, "db_data", snapshot, signal);
+      return Deno.readFileSync(`${folder}/fleet-volumes/incoming/db_data/next/pages`)[0];
+    };
+    file.page[0] = 1;
+    engine.onPause = () => Promise.resolve(void (file.page[0] = 2));
+    assert.equal(await savedByte(), 2);
+    engine.onPause = () => Promise.resolve();
+    file.page[0] = 3;
+    assert.equal(await savedByte(), 3);
   }));

@@ -124,9 +124,10 @@ export function takeOver(
       LostAt: timeText(nowMs),
       ...(mayRun ? { MayRunOn: set.from } : {}),
     };
+    const saved = placeOn(volume, set.from)?.Saved ? { Saved: true } : {};
     tx.update(
       "volume",
-      withPlace(volume, { NodeID: nodeId, UsedAt: At, Users, FromCopy, Adopting: true }),
+      withPlace(volume, { NodeID: nodeId, UsedAt: At, Users, FromCopy, Adopting: true, ...saved }),
     );
   }
   return null;

@@ -132,7 +132,7 @@ function withPlaceBackup(view: View, volume: Volume, result: JobResult): Volume 
 
 /** Returns the volume after its restore, which makes the job's node the home of the job's slots. */
 function restored(view: View, before: Volume, nowMs: number): Volume {
-  const { Job, ...rest } = before;
+  const { Job, CopyProblem: _, ...rest } = before;
   const { NodeID } = Job!;
   const At = timeOfUse(before, nowMs);
   const globals = slotsAtHome(before, NodeID).filter((slot) => !isReplica(slot));

@@ -139,10 +139,10 @@ function checkPresent(view: View, volume: Volume, nodeId: string): void {
  */
 function checkSameData(view: View, volume: Volume, nodeId: string): void {
   const { ID: name, BackupOf, SavedSlots } = volume;
-  const { Saved, FromCopy, AnewAt, Backup } = placeOn(volume, nodeId)!;
+  const { Saved, AnewAt, Backup } = placeOn(volume, nodeId)!;
   const isApart = hasOwnHistories(view, volume);
   const isOther = isApart
-    ? !FromCopy && savedSlotsOn(view, volume, nodeId).some((slot) => SavedSlots?.includes(slot))
+    ? savedSlotsOn(view, volume, nodeId).some((slot) => SavedSlots?.includes(slot))
     // Older versions recorded only `Backup` while several nodes had data of their own.
     : BackupOf !== undefined && BackupOf !== nodeId && (SavedSlots || !Backup);
   if (AnewAt ? !goodBackup(volume) : Saved || !isOther) return;

@@ -188,7 +188,9 @@ function warningsOf(view: View, group: Group): string[] {
   if (left.size > 0) {
     const others = [...left].sort().map(dataTitle).join(", ");
     warnings.push(
-      `the tasks of ${names.join(", ")} also use ${others}, which this restore leaves out; ${danger}`,
+      `the tasks of ${
+        names.join(", ")
+      } also use ${others}, which this restore leaves out; ${danger}`,
     );
   }
   if (new Set(group.map(({ snapshot }) => snapshot.ID)).size > 1) {

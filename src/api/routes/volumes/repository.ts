@@ -3,7 +3,7 @@ import { FleetError, messageOf } from "../../../base/errors.ts";
 import { resultOf } from "../../../base/http/result_lines.ts";
 import { nodesForBackups } from "../../../core/volumes/backups.ts";
 import { nodeName } from "../../../model/node.ts";
-import { dataTitle } from "../../../model/task_data.ts";
+import { dataTitle, isDataName } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
 import { accessOf } from "../../../model/volume_backup.ts";
 import type { Snapshot } from "../../../model/volume_backup.ts";
@@ -42,6 +42,9 @@ export async function snapshotsOf(
   name: string | undefined,
   signal: AbortSignal,
 ): Promise<Snapshot[]> {
+  if (name !== undefined && !isDataName(name)) {
+    throw new FleetError("invalid", `"${name}" is neither a volume name nor a folder for data`);
+  }
   const { value: cluster } = await backend.read(clusterOf);
   const repository = cluster?.BackupRepository;
   if (!repository) {
