@@ -9,6 +9,7 @@ import { NodeVolumes } from "../adapters/volumes/node_volumes.ts";
 import type { Quiet } from "../adapters/volumes/node_volumes.ts";
 import type { Store } from "../adapters/volumes/received_data.ts";
 import { TcpWitnessDoor } from "../adapters/volumes/witness_door.ts";
+import { bool, decode, list, obj, str } from "../model/json.ts";
 import type { VolumeSupport } from "../model/node.ts";
 import { isDataName } from "../model/task_data.ts";
 import { DATA_LEVEL } from "../model/volume.ts";
@@ -16,8 +17,11 @@ import { backupSupport, OwnBackups } from "./volume_backups.ts";
 
 const PROGRESS_MS = 1_000;
 const LIST_TIMEOUT_MS = 15_000;
+const EXPIRE_EVERY_MS = 60 * 60_000;
 const STORES: readonly Store[] = ["incoming", "copies"];
 const QUIETS: readonly Quiet[] = ["use", "freeze", "unused"];
+
+const Parts = list(obj({ name: str, continues: bool, isSpare: bool }));
 
 /** Handles the leader's requests about this node's volumes. */
 export class OwnVolumes {
@@ -29,6 +33,7 @@ export class OwnVolumes {
   fetchImage: (image: string, auth: string | undefined, signal: AbortSignal) => Promise<void> =
     () => Promise.resolve();
   readonly #backups: OwnBackups;
+  #expiry: ReturnType<typeof setInterval> | undefined;
 
   constructor(engine: EngineApi, dataDir: string, logger: Logger) {
     this.#volumes = new NodeVolumes(engine, dataDir, logger);
@@ -43,9 +48,14 @@ export class OwnVolumes {
   async start(): Promise<void> {
     await this.#volumes.start();
     await this.#backups.start();
+    // A failure needs no report: the data stays listed, and the next hour tries again.
+    const expire = () =>
+      this.#volumes.expire(Date.now(), AbortSignal.timeout(LIST_TIMEOUT_MS)).catch(() => {});
+    Deno.unrefTimer(this.#expiry = setInterval(expire, EXPIRE_EVERY_MS));
   }
 
   async close(): Promise<void> {
+    clearInterval(this.#expiry);
     await this.#volumes.close();
   }
 
@@ -72,59 +82,74 @@ export class OwnVolumes {
    */
   answer(path: string, query: URLSearchParams, signal: AbortSignal): HttpAnswer | undefined {
     const volumes = this.#volumes;
-    const name = () => {
-      const given = query.get("name") ?? "";
-      if (isDataName(given)) return given;
-      throw new FleetError("invalid", `"${given}" is neither a volume name nor a folder for data`);
-    };
+    const text = (key: string) => query.get(key) ?? "";
+    const texts = (key: string) => decode(list(str), JSON.parse(query.get(key) ?? "[]"), key);
+    const name = () => dataName(text("name"));
+    const names = () => texts("names").map(dataName);
+    const quiet = () => oneOf(QUIETS, query.get("quiet"));
+    const source = () => ({
+      store: store(),
+      address: text("address"),
+      ticket: {
+        port: Number(text("port")),
+        ticket: text("ticket"),
+        certificate: text("certificate"),
+      },
+      first: text("first") === "true",
+    });
     const store = () => oneOf(STORES, query.get("store"));
     switch (path) {
       case "volumes":
         return resultLines(() => volumes.withData(signal));
       case "data":
-        return resultLines(() =>
-          volumes.describe(JSON.parse(query.get("folders") ?? "[]") as string[], signal)
-        );
+        return resultLines(() => volumes.describe(texts("folders"), signal));
       case "volume-sizes":
         return resultLines(async () => {
           const [Volumes, Aside] = await Promise.all([
-            volumes.sizes(signal),
+            volumes.sizes(signal, names()),
             volumes.received.aside(signal),
           ]);
           return { Volumes, Aside };
         });
       case "volume-offer":
-        return resultLines(() => volumes.offer(name(), oneOf(QUIETS, query.get("quiet")), signal));
+        return resultLines(() => volumes.offer(name(), quiet(), signal));
       case "volume-fetch":
-        return resultLines(async (say, gone) => {
-          let bytes = 0;
-          const timer = setInterval(() => say({ Bytes: bytes }), PROGRESS_MS);
-          try {
-            await volumes.received.fetch(
-              {
-                name: name(),
-                continues: query.get("continues") === "true",
-                isSpare: query.get("spare") === "true",
-                store: store(),
-                address: query.get("address") ?? "",
-                ticket: {
-                  port: Number(query.get("port")),
-                  ticket: query.get("ticket") ?? "",
-                  certificate: query.get("certificate") ?? "",
-                },
-                bytes: Number(query.get("bytes") ?? 0),
-                holes: query.get("holes") !== "false",
-                first: query.get("first") === "true",
-                compare: query.get("compare") === "true",
-              },
-              (count) => bytes += count,
-              AbortSignal.any([signal, gone]),
-            );
-            return { Bytes: bytes };
-          } finally {
-            clearInterval(timer);
-          }
+        return withProgress(signal, (onBytes, open) =>
+          volumes.received.fetch(
+            {
+              ...source(),
+              name: name(),
+              continues: text("continues") === "true",
+              isSpare: text("spare") === "true",
+              bytes: Number(text("bytes")),
+              holes: text("holes") !== "false",
+              compare: text("compare") === "true",
+              checksum: text("checksum") === "true",
+            },
+            onBytes,
+            open,
+          ).then(() => ({})));
+      case "data-offer":
+        return resultLines(() => volumes.offerAll(names(), quiet(), signal));
+      case "data-fetch":
+        return withProgress(signal, async (onBytes, open) => {
+          const parts = decode(Parts, JSON.parse(text("parts")), "parts");
+          for (const { name } of parts) dataName(name);
+          const last = query.has("at") ? { at: text("at"), from: text("from") } : undefined;
+          return {
+            Labels: await volumes.received.fetchAll({ ...source(), parts, last }, onBytes, open),
+          };
         });
+      case "data-sent":
+        return resultLines(() =>
+          volumes.sent(names(), { move: text("move"), at: text("at") }, signal)
+        );
+      case "data-adopted":
+        return resultLines(() => volumes.received.isAdopted(name(), text("at"), signal));
+      case "data-leave":
+        return resultLines(() => volumes.leave(name(), text("move"), signal));
+      case "data-prune":
+        return resultLines(() => volumes.received.removeAside(signal, texts("ids")));
       case "volume-image":
         return resultLines(() =>
           this.fetchImage(query.get("image") ?? "", query.get("auth") ?? undefined, signal)
@@ -145,7 +170,9 @@ export class OwnVolumes {
       case "volume-flush":
         return resultLines(() => volumes.flush(name(), signal));
       case "volume-drop":
-        return resultLines(() => volumes.received.drop(name(), store(), signal));
+        return resultLines(() =>
+          volumes.received.drop(name(), store(), signal, text("last") === "true")
+        );
       case "volume-remove":
         return resultLines(() => volumes.remove(name(), signal));
       case "volume-clear":
@@ -153,6 +180,28 @@ export class OwnVolumes {
     }
     return this.#backups.answer(path, query, signal);
   }
+}
+
+/** Answers with the number of received bytes, every second and at the end. */
+function withProgress(
+  signal: AbortSignal,
+  fetch: (onBytes: (count: number) => void, signal: AbortSignal) => Promise<object>,
+): HttpAnswer {
+  return resultLines(async (say, gone) => {
+    let bytes = 0;
+    const timer = setInterval(() => say({ Bytes: bytes }), PROGRESS_MS);
+    try {
+      const result = await fetch((count) => bytes += count, AbortSignal.any([signal, gone]));
+      return { ...result, Bytes: bytes };
+    } finally {
+      clearInterval(timer);
+    }
+  });
+}
+
+function dataName(given: string): string {
+  if (isDataName(given)) return given;
+  throw new FleetError("invalid", `"${given}" is neither a volume name nor a folder for data`);
 }
 
 function oneOf<T extends string>(allowed: readonly T[], given: string | null): T {

@@ -1,18 +1,23 @@
 import { FleetError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
-import { dataTitle } from "../../model/task_data.ts";
+import { dataTitle, isFolder } from "../../model/task_data.ts";
 import type { NodeData } from "../../model/volume.ts";
 import type { EngineApi } from "../docker/engine.ts";
+import { expireAside } from "./aside.ts";
 import { VolumeDoor } from "./door.ts";
 import type { Ticket } from "./door.ts";
 import { EngineVolumes } from "./engine_volumes.ts";
 import type { LocalVolume } from "./engine_volumes.ts";
 import { flush, hasHoles, isEmpty, sizeOf } from "./folders.ts";
 import { FrozenContainers } from "./frozen.ts";
+import { Listings } from "./listings.ts";
 import { LocalData } from "./local_data.ts";
 import type { DataUser } from "./local_data.ts";
+import { forgetSent, lastSent, noteSent, setMovedAside } from "./moved_away.ts";
+import type { Sent } from "./moved_away.ts";
 import { ReceivedData, SIZE_TIMEOUT_MS } from "./received_data.ts";
 import { sendFolder } from "./rsync.ts";
+import { sendData } from "./sending.ts";
 
 /** How long a volume's containers may stay frozen (paused) while its last changes are copied. */
 const MAX_FROZEN_MS = 30_000;
@@ -44,6 +49,7 @@ export class NodeVolumes {
   readonly received: ReceivedData;
   readonly door: VolumeDoor;
   readonly #frozen: FrozenContainers;
+  readonly #listings = new Listings();
 
   constructor(engine: EngineApi, dataDir: string, logger: Logger) {
     this.engine = new EngineVolumes(engine);
@@ -83,12 +89,18 @@ export class NodeVolumes {
   }
 
   /**
-   * The volumes from {@link withData}, with their size on disk. `bytes` is absent if measuring
-   * takes too long.
+   * The volumes from {@link withData}, and those of the names `more` that exist, with their size on
+   * disk. `bytes` is absent if measuring takes too long.
    */
-  async sizes(signal: AbortSignal): Promise<(LocalVolume & { readonly bytes?: number })[]> {
+  async sizes(
+    signal: AbortSignal,
+    more: readonly string[] = [],
+  ): Promise<(LocalVolume & { readonly bytes?: number })[]> {
     const names = new Set(await this.withData(signal));
     const volumes = (await this.engine.list(signal)).filter(({ name }) => names.has(name));
+    for (const name of more.filter((name) => !names.has(name))) {
+      volumes.push(...await this.data.find(name, signal).then((data) => [data], () => []));
+    }
     const limit = AbortSignal.any([signal, AbortSignal.timeout(SIZE_TIMEOUT_MS)]);
     const found = [];
     for (const volume of volumes) {
@@ -120,6 +132,57 @@ export class NodeVolumes {
     );
     const strangers = users.filter(({ isTask }) => !isTask).map(({ name }) => name);
     return { ...ticket, bytes: bytes ?? 0, holes, labels: volume.labels, strangers };
+  }
+
+  /**
+   * Offers one pass over several volumes and folders. `sizes` is only measured in `use` mode.
+   * @throws FleetError not-found, conflict, invalid
+   */
+  async offerAll(
+    names: readonly string[],
+    quiet: Quiet,
+    signal: AbortSignal,
+  ): Promise<Ticket & { sizes: number[]; strangers: string[] }> {
+    const data = await Promise.all(names.map((name) => this.data.find(name, signal)));
+    const users = await this.data.users(data, signal);
+    if (quiet === "unused" && users.length > 0) throw stillUsed(names);
+    const isLive = quiet === "use";
+    const sizes = [];
+    for (const { folder } of isLive ? data : []) sizes.push(await sizeOf(folder, signal) ?? 0);
+    const ticket = this.door.admit((connection) =>
+      sendData(connection, {
+        ...{ door: this.door, listings: this.#listings, data, isLive },
+        quietly: (work, open) => this.readAll(names, quiet, (_, limit) => work(limit), open),
+      })
+    );
+    const strangers = users.filter(({ isTask }) => !isTask).map(({ name }) => name);
+    return { ...ticket, sizes, strangers };
+  }
+
+  /** Records that a move has sent this data, which allows {@link leave}. */
+  async sent(names: readonly string[], sent: Sent, signal: AbortSignal): Promise<void> {
+    const own = await this.engine.ownFolder(signal);
+    for (const name of names) noteSent(own, name, sent);
+  }
+
+  /**
+   * Sets data aside that this move has taken to another node. Does nothing to any other data.
+   * @throws FleetError conflict while a container uses the data
+   */
+  async leave(name: string, move: string, signal: AbortSignal): Promise<void> {
+    const own = await this.engine.ownFolder(signal);
+    const sent = lastSent(own, name);
+    if (sent?.move !== move) return;
+    const data = await this.data.locate(name, signal);
+    const isAside = data !== undefined &&
+      await setMovedAside(own, data, sent, () => this.data.checkUnused(data, signal));
+    if (isAside && !data.isBound) await this.engine.remove(name, signal);
+    if (lastSent(own, name)?.move === move) await forgetSent(own, name);
+  }
+
+  /** Deletes the data that moves have left behind, if its time is over. */
+  async expire(nowMs: number, signal: AbortSignal): Promise<void> {
+    await expireAside(await this.engine.ownFolder(signal), nowMs);
   }
 
   /**
@@ -197,6 +260,9 @@ export class NodeVolumes {
    * @throws FleetError conflict while a running container uses it
    */
   async remove(name: string, signal: AbortSignal): Promise<void> {
+    if (isFolder(name)) {
+      throw new FleetError("invalid", `fleet deletes no folder: remove ${name} on its node`);
+    }
     const volume = await this.engine.find(name, signal);
     if (!volume) throw new FleetError("not-found", `volume ${name} not found`);
     if ((await this.engine.inUse(signal)).has(name)) {

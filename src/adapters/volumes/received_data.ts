@@ -1,25 +1,14 @@
 import { basename, dirname } from "node:path";
 import { close } from "../../base/duplex.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError } from "../../base/errors.ts";
 import { NewestWins } from "../../base/newest_wins.ts";
-import { gigabytes } from "../../base/quantities.ts";
 import { dataTitle } from "../../model/task_data.ts";
-import { disk } from "../health/machine.ts";
-import { listAside, removeAside, replaceData } from "./aside.ts";
-import type { Aside } from "./aside.ts";
+import { expireAside, replaceData } from "./aside.ts";
+import { Channel } from "./channel.ts";
 import { connectWithTicket } from "./door.ts";
 import type { Ticket } from "./door.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
-import {
-  copyTree,
-  exists,
-  firstFolder,
-  flush,
-  isEmpty,
-  namesIn,
-  removeTree,
-  sizeOf,
-} from "./folders.ts";
+import { copyTree, exists, firstFolder, flush, removeTree, sizeOf } from "./folders.ts";
 import {
   copyNote,
   currentCopy,
@@ -28,25 +17,21 @@ import {
   removeCopy,
   setCopyAside,
 } from "./kept_copies.ts";
+import { listLeftovers, removeLeftover } from "./leftovers.ts";
+import type { Leftover } from "./leftovers.ts";
 import type { LocalData } from "./local_data.ts";
-import { contentOf, keyOf, nameOfKey, readNote, storeAs } from "./own_folder.ts";
+import { forgetSent } from "./moved_away.ts";
+import { contentOf, keyOf, readNote, storeAs } from "./own_folder.ts";
+import { pullData } from "./pulling.ts";
+import type { Landing } from "./pulling.ts";
 import { receiveFolder } from "./rsync.ts";
+import { checkSpace, failTransfer } from "./space.ts";
 import { checkReplaceable, finishSwaps, stage } from "./swap.ts";
 
-/** Disk space that must remain free after a transfer. */
-const SPARE_BYTES = 256 * 1024 * 1024;
-/**
- * Before a transfer, this node may measure how much of the volume's data it already has. This is
- * the timeout for measuring. It is short, because the transfer's ticket expires soon.
- */
-const HELD_TIMEOUT_MS = 10_000;
 /**
  * Timeout for measuring volume sizes; slightly shorter than the timeout of `GET /fleet/volumes`.
  */
 export const SIZE_TIMEOUT_MS = 10_000;
-
-/** The operating system's error text for a full disk, which appears in rsync's output. */
-const DISK_FULL = "No space left on device";
 
 /**
  * Where received data is stored: `incoming` is for moves and restores, and `copies` is for standby
@@ -54,6 +39,7 @@ const DISK_FULL = "No space left on device";
  */
 export type Store = "incoming" | "copies";
 
+const MAX_BASES = 10_000;
 const MARKERS = ["adopted", "separate"] as const;
 
 /**
@@ -68,7 +54,6 @@ const ownOf = (place: string): string => dirname(dirname(place));
 const nothingReceived = (name: string): FleetError =>
   new FleetError("not-found", `this node has received no data of ${dataTitle(name)}`);
 
-type Leftover = Omit<Aside, "kind"> & { readonly kind?: Aside["kind"] | "previous" | "unfinished" };
 export type ListedAside = Pick<Leftover, "id" | "kind" | "until"> & { readonly bytes: number };
 
 export interface Fetch {
@@ -89,6 +74,15 @@ export interface Fetch {
   readonly first: boolean;
   /** Whether to only compare the received data with the sender's, without changing anything. */
   readonly compare: boolean;
+  /** Whether to compare the contents of all files, because the sender cannot prove anything. */
+  readonly checksum?: boolean;
+}
+
+/** One pass over several volumes and folders, from a node with `DATA_LEVEL`. */
+export interface FetchAll extends Pick<Fetch, "store" | "address" | "ticket" | "first"> {
+  readonly parts: readonly Pick<Fetch, "name" | "continues" | "isSpare">[];
+  /** Set for the last pass, while the source's containers are frozen or stopped. */
+  readonly last?: { readonly at: string; readonly from: string } | undefined;
 }
 
 /**
@@ -99,6 +93,11 @@ export class ReceivedData {
   readonly #engine: EngineVolumes;
   readonly #data: LocalData;
   readonly #receiving = new NewestWins();
+  /**
+   * The source's listing that each tree was last compared with; see `listings.ts`. A restart
+   * forgets them on purpose, because a power cut can damage data that was not flushed.
+   */
+  readonly #bases = new Map<string, string>();
 
   constructor(engine: EngineVolumes, data: LocalData) {
     this.#engine = engine;
@@ -122,8 +121,9 @@ export class ReceivedData {
       await removeTree(await this.#place("incoming", name, signal));
       const place = await this.#place("incoming", name, signal);
       await Deno.remove(marker(place, "adopted")).catch(() => {});
+      this.#bases.delete(`${place}/next`);
       try {
-        await this.#checkSpace(name, place, bytes);
+        await checkSpace(name, { folder: place, bytes });
         const folder = await Deno.makeTempDir({ dir: place, prefix: "restored-" });
         await work(folder, signal);
         const [first] = [...Deno.readDirSync(folder)];
@@ -162,7 +162,7 @@ export class ReceivedData {
   }
 
   /**
-   * Gets a volume's data from another node. Resumes an interrupted transfer, if there is one.
+   * Gets one volume from a node, or for a leader, without `DATA_LEVEL`. Resumes an interrupted transfer, if there is one.
    * @throws FleetError unavailable if there is too little space to start, or if the transfer fails;
    * invalid if the disk fills up during the transfer
    */
@@ -171,33 +171,92 @@ export class ReceivedData {
     onBytes: (count: number) => void,
     caller: AbortSignal,
   ): Promise<void> {
-    const { name, store, address, ticket, bytes, holes, first, compare, continues } = request;
+    const { name, store, address, ticket, bytes, holes, compare, checksum = false } = request;
     await this.#alone(name, store, caller, async (signal) => {
-      const place = await this.#place(store, name, signal);
-      await Deno.remove(marker(place, "adopted")).catch(() => {});
-      if (store === "copies" && first) await this.#beginCopy(place, request, signal);
-      if (store === "incoming" && !compare) await this.#beginMove(place, continues);
-      if (bytes > 0) await this.#checkSpace(name, place, bytes);
+      const { place, like, checkSpace } = await this.#landing(request, request, signal);
+      this.#bases.delete(`${place}/next`);
+      if (bytes > 0) await checkSpace(bytes);
       const connection = await connectWithTicket(address, ticket);
-      try {
-        const copy = `${await this.#place("copies", name, signal)}/current`;
-        const like = compare || !continues ? undefined : firstFolder(copy);
-        const folder = `${place}/next`;
-        await receiveFolder(connection, { folder, like, compare, holes, onBytes, signal });
-      } catch (error) {
-        if (!messageOf(error).includes(DISK_FULL)) throw error;
-        // Delete the partial data, so that the node's other services have disk space again. Throw
-        // an error of the kind `invalid`, which is not retried: a retry would only fill the disk
-        // again.
-        await removeTree(`${place}/next`);
-        throw new FleetError(
-          "invalid",
-          `the disk is full: volume ${name} does not fit on this node`,
-        );
-      } finally {
-        close(connection);
-      }
+      const options = { like: like && !compare ? [like] : [], compare, checksum, holes };
+      await receiveFolder(connection, { folder: `${place}/next`, ...options, onBytes, signal })
+        .catch((error) => failTransfer(error, [{ name, place }]))
+        .finally(() => close(connection));
     });
+  }
+
+  /**
+   * Runs one pass over several names. After the last pass the data is on the disk, and copies have
+   * replaced the copies before them. Returns the labels of each name.
+   * @throws FleetError as {@link fetch} does; timeout if containers were frozen for too long
+   */
+  fetchAll(
+    request: FetchAll,
+    onBytes: (count: number) => void,
+    caller: AbortSignal,
+  ): Promise<LocalVolume["labels"][]> {
+    const { parts, store, address, ticket, last } = request;
+    const pass = async (signal: AbortSignal) => {
+      const channel = new Channel(await connectWithTicket(address, ticket));
+      const landings: (Landing & { name: string })[] = [];
+      try {
+        for (const part of parts) landings.push(await this.#landing(part, request, signal));
+        const how = { isLast: !!last, verifies: !!last && store === "incoming" };
+        const sent = await pullData({ channel, address, ...how, onBytes, signal }, landings);
+        channel.close();
+        const arrived = landings.map((landing, i) => ({ ...landing, ...sent[i]! }));
+        const own = ownOf(arrived[0]!.place);
+        if (!last) {
+          for (const each of arrived) this.#setBase(`${each.place}/next`, each.listing);
+        }
+        if (last && store === "copies") {
+          await this.#keep(
+            own,
+            arrived.map((each) => ({ ...each, facts: { ...each.facts, ...last } })),
+          );
+        } else if (store === "incoming") await flush(own);
+        return sent.map(({ facts }) => facts.labels);
+      } catch (error) {
+        return await failTransfer(error, landings);
+      } finally {
+        channel.close();
+      }
+    };
+    return parts.map(({ name }) => name).sort().reduceRight(
+      (inner, name) => (signal) => this.#alone(name, store, signal, inner),
+      pass,
+    )(caller);
+  }
+
+  async #landing(
+    part: FetchAll["parts"][number],
+    { store, first }: Pick<Fetch, "store" | "first">,
+    signal: AbortSignal,
+  ): Promise<Landing & { name: string }> {
+    const { name, continues } = part;
+    // Refuse a path now, and not when the tasks have stopped or their node is lost.
+    const data = await this.#data.locate(name, signal);
+    if (data) checkReplaceable(data.folder);
+    const place = await this.#place(store, name, signal);
+    await Deno.remove(marker(place, "adopted")).catch(() => {});
+    if (store === "copies" && first) await this.#beginCopy(place, part, signal);
+    if (store === "incoming") await this.#beginMove(place, continues);
+    const [next, copy] = [`${place}/next`, `${ownOf(place)}/copies/${basename(place)}/current`];
+    if (!exists(next)) this.#bases.delete(next);
+    const like = continues ? firstFolder(copy) : undefined;
+    const base = this.#bases.get(firstFolder(next) ?? like ?? "") ?? "";
+    const held = [next, copy];
+    return {
+      name,
+      place,
+      like,
+      base,
+      checkSpace: (bytes) => checkSpace(name, { folder: place, bytes, held }),
+    };
+  }
+
+  #setBase(tree: string, listing: string): void {
+    if (this.#bases.size >= MAX_BASES) this.#bases.clear();
+    this.#bases.set(tree, listing);
   }
 
   /**
@@ -210,7 +269,7 @@ export class ReceivedData {
    */
   async #beginCopy(
     place: string,
-    { name, continues, isSpare = false }: Fetch,
+    { name, continues, isSpare = false }: FetchAll["parts"][number],
     signal: AbortSignal,
   ): Promise<void> {
     if (!exists(`${place}/current`)) return;
@@ -243,8 +302,17 @@ export class ReceivedData {
     await this.#alone(name, "copies", caller, async (signal) => {
       const place = await this.#place("copies", name, signal);
       if (!exists(`${place}/next`)) throw nothingReceived(name);
-      await keepCopies(ownOf(place), [{ name, place, facts: { at: new Date().toISOString() } }]);
+      await this.#keep(ownOf(place), [{ name, place, facts: { at: new Date().toISOString() } }]);
     });
+  }
+
+  async #keep(own: string, copies: Parameters<typeof keepCopies>[1]): Promise<void> {
+    for (const { place } of copies) this.#bases.delete(`${place}/current`);
+    await keepCopies(own, copies);
+    for (const { place } of copies) {
+      this.#setBase(`${place}/current`, this.#bases.get(`${place}/next`) ?? "");
+    }
+    await expireAside(own, Date.now()).catch(() => {});
   }
 
   /**
@@ -286,6 +354,7 @@ export class ReceivedData {
         throw error;
       }
       const note = { labels: data.labels };
+      await forgetSent(own, name);
       await replaceData(own, { name, at, note, path: data.folder, staged, receipt });
       await removeCopy(place);
       await Deno.remove(marker(place, "separate")).catch(() => {});
@@ -356,35 +425,14 @@ export class ReceivedData {
       // Look again each time, because a transfer may have begun meanwhile.
       const found = this.#leftovers(own).find((each) => each.id === id);
       if (!found || this.#receiving.isRunning(`incoming ${found.name}`)) continue;
-      await (found.kind === "unfinished" || found.kind === "previous"
-        ? removeCopy(found.path)
-        : removeAside(found));
+      await removeLeftover(found);
       removed.push(id);
     }
     return removed;
   }
 
   #leftovers(own: string): Leftover[] {
-    const placesOf = (store: Store) =>
-      namesIn(`${own}/${store}`).filter((key) => !key.includes("@") && key !== ".draft")
-        .map((key) => ({ name: nameOfKey(own, key), path: `${own}/${store}/${key}`, store }));
-    const unfinished = [
-      ...placesOf("incoming").filter(({ path }) => !isEmpty(path)),
-      // If a complete copy exists, the next transfer replaces the unfinished data anyway.
-      ...placesOf("copies").filter(({ path }) => exists(`${path}/next`) && !currentCopy(path)),
-    ].filter(({ name, store }) => !this.#receiving.isRunning(`${store} ${name}`));
-    return [
-      ...listAside(own),
-      ...unfinished.map(({ name, path }): Leftover => (
-        { id: `${name}@unfinished`, name, path, trees: [], kind: "unfinished" }
-      )),
-      ...placesOf("copies").flatMap(({ name, path: place }): Leftover[] => {
-        const { at } = copyNote(place).previous ?? {};
-        if (at === undefined || !exists(`${place}/previous`)) return [];
-        const path = contentOf(`${place}/previous`, name);
-        return [{ id: `${name}@${at}`, name, path, trees: [], kind: "previous" }];
-      }),
-    ];
+    return listLeftovers(own, (key) => this.#receiving.isRunning(key));
   }
 
   /** Finishes the renames that a kill or a power cut has interrupted. */
@@ -409,19 +457,5 @@ export class ReceivedData {
       if (old?.isFile) await Deno.rename(`${folder}.${kind}`, marker(folder, kind)).catch(() => {});
     }
     return folder;
-  }
-
-  async #checkSpace(name: string, place: string, bytes: number): Promise<void> {
-    const { free } = disk(place);
-    if (bytes + SPARE_BYTES <= free) return;
-    // Files that this node already has need no more space: they are linked, not sent.
-    const copy = `${ownOf(place)}/copies/${basename(place)}/current`;
-    const limit = AbortSignal.timeout(HELD_TIMEOUT_MS);
-    const has = Math.max(await sizeOf(`${place}/next`, limit) ?? 0, await sizeOf(copy, limit) ?? 0);
-    if (bytes - has + SPARE_BYTES <= free) return;
-    throw new FleetError(
-      "unavailable",
-      `${dataTitle(name)} has ${gigabytes(bytes)}, and this node has only ${gigabytes(free)} free`,
-    );
   }
 }

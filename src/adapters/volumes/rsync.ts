@@ -1,3 +1,4 @@
+import { basename, dirname } from "node:path";
 import { close, writeAll } from "../../base/duplex.ts";
 import type { Duplex } from "../../base/duplex.ts";
 import { connectedUser } from "../../base/connected_user.ts";
@@ -10,6 +11,7 @@ import { relay, relayStream } from "./relay.ts";
  */
 const VANISHED = 24;
 const MAX_ERROR_CHARS = 2_000;
+const [SILENCE_S, CHECKSUM_SILENCE_S] = [60, 3_600];
 const LOOPBACK = "127.0.0.1";
 /**
  * Options that make rsync copy all properties of files: owners, links, devices, access lists,
@@ -17,17 +19,33 @@ const LOOPBACK = "127.0.0.1";
  * file many times a second without changing the file's size.
  */
 const OPTIONS = [
-  ...["-aHAX", "--numeric-ids", "--delete", "--partial"],
-  ...["--modify-window=-1", "--timeout=60"],
+  "-aHAX",
+  "--numeric-ids",
+  "--partial",
+  "--modify-window=-1",
+];
+/** Replaces the files that are listed on standard input, whatever their size and time. */
+const ONLY_LISTED = [
+  "--files-from=-",
+  "--from0",
+  "--ignore-times",
+  "--ignore-missing-args",
+  "--force",
 ];
 
 export interface Receiving {
   /** The destination folder, which becomes an exact copy of the sender's folder. */
   readonly folder: string;
-  /**
-   * A reference folder on this node. Identical files in it are hard-linked instead of transferred.
-   */
-  readonly like?: string | undefined;
+  /** Reference folders on this node. Identical files in them are hard-linked, not transferred. */
+  readonly like?: readonly string[];
+  /** Compares the contents of files, not only their size and time. */
+  readonly checksum?: boolean;
+  /** Replaces only these paths, each ended by a zero byte, and deletes nothing. */
+  readonly only?: Uint8Array;
+  /** Leaves the files alone that exist in the folder. */
+  readonly onlyMissing?: boolean;
+  /** Set if the caller notices a lost sender. rsync may then be silent while it reads large files. */
+  readonly isWatched?: boolean;
   /** Only compares the folders. The first difference is thrown as an error. */
   readonly compare?: boolean;
   /**
@@ -47,25 +65,35 @@ export interface Receiving {
  * the folders differ (with the first difference)
  */
 export async function receiveFolder(connection: Duplex, receiving: Receiving): Promise<void> {
-  const { folder, like, compare = false, holes = true, onBytes, signal } = receiving;
+  const { folder, like = [], only, compare = false, holes = true, onBytes, signal } = receiving;
+  const { checksum, onlyMissing, isWatched } = receiving;
   await Deno.mkdir(folder, { recursive: true });
   const listener = Deno.listen({ hostname: LOOPBACK, port: 0 });
   const { port } = listener.addr as Deno.NetAddr;
   const child = start([
     ...OPTIONS,
+    ...(only ? ONLY_LISTED : ["--delete"]),
+    ...(checksum ? ["--checksum"] : []),
+    ...(onlyMissing ? ["--ignore-existing"] : []),
+    ...(isWatched ? [] : [`--timeout=${checksum ? CHECKSUM_SILENCE_S : SILENCE_S}`]),
     ...(holes ? ["--sparse"] : []),
     ...(compare ? ["--dry-run", "--itemize-changes"] : []),
-    ...(like === undefined ? [] : [`--link-dest=${like}`]),
+    ...like.map((tree) => `--link-dest=${tree}`),
     `rsync://${LOOPBACK}:${port}/data/`,
     `${folder}/`,
   ], signal);
+  if (only) ReadableStream.from([only]).pipeTo(child.stdin).catch(() => {});
   const [said, wrong] = [firstText(child.stdout), firstText(child.stderr)];
   // Ignore errors from `join`: rsync then fails too, and reports the reason.
   const joined = join(listener, connection, onBytes).catch(() => {});
+  // rsync's child processes outlive a killed rsync until their connection ends.
+  const hangUp = () => close(connection);
+  signal.addEventListener("abort", hangUp, { once: true });
   const { code } = await child.status;
+  signal.removeEventListener("abort", hangUp);
   close(connection);
   listener.close();
-  await joined;
+  await Promise.all([joined, wrong]);
   signal.throwIfAborted();
   if (code !== 0 && code !== VANISHED) throw failure(await wrong);
   const different = (await said).split("\n").find((line) => line.trim() !== "");
@@ -106,20 +134,23 @@ async function join(
 
 /**
  * Serves a folder to {@link receiveFolder}. rsync is confined to the folder, so the other node
- * cannot follow links out of it.
+ * cannot follow links out of it. A single file is served as a folder with only that file.
  * @throws FleetError unavailable
  */
 export async function sendFolder(
   connection: Duplex,
-  folder: string,
+  path: string,
   signal: AbortSignal,
 ): Promise<void> {
   signal.throwIfAborted();
   signal.addEventListener("abort", () => close(connection), { once: true });
-  const settings = await Deno.makeTempFile({ prefix: "fleet-rsync-" });
+  const { isFile } = await Deno.stat(path);
+  const temporary = await Deno.makeTempDir({ prefix: "fleet-rsync-" });
   try {
-    await Deno.writeTextFile(settings, settingsFor(folder));
-    const child = start(["--server", "--daemon", `--config=${settings}`, "."], signal);
+    await Deno.writeTextFile(`${temporary}/settings`, settingsFor(isFile && `${temporary}/shown`));
+    if (isFile) await Deno.writeTextFile(`${temporary}/shown`, `+ /${patternOf(path)}\n- *\n`);
+    const args = ["--server", "--daemon", `--config=${temporary}/settings`, "."];
+    const child = start(args, signal, isFile ? dirname(path) : path);
     const wrong = firstText(child.stderr);
     const upwards = (async () => {
       const writer = child.stdin.getWriter();
@@ -139,23 +170,31 @@ export async function sendFolder(
     if (code !== 0 && code !== VANISHED) throw failure(await wrong);
     if (broken) throw broken.error;
   } finally {
-    await Deno.remove(settings);
+    await Deno.remove(temporary, { recursive: true });
   }
 }
 
-const settingsFor = (folder: string): string =>
+/** A backslash only escapes in a pattern that has a wildcard. */
+const patternOf = (path: string): string =>
+  /[*?[]/.test(basename(path)) ? basename(path).replace(/[*?[\\]/g, "\\$&") : basename(path);
+
+/** The folder is rsync's working directory, because the settings cannot express every path. */
+const settingsFor = (filter: string | false): string =>
   [
     ...["use chroot = yes", "uid = 0", "gid = 0", "read only = yes", "list = no"],
-    ...["munge symlinks = no", "log file = /dev/null", "[data]", `path = ${folder}`, ""],
+    ...["munge symlinks = no", "log file = /dev/null", "[data]", "path = ."],
+    ...(filter ? [`include from = ${filter}`] : []),
+    "",
   ].join("\n");
 
 /** Starts rsync without the agent's environment variables, which could name a proxy. */
-function start(args: readonly string[], signal: AbortSignal): Deno.ChildProcess {
+function start(args: readonly string[], signal: AbortSignal, cwd = "/"): Deno.ChildProcess {
   return new Deno.Command("rsync", {
     args: [...args],
+    cwd,
     clearEnv: true,
     env: { PATH: Deno.env.get("PATH") ?? "/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL: "C" },
-    stdin: args.includes("--server") ? "piped" : "null",
+    stdin: args.includes("--server") || args.includes("--from0") ? "piped" : "null",
     stdout: "piped",
     stderr: "piped",
     signal,

@@ -19,7 +19,7 @@ Deno.test("a folder is copied unchanged, a link to the outside stays a link, and
   const root = await Deno.makeTempDir({ prefix: "rsync-" });
   const door = new VolumeDoor(quiet);
   const [from, to] = [`${root}/from`, `${root}/to`];
-  const copy = async (more: { compare?: boolean; like?: string } = {}) => {
+  const copy = async (more: { compare?: boolean; like?: string[] } = {}) => {
     const ticket = door.admit((connection) => sendFolder(connection, from, signal));
     const connection = await connectWithTicket("127.0.0.1", ticket);
     let bytes = 0;

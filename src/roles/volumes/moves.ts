@@ -4,10 +4,11 @@ import { NS_PER_MS } from "../../base/duration.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import { isTemporary, retry } from "../../base/retry.ts";
 import type { Task } from "../../model/task.ts";
-import { dataNames } from "../../model/task_data.ts";
+import { dataNames, dataTitle, isFolder } from "../../model/task_data.ts";
 import type { VolumeMove } from "../../model/volume.ts";
+import { isMovedAway, MovedData } from "./moved_data.ts";
 import { noteFailure } from "./work.ts";
-import type { Transferred, VolumeWork } from "./work.ts";
+import type { Passed, Transferred, VolumeWork } from "./work.ts";
 
 /**
  * Maximum number of concurrent moves in the cluster. Further moves wait in the store, without a
@@ -58,11 +59,13 @@ function compareTurns(a: VolumeMove, b: VolumeMove): number {
 /** Carries out the volume moves that the store lists. A new leader resumes unfinished moves. */
 export class VolumeMoves {
   readonly #work: VolumeWork;
+  readonly #moved: MovedData;
   /** The abort controller of each running move, keyed by move id. */
   readonly #running = new Map<string, AbortController>();
 
   constructor(work: VolumeWork) {
     this.#work = work;
+    this.#moved = new MovedData(work);
   }
 
   start(signal: AbortSignal): void {
@@ -77,6 +80,7 @@ export class VolumeMoves {
       unsubscribe();
       for (const running of this.#running.values()) running.abort();
     }, { once: true });
+    this.#moved.start(signal);
     this.#look(signal);
   }
 
@@ -134,57 +138,25 @@ export class VolumeMoves {
   }
 
   async #move(running: Running): Promise<void> {
-    const { move, names, signal, group, over } = running;
+    const { move, names, group, over } = running;
     const { clock, perform } = this.#work.options;
     const { ID: id, From: from, To: to } = move;
+    const old = this.#work.oldNode(from, to);
+    const folder = names.find(isFolder);
+    if (old !== undefined && folder !== undefined) {
+      throw new FleetError(
+        "invalid",
+        `${old} is too old to move ${dataTitle(folder)}: upgrade the node`,
+      );
+    }
     let sent = 0;
-    /**
-     * The volumes that were not in use when their copy finished, as a map from name to labels.
-     * These volumes skip the final copy pass if source and target turn out to be identical.
-     */
-    const whole = new Map<string, Transferred["labels"]>();
     if (move.Phase === "copy") {
-      for (const name of names) {
-        const copied = await this.#copy(name, sent, running);
-        sent += copied.bytes;
-        if (copied.isQuiet) whole.set(name, copied.labels);
-      }
+      sent = await this.#copy(running);
       await this.#fetchImages(running);
+      if (!await perform("volume.progress", { id, move: { Phase: "switch" } })) return;
     }
-    const isStopped = move.Phase === "switch";
-    if (!isStopped && !await perform("volume.progress", { id, move: { Phase: "switch" } })) return;
     const beganMs = this.#work.pauseBeganMs(names[0]!);
-    const giveUpMs = clock.monotonic() + STOP_MS + this.#graceMs(running);
-    let last = 0;
-    const labels = new Map<string, Transferred["labels"]>();
-    for (const name of names) {
-      const both = { name, from, to, store: "incoming", quiet: "unused" } as const;
-      const isWhole = whole.has(name) &&
-        await this.#work.transfer({ ...both, compare: true }, signal).then(() => true, () => false);
-      if (isWhole) {
-        labels.set(name, whole.get(name)!);
-        continue;
-      }
-      const result = await this.#patiently(
-        signal,
-        () => this.#whenUnused(signal, giveUpMs, () => this.#work.transfer(both, signal)),
-      );
-      await this.#work.transfer({ ...both, compare: true }, signal);
-      labels.set(name, result.labels);
-      last += result.bytes;
-    }
-    for (const name of names) {
-      const query = { name, store: "incoming", labels: JSON.stringify(labels.get(name)) };
-      await this.#patiently(
-        signal,
-        () =>
-          this.#whenUnused(
-            signal,
-            giveUpMs,
-            () => this.#work.ask(to, "volume-adopt", query, signal),
-          ),
-      );
-    }
+    const last = await this.#switch(running);
     const result = {
       PauseMs: Math.max(0, clock.now() - beganMs),
       Bytes: sent + last,
@@ -192,75 +164,104 @@ export class VolumeMoves {
     };
     over();
     if (!await perform("volume.moved", { id, result })) return;
+    if (this.#work.oldNode(from) === undefined) return void this.#moved.look(group);
+    // An older node cannot set its data aside.
     for (const name of names) {
-      await this.#removeOld(name, move, group).catch((error: unknown) =>
+      const volume = this.#work.options.store.get("volume", name);
+      if (volume?.LastMove?.ID !== id || !isMovedAway(volume)) continue;
+      await this.#work.ask(from, "volume-remove", { name }, group).catch((error: unknown) =>
         noteFailure(this.#work.options, "the old data of a moved volume stays", error)
       );
     }
   }
 
   /**
-   * Copies a volume in several passes while tasks use it. Stops as soon as a pass finishes quickly,
-   * after `MAX_PASSES` passes, or when no task uses the volume.
+   * Copies the data in several passes while tasks use it. Stops as soon as a pass finishes quickly,
+   * after `MAX_PASSES` passes, or when no task uses the data. Returns the bytes sent.
    */
-  async #copy(
-    name: string,
-    before: number,
-    running: Running,
-  ): Promise<Pick<Transferred, "bytes" | "labels"> & { readonly isQuiet: boolean }> {
-    const { move: { ID: id, From: from, To: to }, signal } = running;
+  async #copy(running: Running): Promise<number> {
+    const { move: { ID: id, From: from }, names, signal } = running;
     const { clock, perform } = this.#work.options;
     let sent = 0;
     let reportedMs = 0;
     const report = (bytes: number, total: number) => {
       if (clock.monotonic() - reportedMs < PROGRESS_MS) return;
       reportedMs = clock.monotonic();
-      const now = { Bytes: before + sent + bytes, Total: before + total };
-      perform("volume.progress", { id, move: now }).catch(() => {});
+      perform("volume.progress", { id, move: { Bytes: sent + bytes, Total: total } }).catch(
+        () => {},
+      );
     };
-    const both = { name, from, to, store: "incoming", quiet: "use" } as const;
     for (let pass = 1;; pass++) {
       const beganMs = clock.monotonic();
-      const { bytes, labels, strangers } = await this.#patiently(
+      const { bytes, strangers: [stranger] } = await this.#patiently(
         signal,
-        () => this.#work.transfer({ ...both, first: pass === 1 }, signal, report),
+        () => this.#pass(running, names, "use", report),
       );
-      if (strangers.length > 0) {
+      if (stranger !== undefined) {
+        const what = names.map(dataTitle).join(" or ");
         throw new FleetError(
           "conflict",
-          `container ${
-            strangers[0]
-          }, which belongs to no service, uses volume ${name}: stop it first`,
+          `container ${stranger}, which belongs to no service, uses ${what}: stop it first`,
         );
       }
       sent += bytes;
-      const isQuiet = this.#tasksWith(name, from).length === 0;
+      const isQuiet = names.every((name) => this.#tasksWith(name, from).length === 0);
       const isShort = clock.monotonic() - beganMs < SHORT_PASS_MS;
-      if (isQuiet || isShort || pass >= MAX_PASSES) return { bytes: sent, labels, isQuiet };
+      if (isQuiet || isShort || pass >= MAX_PASSES) return sent;
     }
   }
 
   /**
-   * Removes the old data from the source, after making sure that the target has flushed the data to
-   * disk.
+   * Sends the last changes when the tasks have stopped, and has the target put the data in place on
+   * its disk. Returns the bytes sent.
    */
-  async #removeOld(name: string, move: VolumeMove, signal: AbortSignal): Promise<void> {
-    await this.#work.ask(move.To, "volume-flush", { name }, signal);
-    // Check again: the flush can take minutes, and meanwhile a user may have moved the volume back
-    // or used it on the source.
-    if (!this.#isOld(name, move)) return;
-    await this.#work.ask(move.From, "volume-remove", { name }, signal);
+  async #switch(running: Running): Promise<number> {
+    const { move: { ID: id, From: from, To: to, Phase, StartedAt: at }, signal } = running;
+    const giveUpMs = this.#work.options.clock.monotonic() + STOP_MS + this.#graceMs(running);
+    const whenUnused = <T>(act: () => Promise<T>) =>
+      this.#patiently(signal, () => this.#whenUnused(signal, giveUpMs, act));
+    const ask = (nodeId: string, path: string, query: Record<string, string>) =>
+      whenUnused(() => this.#work.ask<unknown>(nodeId, path, query, signal));
+    const isOldTarget = this.#work.oldNode(to) !== undefined;
+    const names: string[] = [];
+    for (const name of running.names) {
+      // An earlier leader may have got this far. No task has used the data since.
+      const mayBeDone = Phase === "switch" && !isOldTarget;
+      if (!mayBeDone || await ask(to, "data-adopted", { name, at }) !== true) names.push(name);
+    }
+    if (names.length === 0) return 0;
+    const { bytes, labels } = await whenUnused(() => this.#pass(running, names, "unused"));
+    if (this.#work.oldNode(from) === undefined) {
+      await ask(from, "data-sent", { names: JSON.stringify(names), move: id, at });
+    }
+    for (const [i, name] of names.entries()) {
+      const query = { name, store: "incoming", labels: JSON.stringify(labels[i] ?? {}), at };
+      await ask(to, "volume-adopt", query);
+      if (isOldTarget) await ask(to, "volume-flush", { name });
+    }
+    return bytes;
   }
 
-  /**
-   * Whether the data on the source is obsolete: since this move, the volume has not been moved
-   * again, and no task or job has used it on the source.
-   */
-  #isOld(name: string, { ID: id, From: from }: VolumeMove): boolean {
-    const volume = this.#work.options.store.get("volume", name);
-    const { LastMove: last, Move, Job, Places = [] } = volume ?? {};
-    return last?.ID === id && !Move && Job?.NodeID !== from &&
-      !Places.some(({ NodeID, UsedAt = "" }) => NodeID === from && UsedAt > last.At);
+  async #pass(
+    { move: { From: from, To: to, StartedAt: at }, signal }: Running,
+    names: readonly string[],
+    quiet: "use" | "unused",
+    report?: (bytes: number, total: number) => void,
+  ): Promise<Omit<Passed, "sizes">> {
+    const both = { from, to, store: "incoming", quiet } as const;
+    const isLast = quiet === "unused";
+    if (this.#work.oldNode(from, to) === undefined) {
+      return await this.#work.pass({ ...both, names, ...(isLast ? { at } : {}) }, signal, report);
+    }
+    const done: Transferred[] = [];
+    const sum = () => done.reduce((bytes, each) => bytes + each.bytes, 0);
+    for (const name of names) {
+      const onBytes = (bytes: number, total: number) => report?.(sum() + bytes, sum() + total);
+      done.push(await this.#work.transfer({ ...both, name, checksum: isLast }, signal, onBytes));
+      if (isLast) await this.#work.transfer({ ...both, name, compare: true }, signal);
+    }
+    const strangers = done.flatMap((each) => each.strangers);
+    return { bytes: sum(), labels: done.map(({ labels }) => labels), strangers };
   }
 
   #tasksWith(name: string, nodeId: string): Task[] {

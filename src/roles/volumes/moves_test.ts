@@ -8,6 +8,7 @@ import { perform } from "../../core/control/perform.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import type { Node } from "../../model/node.ts";
+import { DATA_LEVEL } from "../../model/volume.ts";
 import { VolumeMoves } from "./moves.ts";
 import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
@@ -16,9 +17,7 @@ const OFFER = {
   port: 1,
   ticket: "",
   certificate: "",
-  bytes: 1,
-  holes: false,
-  labels: {},
+  sizes: [1],
   strangers: [],
 };
 
@@ -43,7 +42,7 @@ function world(
     })) as LeaderVolumesOptions["perform"];
   const tx = new Transaction(store, clock.now());
   for (const ID of ["node1", "node2"]) {
-    const Description = { Hostname: ID, Volumes: {} };
+    const Description = { Hostname: ID, Volumes: { Level: DATA_LEVEL } };
     tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
   }
   for (const ID of names) tx.create("volume", { ID, Places: [{ NodeID: "node1" }] });
@@ -52,9 +51,12 @@ function world(
   const ask = (nodeId: string, path: string) =>
     Promise.resolve(resultLines(async () => {
       const [what = "", query] = path.split("?");
-      const result = await answer(nodeId, what, new URLSearchParams(query).get("name") ?? "");
-      if (what === "volume-offer") return OFFER;
-      return what === "volume-fetch" ? { Bytes: 1 } : result ?? null;
+      const asked = new URLSearchParams(query);
+      const name = asked.get("name") ??
+        JSON.parse(asked.get("names") ?? "null")?.[0] ?? JSON.parse(asked.get("parts")!)[0].name;
+      const result = await answer(nodeId, what, name);
+      if (what === "data-offer") return OFFER;
+      return what === "data-fetch" ? { Bytes: 1, Labels: [] } : result ?? null;
     }));
   const lead = () => {
     const leading = new AbortController();
@@ -73,20 +75,22 @@ function world(
   return { clock, lead, volume, beginMove, moveTo, refusal, call, store };
 }
 
-Deno.test("a volume that was moved back keeps its data, even if the first move still cleans up", async () => {
-  const slowDisk = Promise.withResolvers<void>();
-  const removedOn: string[] = [];
-  const { clock, lead, moveTo } = world(async (nodeId, what) => {
-    if (what === "volume-flush" && nodeId === "node2") await slowDisk.promise;
-    if (what === "volume-remove") removedOn.push(nodeId);
+Deno.test("a new leader has the source set its data aside, unless the data has moved back", async () => {
+  let isLost = true;
+  const leftOn: string[] = [];
+  const { clock, lead, moveTo } = world((nodeId, what) => {
+    if (what !== "data-leave") return Promise.resolve();
+    return isLost ? Promise.reject(new Error("lost")) : Promise.resolve(leftOn.push(nodeId));
   });
   const stop = lead();
   await moveTo("node2");
   await moveTo("node1");
-  slowDisk.resolve();
-  await clock.advance(1_000);
-  assert.deepEqual(removedOn, ["node2"]);
   stop();
+  isLost = false;
+  const stopNext = lead();
+  for (let turn = 0; turn < 3; turn++) await clock.advance(60_000);
+  assert.deepEqual(leftOn, ["node2"]);
+  stopNext();
 });
 
 Deno.test("the pause of a move counts from the stop of the tasks, also after a change of leader", async () => {
@@ -132,7 +136,7 @@ async function manyMoves() {
   const slow = Promise.withResolvers<void>();
   const begun = new Set<string>();
   const cluster = world(async (_, what, name) => {
-    if (what !== "volume-fetch") return;
+    if (what !== "data-fetch") return;
     begun.add(name);
     await slow.promise;
   }, names);
@@ -184,7 +188,7 @@ Deno.test("a waiting move fails when its node is lost, so that a copy can take o
   const names = Array.from({ length: 9 }, (_, at) => `data${at}`);
   const { clock, lead, volume, beginMove, store } = world((_, what, name) => {
     if (name === "data8") return Promise.reject(new FleetError("unavailable", "node1 is down"));
-    return what === "volume-fetch" ? new Promise(() => {}) : Promise.resolve();
+    return what === "data-fetch" ? new Promise(() => {}) : Promise.resolve();
   }, names);
   const stop = lead();
   for (const name of names) await beginMove("node2", name);

@@ -4,6 +4,8 @@ import type { HttpAnswer } from "../../base/http/answer.ts";
 import { resultOf } from "../../base/http/result_lines.ts";
 import type { Logger } from "../../base/log.ts";
 import type { ControlArgs, ControlResult } from "../../core/control/methods.ts";
+import { hasDataLevel } from "../../core/volumes/looks.ts";
+import { nameOfNode } from "../../core/volumes/reasons.ts";
 import { decodeFromNode } from "../../model/from_agent.ts";
 import { bool, int, labels, list, obj, str } from "../../model/json.ts";
 import { timeMs } from "../../model/meta.ts";
@@ -69,7 +71,7 @@ export class VolumeWork {
     // Time out if the node stays silent, so that one hung node does not delay the work on other
     // nodes.
     const silence = new AbortController();
-    const limitMs = path === "volume-fetch" ? FETCH_SILENCE_MS : SILENCE_MS;
+    const limitMs = ["volume-fetch", "data-fetch"].includes(path) ? FETCH_SILENCE_MS : SILENCE_MS;
     const giveUp = () => silence.abort(new FleetError("timeout", "the node does not answer"));
     // Backup requests get no timeout here, because backing up a large volume takes hours. A backup
     // that stops the volume's services has a separate timeout.
@@ -99,12 +101,67 @@ export class VolumeWork {
     return timeMs(store.get("volume", name)?.UpdatedAt) || clock.now();
   }
 
+  /** The name of the first of these nodes that lacks `DATA_LEVEL`. */
+  oldNode(...nodeIds: string[]): string | undefined {
+    const { store } = this.options;
+    const old = nodeIds.find((id) => !hasDataLevel(store.get("node", id)));
+    return old === undefined ? undefined : nameOfNode(store, old);
+  }
+
   /**
-   * Copies a volume's data from one node to another, over a direct connection between them.
+   * Runs one pass over several volumes and folders, between two nodes with `DATA_LEVEL`. A pass with
+   * `at` is the last one: it is of one moment, and ends with the data on the target's disk.
+   * @throws FleetError unavailable, conflict
+   */
+  async pass(
+    { names, from, to, store, quiet, first = false, at }: Pass,
+    signal: AbortSignal,
+    onBytes: (bytes: number, total: number) => void = () => {},
+  ): Promise<Passed> {
+    const { sizes, strangers, ...ticket } = decodeFromNode(
+      OfferOfAll,
+      await this.ask<unknown>(from, "data-offer", { names: JSON.stringify(names), quiet }, signal),
+      "data-offer",
+      (text) => text,
+    );
+    const total = sizes.reduce((sum, bytes) => sum + bytes, 0);
+    const parts = JSON.stringify(
+      names.map((name) => ({ name, ...this.#heldCopy(name, from, to) })),
+    );
+    const last = at === undefined ? {} : { at, from };
+    const query = { parts, store, first, address: this.#addressOf(from), ...ticket, ...last };
+    const report = (sent: number) => onBytes(Number.isSafeInteger(sent) ? sent : 0, total);
+    const answer = await this.ask<unknown>(to, "data-fetch", query, signal, report);
+    const { Bytes, Labels } = decodeFromNode(FetchedAll, answer, "data-fetch");
+    return { bytes: Bytes, sizes, labels: Labels, strangers };
+  }
+
+  #addressOf(nodeId: string): string {
+    const node = this.options.store.get("node", nodeId);
+    return node?.Status.Addr || node?.Description?.Overlay?.Addr || "";
+  }
+
+  /** What the copy that the target may already hold has to do with the data on `from`. */
+  #heldCopy(name: string, from: string, to: string): { continues: boolean; isSpare: boolean } {
+    const volume = this.options.store.get("volume", name);
+    const copy = volume?.Copies?.find(({ NodeID }) => NodeID === to);
+    const continues = copy?.From === from;
+    // The target may already hold a copy that came from another node, `copy.From`. `isSpare` allows
+    // the target to delete that copy. Deleting is safe only if that other node is ready and still
+    // has the data. After a reset of the volume, `copy.From` equals `to`, which means that the
+    // copy's origin is unknown. Such a copy must stay.
+    const isSpare = copy !== undefined && !continues && copy.From !== to &&
+      this.options.store.get("node", copy.From)?.Status.State === "ready" &&
+      volume!.Places.some(({ NodeID, GoneAt }) => NodeID === copy.From && !GoneAt);
+    return { continues, isSpare };
+  }
+
+  /**
+   * Copies one volume from one node to another, if one of them lacks `DATA_LEVEL`.
    * @throws FleetError unavailable, conflict
    */
   async transfer(
-    { name, from, to, store, quiet, first = false, compare = false }: Transfer,
+    { name, from, to, store, quiet, first = false, compare = false, checksum = false }: Transfer,
     signal: AbortSignal,
     onBytes: (bytes: number, total: number) => void = () => {},
   ): Promise<Transferred> {
@@ -115,21 +172,11 @@ export class VolumeWork {
       // Keep line breaks, because a certificate has several lines.
       (text) => text,
     );
-    const source = this.options.store.get("node", from);
-    const address = source?.Status.Addr || source?.Description?.Overlay?.Addr || "";
     const { port, ticket, certificate, bytes, holes, strangers } = offer;
-    const connection = { address, port, ticket, certificate };
-    const volume = this.options.store.get("volume", name);
-    const copy = volume?.Copies?.find(({ NodeID }) => NodeID === to);
-    const continues = copy?.From === from;
-    // The target may already hold a copy that came from another node, `copy.From`. `spare` allows
-    // the target to delete that copy. Deleting is safe only if that other node is ready and still
-    // has the data. After a reset of the volume, `copy.From` equals `to`, which means that the
-    // copy's origin is unknown. Such a copy must stay.
-    const spare = copy !== undefined && !continues && copy.From !== to &&
-      this.options.store.get("node", copy.From)?.Status.State === "ready" &&
-      volume!.Places.some(({ NodeID }) => NodeID === copy.From);
-    const query = { name, continues, spare, store, ...connection, bytes, holes, first, compare };
+    const connection = { address: this.#addressOf(from), port, ticket, certificate };
+    const { continues, isSpare: spare } = this.#heldCopy(name, from, to);
+    const how = { first, compare, checksum };
+    const query = { name, continues, spare, store, ...connection, bytes, holes, ...how };
     const answer = await this.ask<unknown>(
       to,
       "volume-fetch",
@@ -150,6 +197,19 @@ interface Transfer {
   readonly quiet: "use" | "freeze" | "unused";
   readonly first?: boolean;
   readonly compare?: boolean;
+  /** Only a target with `DATA_LEVEL` obeys this. */
+  readonly checksum?: boolean;
+}
+
+interface Pass extends Pick<Transfer, "from" | "to" | "store" | "quiet" | "first"> {
+  readonly names: readonly string[];
+  readonly at?: string;
+}
+
+/** `sizes` and `labels` are in the order of the names. A last pass has no sizes. */
+export interface Passed extends Pick<Transferred, "bytes" | "strangers"> {
+  readonly sizes: readonly number[];
+  readonly labels: readonly Transferred["labels"][];
 }
 
 export interface Transferred {
@@ -172,6 +232,15 @@ const Offer = obj({
 });
 /** The receiving node's answer to a `volume-fetch` request. */
 const Fetched = obj({ Bytes: int });
+/** The answers to `data-offer` and `data-fetch`. */
+const OfferOfAll = obj({
+  port: int,
+  ticket: str,
+  certificate: str,
+  sizes: list(int),
+  strangers: list(str),
+});
+const FetchedAll = obj({ Bytes: int, Labels: list(labels) });
 
 /** Logs a failure at debug level, because a retry may succeed. */
 export function noteFailure({ logger }: LeaderVolumesOptions, what: string, error: unknown): void {
