@@ -3,9 +3,9 @@ import { boundedLines } from "../../src/model/left_behind.ts";
 import { cleanPath, dataTitle, isDataName } from "../../src/model/task_data.ts";
 import { isAnonymous } from "../../src/model/volume.ts";
 import type { ApiClient } from "../client.ts";
-import { fleetInfo } from "../fleet_info.ts";
 import { leftLines, LIST_TIMEOUT_MS, maybeListedVolumes } from "../node/left_data.ts";
 import type { VerbContext } from "../verb.ts";
+import type { FleetInfo } from "../api_types.ts";
 
 const SERVICE_NAME = "com.docker.swarm.service.name";
 
@@ -25,7 +25,7 @@ export async function ownDataLines(context: VerbContext): Promise<string[]> {
   const { client } = context;
   const signal = AbortSignal.timeout(LIST_TIMEOUT_MS);
   const [info, rows, nodes] = await Promise.all([
-    fleetInfo(client).catch(() => undefined),
+    client.get<FleetInfo>("/fleet/info", { signal }).catch(() => undefined),
     maybeListedVolumes(client),
     client.get<unknown[]>("/nodes", { signal }).catch(() => undefined),
   ]);
