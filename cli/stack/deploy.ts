@@ -136,7 +136,7 @@ export async function deployStack(
   check?.(plan);
   await checkPolicy(context.client, plan);
   const policy = desired.services.some(hasReplicasWithData)
-    ? await context.client.get<Policy>("/fleet/policy")
+    ? await context.client.get<Policy>("/fleet/policy").catch(() => undefined)
     : undefined;
   for (const warning of stackWarnings(desired, plan, policy)) context.warn(warning);
   if (flags.dryRun) {
