@@ -1,5 +1,5 @@
 import { humanDuration } from "../../src/base/duration.ts";
-import { dataAdvice } from "../../src/model/data_advice.ts";
+import { dataAdvice } from "../../src/model/data_waits.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { restartPolicyOf } from "../../src/model/defaults.ts";
 import { isStopped } from "../../src/model/stopped.ts";

@@ -24,3 +24,50 @@ export const waitsForOwnNode = (task: Waiting): boolean => OWN_NODE.test(dataWai
 /** Whether only a person can end the task's wait. A node that is down can return by itself. */
 export const waitsForPerson = (task: Waiting): boolean =>
   waitsForOwnNode(task) || LASTING.test(dataWait(task) ?? "");
+
+/** The advice for a task that waits for its data. `fleet doctor` and the dashboard show it. */
+export interface DataAdvice {
+  /** What is wrong, without the ways out. */
+  readonly problem: string;
+  /** What to do. It never gives up data, and names what a command loses. */
+  readonly advice: string;
+}
+
+/**
+ * Reads the reason of a pending task, as `core/volumes/reasons.ts` writes it. Returns undefined if
+ * the task does not wait for data. The reason also tells how to start empty or to share a volume.
+ * The advice leaves these out, because people follow advice without knowing what it costs.
+ */
+export function dataAdvice(reason: string): DataAdvice | undefined {
+  if (!ABOUT_DATA.test(reason)) return undefined;
+  const [first = "", ...ways] = reason.split(/; (?=start |restore |if replicas )/);
+  const [, problem = first, command] = /^(.*?): (fleet .*)$/.exec(first) ?? [];
+  if (command !== undefined) return { problem, advice: command };
+  if (OWN_NODE.test(problem)) {
+    return { problem, advice: "add a node or bring one back, or run fewer replicas" };
+  }
+  const [, node = "its node"] = / on (\S+), (?:which|where) /.exec(problem) ?? [];
+  const back = problem.includes("was removed")
+    ? `join ${node} to the cluster again`
+    : problem.includes("is missing")
+    ? `mount the disk with the data on ${node} again`
+    : /which is (down|disconnected)/.test(problem)
+    ? `start ${node} and its agent again`
+    : undefined;
+  if (back === undefined) {
+    const isBrief = /^waits for the|being moved|not reported yet/.test(problem);
+    return {
+      problem,
+      advice: isBrief
+        ? "wait until that is done"
+        : "change its constraints or reservations, so that the node with its data fits",
+    };
+  }
+  const way = ways.find((text) => !text.startsWith("start empty"));
+  return {
+    problem,
+    advice: way
+      ? `${back}; if the data is lost for good, ${way}`
+      : `${back}; there is no copy or backup`,
+  };
+}

@@ -55,7 +55,7 @@ export function replicaWarnings(spec: ServiceSpec, policy: Policy | undefined): 
   const then = isScaled && (stays || !names.every(isFolder))
     ? "the load only adds replicas on free nodes"
     : stays
-    ? "a replica that finds no free node either waits or writes to another replica's files"
+    ? "replicas without a free node share files if the service began with that many, and wait otherwise"
     : "replicas on one node write to the same files";
   const label = shellWord(`${SHARED_DATA_LABEL.replace("io.", "")}=${names.join(",")}`);
   return [

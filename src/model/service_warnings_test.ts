@@ -74,7 +74,7 @@ Deno.test("start-first with written data gives a warning when it is set or used"
 });
 
 Deno.test("more replicas with local data give a warning", () => {
-  assert.match(warned(db(replicas(2)), db()), /2 replicas write to volume data.* either waits/);
+  assert.match(warned(db(replicas(2)), db()), /2 replicas write to volume data.* wait otherwise/);
   assert.equal(warned(db(replicas(2)), db(replicas(3))), "");
   const Labels = { "fleet.replicas.max": "5", "fleet.target.cpu": "50%" };
   assert.match(warned(db({ Labels })), /up to 5 replicas/);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { dueCopies } from "../../src/core/volumes/copies.ts";
 import { dueTakeOvers } from "../../src/core/volumes/take_overs.ts";
-import { dataAdvice } from "../../src/model/data_advice.ts";
+import { dataAdvice } from "../../src/model/data_waits.ts";
 import { timeText } from "../../src/model/meta.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { DataCluster } from "../support/data_cluster.ts";
@@ -85,6 +85,14 @@ Deno.test("replicas share a volume only if they began so, or a label allows it",
   cluster.change("db", (spec) => ({ ...spec, Labels: { "fleet.volumes.shared": "data" } }));
   await cluster.run();
   assert.deepEqual(cluster.places("db"), ["n1", "n1"]);
+});
+
+Deno.test("replicas that are added together do not share their new data either", async () => {
+  const cluster = await withDatabase("stay");
+  cluster.scale("db", 4);
+  await cluster.run();
+  assert.deepEqual(cluster.places("db").slice(0, 3), THREE);
+  assert.match(cluster.places("db")[3]!, /^waits for a node of its own/);
 });
 
 Deno.test("scaling down keeps the first replica, even while it does not run", async () => {

@@ -6,7 +6,7 @@ import type { Node } from "../../model/node.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames, dataTitle } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
-import type { VolumePlace } from "../../model/volume.ts";
+import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { restoredNext } from "../volumes/backup_state.ts";
 import { bundleOf, stackSettlesMs } from "../volumes/bundle.ts";
 import { isOnlyCopied } from "../volumes/home.ts";
@@ -87,16 +87,16 @@ function mayStartWithout(view: View, task: Task, needed: readonly Whereabouts[])
 }
 
 /** Other replicas' data to which the task would write, by node id. */
-type Taken = ReadonlyMap<string, { readonly name: string; readonly place: VolumePlace }>;
+type Taken = ReadonlyMap<string, { readonly volume: Volume; readonly place: VolumePlace }>;
 
 function takenPlaces(task: Task, all: readonly TaskData[], { claims }: Pass): Taken {
   if (task.Slot! > MAX_RECORDED_SLOT) return new Map();
   return new Map(
-    all.filter(({ counts, isCommon }) => counts && !isCommon).flatMap(({ name }) =>
-      (claims.get(name)?.Places ?? [])
-        .filter((place) => !place.Shared && siblingsOf(task, place).length > 0)
-        .map((place) => [place.NodeID, { name, place }] as const)
-    ),
+    all.filter(({ counts, isCommon }) => counts && !isCommon)
+      .flatMap(({ name }) => claims.get(name) ?? []).flatMap((volume) =>
+        volume.Places.filter((place) => !place.Shared && siblingsOf(task, place).length > 0)
+          .map((place) => [place.NodeID, { volume, place }] as const)
+      ),
   );
 }
 
@@ -122,7 +122,7 @@ function besideData(
     needed.find(({ places }) => places.some((place) => idOf(place) === id && place.GoneAt));
   const isTaken = (id: string) =>
     first.kind !== "own" && task.JobIteration === undefined && taken.has(id) &&
-    !mayJoin(view, task, taken.get(id)!.place, false);
+    !mayJoin(view, task, taken.get(id)!, false);
   const usable = common.filter((id) => !goneOn(id) && !isTaken(id));
   if (needed.every(({ kind }) => kind === "spread")) {
     const placed = group.placeWhere(task, ({ ID }) => usable.includes(ID));
@@ -170,7 +170,7 @@ function withNewData(task: Task, wishes: Wishes, pass: Pass): Placed | string {
     isFree(node) && !preferred.includes(node.ID) && !obstacle(view, task, node);
   const mayShare = !staysWithData(view, task) || ![...view.all("node")].some(isAway);
   const isOpen = ({ ID }: Node) =>
-    mayShare && taken.has(ID) && mayJoin(view, task, taken.get(ID)!.place, hasOwn);
+    mayShare && taken.has(ID) && mayJoin(view, task, taken.get(ID)!, hasOwn);
   const beside = group.placeWhere(task, isOpen);
   if (beside) return beside;
   const id = group.bestNode(task);

@@ -161,7 +161,7 @@ export function apart(
 export function waitsForSibling(
   view: View,
   task: Task,
-  { name, place }: { readonly name: string; readonly place: VolumePlace },
+  { volume: { ID: name }, place }: { readonly volume: Volume; readonly place: VolumePlace },
 ): string {
   const [{ Slot: sibling = "" } = {}] = siblingsOf(task, place);
   const label = shellWord(`${SHARED_DATA_LABEL}=${name}`);

@@ -108,12 +108,18 @@ export function mayLeave(view: View, task: Task, nodeId: string): boolean {
  * It may if several replicas share the place already, or if a person asked for more replicas than
  * there are nodes before the data existed. `hasOwn` is true if the task has data on another node.
  */
-export function mayJoin(view: View, task: Task, place: VolumePlace, hasOwn: boolean): boolean {
+export function mayJoin(
+  view: View,
+  task: Task,
+  { volume, place }: { readonly volume: Volume; readonly place: VolumePlace },
+  hasOwn: boolean,
+): boolean {
   const [sibling, ...others] = siblingsOf(task, place);
   if (!sibling || others.length > 0 || task.JobIteration) return true;
   if (place.Users!.some(({ Slot }) => Slot === slotName(task))) return true;
   if (hasOwn) return false;
-  if (task.Slot! <= (sibling.Replicas ?? 0)) return true;
+  const siblings = volume.Places.flatMap((each) => siblingsOf(task, each));
+  if (siblings.every(({ Replicas = 0 }) => task.Slot! <= Replicas)) return true;
   const spec = view.get("service", task.ServiceID ?? "")?.Spec;
   return !staysWithData(view, task) && !(spec && workingScaling(spec));
 }
