@@ -5,47 +5,36 @@ import { pick } from "./step.ts";
 import type { Turn } from "./step.ts";
 
 const COMMAND = /(?<=^|[ (])fleet (?!doctor|on |\))[^,;()]+/g;
-const RESET = /^fleet volume reset /;
 /** With these commands, a person gives up a node that may still be writing. */
-const GIVES_UP = /^fleet (node rm|volume (use-copy|reset|restore)) /;
+const GIVES_UP = /^fleet (node rm|volume (use-copy|restore)) /;
 const MAX_ROUNDS = 10;
 
 /** The commands of each `->` line. The commands of one line are alternatives. */
-export function advisedCommands(report: string): string[][] {
+function advisedCommands(report: string): string[][] {
   return [...report.matchAll(/^ +-> (.*)$/gm)]
     .map(([, line]) => [...line!.matchAll(COMMAND)].map(([command]) => command.trim()))
     .filter((commands) => commands.length > 0);
 }
 
 /**
- * Types one command of each `->` line. Starts a database empty only with `mayReset`, because the
- * step must then bring the data back.
- * @returns the doctor's report
+ * Types one command of each `->` line. Only the step `start-empty` starts a database empty, because
+ * that step also brings the data back.
  */
-export async function followDoctor(turn: Turn, { mayReset = false } = {}): Promise<string> {
-  const { site, random } = turn;
-  const { stdout: report } = await site.try("fleet doctor --quiet");
+export async function followDoctor(turn: Turn): Promise<void> {
+  const { stdout: report } = await turn.site.try("fleet doctor --quiet");
   const typed = new Set<string>();
   for (const commands of advisedCommands(report)) {
-    const ways = commands.filter((command) =>
-      !report.includes(`empty: ${command}`) ||
-      (mayReset && turn.writers.database.data.some((name) => command.includes(name)))
-    );
-    const reset = mayReset ? ways.find((command) => RESET.test(command)) : undefined;
-    const command = reset ?? pick(random, ways);
+    const ways = commands.filter((command) => !report.includes(`empty: ${command}`));
+    const command = pick(turn.random, ways);
     if (command === undefined || typed.has(command)) continue;
     typed.add(command);
-    await typeAdvice(turn, command, command === reset);
+    await typeAdvice(turn, command);
   }
-  return report;
 }
 
-async function typeAdvice({ site, random }: Turn, command: string, isReset: boolean) {
+async function typeAdvice({ site, random }: Turn, command: string) {
   site.advised.add(command.split(" ").filter((word) => /^[a-z][a-z-]*$/.test(word)).join(" "));
-  for (const writers of site.writers) {
-    writers.mayOverlap ||= GIVES_UP.test(command);
-    writers.mayBeEmpty ||= isReset && writers.database.data.some((name) => command.includes(name));
-  }
+  for (const writers of site.writers) writers.mayOverlap ||= GIVES_UP.test(command);
   if (!command.includes("NODE")) return await site.try(command);
   const workers = (await site.nodes().catch(() => []))
     .filter(({ Spec, Status }) => Spec.Role === "worker" && Status.State === "ready")

@@ -16,7 +16,7 @@ export const parseTime = (text: string): number =>
   Date.parse(`${new RegExp(TIME).exec(text)?.[1]?.replace(" ", "T")}Z`);
 
 /**
- * The age of a copy counts only with `mayTakeOver`. An age without a limit counts only if a person
+ * The age of a copy counts only with `mayTakeOver`. A loss without an end counts only if a person
  * has given up a node that could still write.
  */
 export function announcedLosses(text: string, writers: Writers, mayTakeOver: boolean): Loss[] {
@@ -30,6 +30,6 @@ export function announcedLosses(text: string, writers: Writers, mayTakeOver: boo
       : parseTime(time!) + CUT_MS + Number(age) * (unit === "s" ? 1_000 : 60_000),
   }));
   const restores = own(RESTORED)
-    .map(([, , time]) => ({ fromMs: parseTime(time!), toMs: Date.now() }));
+    .map(([, , time]) => ({ fromMs: parseTime(time!), toMs: mayOverlap ? Infinity : Date.now() }));
   return [...mayTakeOver ? copies : [], ...restores];
 }

@@ -94,8 +94,11 @@ async function startEmpty(turn: Turn): Promise<void> {
   await loseHome(turn, "crash");
   const sinceMs = Date.now();
   await site.until("the task waits", () => waitsLong(turn));
-  await followDoctor(turn, { mayReset: true });
-  assert(writers.mayBeEmpty, "the doctor does not say how to start empty");
+  const reasons = await site.type(`fleet service ps --no-trunc ${turn.service}`);
+  const [, reset] = /start empty: (fleet [^";\n]+)/.exec(reasons) ?? [];
+  assert(reset, `the waiting task does not say how to start empty:\n${reasons}`);
+  writers.mayBeEmpty = true;
+  await site.type(reset);
   await site.until("an empty database runs", () => writers.emptyMs > sinceMs);
   await mendNodes(site);
   const [empty] = writers.containers();
