@@ -46,7 +46,7 @@ export const currentCopy = (place: string): string | undefined =>
   firstFolder(`${place}/current`, `${place}/old`);
 
 /** Whether the data was made anew, was emptied, or has lost most of its bytes or files. */
-export function hasLostData(old: CopyFacts, now: CopyFacts): boolean {
+function hasLostData(old: CopyFacts, now: CopyFacts): boolean {
   const shrank = (before = 0, after = before, few: number) =>
     before >= few && after < before * LEAST_PART;
   if (shrank(old.bytes, now.bytes, FEW_BYTES) || shrank(old.files, now.files, FEW_FILES)) {

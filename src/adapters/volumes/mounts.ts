@@ -21,10 +21,10 @@ const MAX_HANGING = 8;
 
 export const isNetworkType = (type: string): boolean => NETWORK.test(type);
 
-export const isWithin = (path: string, folder: string): boolean =>
+const isWithin = (path: string, folder: string): boolean =>
   path === folder || folder === "/" || path.startsWith(`${folder}/`);
 
-export function parseMounts(text: string): MountPoint[] {
+function parseMounts(text: string): MountPoint[] {
   return text.split("\n").filter((line) => line !== "").map((line) => {
     const fields = line.split(" ");
     const path = fields[4]!.replace(/\\([0-7]{3})/g, (_, n) => String.fromCharCode(parseInt(n, 8)));

@@ -37,10 +37,10 @@ interface Journal extends Swap {
   readonly isCleared?: boolean;
 }
 
-export const isMountPoint = (path: string): boolean => mountOf(readMounts(), path).path === path;
+const isMountPoint = (path: string): boolean => mountOf(readMounts(), path).path === path;
 
 /** Whether a rename can move an entry from one of these folders to the other. */
-export function canRename(a: string, b: string): boolean {
+function canRename(a: string, b: string): boolean {
   const mounts = readMounts();
   const [first, second] = [a, b].map((folder) =>
     `${mountOf(mounts, Deno.realPathSync(folder)).path} ${Deno.statSync(folder).dev}`
@@ -49,7 +49,7 @@ export function canRename(a: string, b: string): boolean {
 }
 
 /** A hidden name beside `path`. */
-export const beside = (path: string, ending: string): string =>
+const beside = (path: string, ending: string): string =>
   `${dirname(path)}/.${basename(path).slice(0, 50)}.fleet-${ending}`;
 
 /** @throws FleetError invalid if a rename would carry a mount away, or cannot work */
