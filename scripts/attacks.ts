@@ -10,7 +10,7 @@ const FUZZ_SECONDS = "60";
 
 const page = await Deno.readTextFile(fromRoot("THREATS.md"));
 const files = [...new Set([...page.matchAll(/`([\w/]+_test\.ts)`/g)].map(([, file]) => file!))];
-const onEngines = files.filter((file) => file.startsWith("tests/lab/"));
+const onEngines = files.filter((file) => /^tests\/(lab|browser)\//.test(file));
 const step = (name: string, tested: readonly string[]): Step => ({
   name,
   args: [

@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { until } from "../src/adapters/lab_hosts/process.ts";
-import { BINARY, FleetLab } from "../tests/support/fleet_lab.ts";
+import { BINARY, FleetLab } from "../tests/lab/support/fleet_lab.ts";
 import { compile } from "./compile.ts";
 import { setup } from "./setup.ts";
 

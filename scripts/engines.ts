@@ -3,7 +3,7 @@
  *
  *     deno task engines [--table | --all]
  *
- * First runs `tests/lab/engines_test.ts` on a cluster with all engine versions, and writes the
+ * First runs `tests/lab/engines/engines_test.ts` on a cluster with all engine versions, and writes the
  * results into the table of docs/engines.md. Then runs the main lab tests with each engine alone.
  * `--table` only writes the table; `--all` runs all of tests/lab with each engine.
  */
@@ -15,18 +15,18 @@ import { close, runSteps } from "./steps.ts";
 import type { Totals } from "./steps.ts";
 
 const TEST = ["test", "-A", "--quiet", "--no-check", "--unstable-http", "--unstable-net"];
-const TABLE_TEST = "tests/lab/engines_test.ts";
+const TABLE_TEST = "tests/lab/engines/engines_test.ts";
 /** The tests that depend most on the engine. */
 const MAIN = [
-  "main_job",
-  "docker_contract",
-  "overlay",
-  "mesh",
-  "passthrough",
-  "stack",
-  "images",
-  "images_full_disk",
-  "images_import",
+  "services/main_job",
+  "engines/docker_contract",
+  "networks/overlay",
+  "networks/mesh",
+  "clients/passthrough",
+  "stacks/stack",
+  "images/images",
+  "images/images_full_disk",
+  "images/images_import",
 ]
   .map((name) => `tests/lab/${name}_test.ts`);
 const TEST_SECONDS = 900;

@@ -56,9 +56,9 @@ const STEPS: readonly Step[] = [
     secondChance: true,
     live: true,
   },
-  {
-    name: "tests on real engines",
-    args: [...TEST, "tests/lab"],
+  ...["tests/lab", "tests/browser"].map((folder) => ({
+    name: `${folder}, on real engines`,
+    args: [...TEST, folder],
     deadlineSeconds: 3_600,
     fileDeadlineSeconds: 600,
     tests: true,
@@ -67,7 +67,7 @@ const STEPS: readonly Step[] = [
     // Run one lane of tests per lab state folder, in parallel. There are only two lanes, because a
     // third would saturate a machine with two CPUs and make some tests time out.
     lanes: LABS.map((folder) => ({ FLEET_LAB_DIR: folder })),
-  },
+  })),
 ];
 
 await setup("tests", "machines");

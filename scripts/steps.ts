@@ -223,8 +223,8 @@ async function runLanes(
 ): Promise<Run> {
   const folder = step.args.at(-1)!;
   const flags = step.args.slice(0, -1);
-  const files = [...Deno.readDirSync(absolute(folder))].map(({ name }) => name).filter(isTestFile)
-    .sort();
+  const files = testFilesBelow(absolute(folder)).sort()
+    .map((path) => path.slice(absolute(folder).length + 1));
   const deadline = performance.now() + step.deadlineSeconds * 1000;
   const runs: Run[] = [];
   const failedFiles: string[] = [];

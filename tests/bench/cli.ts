@@ -1,5 +1,5 @@
 import { capture } from "../../src/adapters/lab_hosts/process.ts";
-import { BINARY, FleetLab } from "../support/fleet_lab.ts";
+import { BINARY, FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable } from "./figures.ts";
 
 const ROUNDS = 30;

@@ -1,5 +1,5 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
-import { FleetLab } from "../support/fleet_lab.ts";
+import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable } from "./figures.ts";
 import { formSwarm, leaveSwarm, swarmRunning } from "./swarm_peer.ts";
 

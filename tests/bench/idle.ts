@@ -1,6 +1,6 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../lab/support/network_image.ts";
-import { FleetLab } from "../support/fleet_lab.ts";
+import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { cpuSeconds, median, printTable } from "./figures.ts";
 
 /**

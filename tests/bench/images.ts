@@ -1,6 +1,6 @@
 import { engineFolder, fetchEngine } from "../../scripts/fetch_engine.ts";
 import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { FleetLab } from "../support/fleet_lab.ts";
+import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
 import { ownClient } from "../lab/support/own_client.ts";
 import { LabRegistry, REGISTRY_SETTINGS } from "../lab/support/registry.ts";

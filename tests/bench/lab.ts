@@ -1,6 +1,6 @@
 import { Lab } from "../../src/adapters/lab_hosts/lab.ts";
 import { capture } from "../../src/adapters/lab_hosts/process.ts";
-import { BINARY } from "../support/fleet_lab.ts";
+import { BINARY } from "../lab/support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
 
 const ROUNDS = 5;

@@ -1,7 +1,7 @@
 import { must, until } from "../../src/adapters/lab_hosts/process.ts";
 import { nftPatch } from "../../src/core/network/nftables/patch.ts";
 import { nftRuleset } from "../../src/core/network/nftables/ruleset.ts";
-import { FleetLab } from "../support/fleet_lab.ts";
+import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { SERVICES, TASKS, thousandServices } from "../support/thousand_services.ts";
 import { median, printTable, timed } from "./figures.ts";
 import { parseWrk } from "./wrk.ts";

@@ -1,9 +1,9 @@
 import { createWebRoot, signHost } from "../../src/adapters/crypto/domain_certificate.ts";
 import { proxySpec } from "../../src/core/control/proxy_service.ts";
 import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
-import { FleetLab } from "../support/fleet_lab.ts";
+import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { until } from "../support/until.ts";
-import { openSockets } from "../support/web_sockets.ts";
+import { openSockets } from "../lab/support/web_sockets.ts";
 import { TALK } from "../lab/support/https_load.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../lab/support/network_image.ts";
 import { loadProxyImage } from "../lab/support/proxy_image.ts";

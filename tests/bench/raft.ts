@@ -1,5 +1,5 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
-import { FleetLab } from "../support/fleet_lab.ts";
+import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { percentile, printTable } from "./figures.ts";
 import { EtcdPeer } from "./etcd_peer.ts";
 

@@ -3,7 +3,7 @@ import { dataKeys, stateFiles } from "../../src/adapters/host/data_directory.ts"
 import { RaftLogStore } from "../../src/adapters/sqlite/raft_log_store.ts";
 import { decodeChanges, decodeSnapshot, encodeSnapshot } from "../../src/core/store/codec.ts";
 import { MemoryStore } from "../../src/core/store/memory_store.ts";
-import { FleetLab } from "../support/fleet_lab.ts";
+import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { makeTask } from "../support/make_task.ts";
 import { median, printTable } from "./figures.ts";
 

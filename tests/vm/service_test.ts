@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { compileAs } from "../../scripts/compile.ts";
 import { layOutRelease } from "../../scripts/release.ts";
 import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { BINARY } from "../support/fleet_lab.ts";
+import { BINARY } from "../lab/support/fleet_lab.ts";
 import { releaseKeys } from "../support/release_keys.ts";
 import { withVms } from "./support/vm_lab.ts";
 import type { VmLab } from "./support/vm_lab.ts";

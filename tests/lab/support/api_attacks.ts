@@ -1,7 +1,7 @@
 /** The steps of `attacks_test.ts` that target the API socket. */
 import assert from "node:assert/strict";
-import * as attack from "../../support/attacker.ts";
-import type { FleetLab } from "../../support/fleet_lab.ts";
+import * as attack from "./attacker.ts";
+import type { FleetLab } from "./fleet_lab.ts";
 
 export async function attackApi(t: Deno.TestContext, lab: FleetLab): Promise<void> {
   const h1 = lab.host("h1");

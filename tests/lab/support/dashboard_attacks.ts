@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import type { FleetLab } from "../../support/fleet_lab.ts";
+import type { FleetLab } from "./fleet_lab.ts";
 
 /** The dashboard's address in the lab, and the flags with which agents serve it there. */
 export const UI = "http://127.0.0.1:2380";

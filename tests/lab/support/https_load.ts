@@ -1,7 +1,7 @@
-import type { FleetLab } from "../../support/fleet_lab.ts";
+import type { FleetLab } from "./fleet_lab.ts";
 import { until } from "../../support/until.ts";
-import { startWebLoad } from "../../support/web_load.ts";
-import { openSockets } from "../../support/web_sockets.ts";
+import { startWebLoad } from "./web_load.ts";
+import { openSockets } from "./web_sockets.ts";
 import { NETWORK_IMAGE } from "./network_image.ts";
 
 const CONNECTIONS = 8;

@@ -1,9 +1,9 @@
 /** Tests for containers that belong to no service but use networks of the cluster. */
 import assert from "node:assert/strict";
 import { killTree } from "../../../src/adapters/lab_hosts/process.ts";
-import { sample } from "../../support/balance_watch.ts";
-import type { Sample } from "../../support/balance_watch.ts";
-import type { FleetLab, TaskRow } from "../../support/fleet_lab.ts";
+import { sample } from "./balance_watch.ts";
+import type { Sample } from "./balance_watch.ts";
+import type { FleetLab, TaskRow } from "./fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { create, insideMust, patiently } from "./in_services.ts";
 import { NETWORK_IMAGE } from "./network_image.ts";

@@ -1,5 +1,5 @@
 import { must } from "../../../src/adapters/lab_hosts/process.ts";
-import { BINARY } from "../../support/fleet_lab.ts";
+import { BINARY } from "../../lab/support/fleet_lab.ts";
 import { leanImage } from "./lean_image.ts";
 import type { VirtualMachine } from "./virtual_machine.ts";
 import { withVms } from "./vm_lab.ts";

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { engineFolder, fetchEngine } from "../../../../scripts/fetch_engine.ts";
 import { messageOf } from "../../../../src/base/errors.ts";
 import { SeededRandom } from "../../../../src/base/random.ts";
-import { withFleetLab } from "../../../support/fleet_lab.ts";
+import { withFleetLab } from "../fleet_lab.ts";
 import { followDoctor } from "./advice.ts";
 import { COMMANDS } from "./commands.ts";
 import { FAULTS } from "./faults.ts";

@@ -1,0 +1,202 @@
+/**
+ * Tests deploying stacks from a real Git server over HTTP and SSH, using the commands in
+ * docs/git.md.
+ */
+import assert from "node:assert/strict";
+import { withFleetLab } from "../support/fleet_lab.ts";
+import type { FleetLab } from "../support/fleet_lab.ts";
+import { GitServer } from "../../support/git_server.ts";
+import { until } from "../../support/until.ts";
+
+const web = (version: string, more = "") =>
+  `services:\n  web:\n    image: busybox:latest\n    command: sleep 100000\n` +
+  `    stop_grace_period: 1s\n    environment: { VERSION: "${version}" }\n${more}`;
+const SECRET = "    configs: [word]\nconfigs:\n  word: { file: word.txt }\n";
+
+/** The environment of a service's running tasks. Its VERSION shows which commit is deployed. */
+async function versions(lab: FleetLab, service: string, host = "h1"): Promise<string> {
+  const tasks = await lab.running(service, host) as unknown as {
+    Spec: { ContainerSpec: { Env?: string[] } };
+  }[];
+  return tasks.map(({ Spec }) => Spec.ContainerSpec.Env?.join()).join();
+}
+
+Deno.test("stacks follow a Git repository", async (t) => {
+  const options = { agentArgs: ["--ui-addr", "127.0.0.1:2380"] };
+  await withFleetLab("repos", 3, async (lab) => {
+    await lab.form({ managers: 3 });
+    const h3 = lab.host("h3");
+    const server = await GitServer.start(h3.address, async (command) => {
+      const { code, stdout, stderr } = await h3.exec(command, { timeoutMs: 60_000 });
+      assert.equal(code, 0, stdout + stderr);
+    });
+    const typed = (line: string) => lab.host("h1").exec(["sh", "-c", line], { timeoutMs: 120_000 });
+    const ls = (host = "h1") =>
+      lab.fleet(host, "repo", "ls", "--format", "{{.Stack}} {{.Commit}} {{.State}}");
+    try {
+      let commit = await server.push({
+        "apps/web/compose.yaml": web("1", SECRET),
+        "apps/web/word.txt": "hello",
+        "apps/built/Dockerfile": "FROM busybox:latest\nCMD sleep 100000\n",
+        "apps/built/compose.yaml": "services: { web: { build: ., stop_grace_period: 1s } }\n",
+        "apps/bind/compose.yaml": web("1").replace(
+          "    stop",
+          "    volumes: [./word.txt:/w]\n    stop",
+        ),
+        "apps/bad/compose.yaml": "services:\n  x:\n    imag: y\n",
+        "apps/spy/compose.yaml": web("1", SECRET.replace("word.txt", "/etc/hostname")),
+      });
+      await Deno.writeTextFile(`${server.folder}/token`, server.token);
+
+      await t.step("a dry run shows the changes and leaves nothing", async () => {
+        const { stdout } = await typed(
+          `fleet repo add --dry-run --token-file ${server.folder}/token ${server.http}`,
+        );
+        assert.match(stdout, /web:\n(.*\n)* {2}service web_web: is created/);
+        assert.match(stdout, /bad: .*compose\.yaml:3.*imag/);
+        assert.equal(await ls(), "");
+        assert.equal((await lab.fleet("h1", "secret", "ls", "-q")).trim(), "");
+      });
+
+      let hook = "";
+      await t.step("each folder is a stack; an invalid file affects only its own", async () => {
+        await typed(`fleet repo add --token-file ${server.folder}/token ${server.http}`);
+        assert.match((await typed("fleet repo ls")).stdout, /home +web +\w{7} .*in step/);
+        await lab.fleet("h1", "repo", "rm", "home");
+        const { code, stdout } = await lab.try(
+          "h1",
+          ...["repo", "add", "--token-file", `${server.folder}/token`, "--path", "apps"],
+          ...["--every", "1h", "--webhook", "--report", "gitea", "--prune", server.http],
+        );
+        assert.equal(code, 1, "not all stacks run");
+        hook = /Its secret: (\S+)/.exec(stdout)![1]!;
+        const short = commit.slice(0, 7);
+        const state = await ls();
+        assert.match(state, new RegExp(`web ${short} in step with ${short}`));
+        assert.match(state, new RegExp(`built ${short} in step with ${short}`));
+        assert.match(state, new RegExp(`bad ${short} failed: .*imag`));
+        assert.match(state, new RegExp(`bind ${short} failed: .* mounts apps/bind/word.txt`));
+        assert.match(state, new RegExp(`spy ${short} failed: .*outside the repository`));
+        assert.equal(await versions(lab, "web_web"), "VERSION=1");
+        assert.match(await lab.fleet("h1", "doctor", "--quiet"), /stack bad of repo home.*imag/);
+        assert.match(await lab.fleet("h1", "audit"), new RegExp(`repo home at ${short}`));
+        const statuses = await Deno.readTextFile(`${server.folder}/statuses`);
+        assert.match(statuses, new RegExp(`${commit} .*"failure".*bad, bind, spy`));
+      });
+
+      await t.step("a webhook deploys at once, almost as fast as a command", async () => {
+        const file = `${server.folder}/by-hand.yaml`;
+        const timed = async (act: () => Promise<unknown>) => {
+          const began = performance.now();
+          await act();
+          return (performance.now() - began) / 1000;
+        };
+        await Deno.writeTextFile(file, web("1"));
+        await lab.fleet("h1", "stack", "deploy", "-q", "-c", file, "hand");
+        await Deno.writeTextFile(file, web("2"));
+        const byHand = await timed(() =>
+          lab.fleet("h1", "stack", "deploy", "-q", "-c", file, "hand")
+        );
+        const post = (signature: string, body: string) =>
+          lab.host("h1").exec([
+            ...["curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "-X", "POST", "-d", body],
+            ...[
+              "-H",
+              `X-Hub-Signature-256: sha256=${signature}`,
+              "http://127.0.0.1:2380/hooks/home",
+            ],
+          ], { timeoutMs: 20_000 });
+        commit = await server.push({
+          "apps/web/compose.yaml": web("2", SECRET),
+          "apps/bad/compose.yaml": "",
+        });
+        assert.equal((await post("0".repeat(64), "{}")).stdout, "403");
+        const hash = { name: "HMAC", hash: "SHA-256" };
+        const encode = (text: string) => new TextEncoder().encode(text);
+        const key = await crypto.subtle.importKey("raw", encode(hook), hash, false, ["sign"]);
+        const signature = new Uint8Array(await crypto.subtle.sign(hash, key, encode("{}"))).toHex();
+        const byGit = await timed(async () => {
+          assert.equal((await post(signature, "{}")).stdout, "204");
+          await until(
+            "the commit runs",
+            async () => {
+              return (await ls()).includes(`web ${commit.slice(0, 7)} in step`);
+            },
+            60_000,
+            100,
+          );
+        });
+        console.log(`by hand ${byHand.toFixed(1)} s, by webhook ${byGit.toFixed(1)} s`);
+        assert.equal(await versions(lab, "web_web"), "VERSION=2");
+        assert(byGit < byHand + 2, `${byGit} s after ${byHand} s by hand`);
+      });
+
+      await t.step("changes by hand are shown, and undone on request", async () => {
+        await lab.fleet("h1", "service", "update", "-q", "--env-add", "VERSION=mine", "web_web");
+        const token = ["--detach", "home"];
+        await lab.fleet("h1", "repo", "sync", ...token);
+        await until(
+          "the commit's version",
+          async () => await versions(lab, "web_web") === "VERSION=2",
+        );
+      });
+
+      await t.step("stacks that left the repository are removed, but never all", async () => {
+        commit = await server.push({
+          "apps/spy/compose.yaml": "",
+          "apps/bind/compose.yaml": "",
+          "apps/built/Dockerfile": "",
+          "apps/built/compose.yaml": "",
+          "apps/new/compose.yaml": web("1"),
+        });
+        await lab.try("h1", "repo", "sync", "home");
+        assert.doesNotMatch(await ls(), /spy|bad|bind|built/);
+        await lab.converged("new_web", 1);
+        await server.push({
+          "apps/new/compose.yaml": "",
+          "apps/web/compose.yaml": "",
+          "apps/web/word.txt": "",
+        });
+        const { stderr } = await lab.try("h1", "repo", "sync", "home");
+        assert.match(stderr, /the folder apps has no compose file; nothing was removed/);
+        assert.equal((await lab.running("new_web")).length, 1);
+        commit = await server.push({ "apps/new/compose.yaml": web("2") });
+        await lab.fleet("h1", "repo", "sync", "home");
+        assert.equal(
+          (await lab.fleet("h1", "stack", "ls", "--format", "{{.Name}}")).trim(),
+          "hand\nnew",
+        );
+        await lab.fleet("h1", "repo", "rm", "home");
+        assert.equal((await lab.fleet("h1", "secret", "ls", "-q")).trim(), "");
+      });
+
+      await t.step("over SSH, changes wait for approval, and a new leader continues", async () => {
+        const key = ["--key-file", `${server.folder}/key`, "--path", "apps", "--every", "10s"];
+        await lab.fleet("h2", "repo", "add", "--name", "own", "--approve", ...key, server.ssh);
+        // The stack is already running, so approving only marks it as managed by this repo.
+        assert.match(await ls("h2"), /new .*waits for your approval/);
+        const taken = await lab.fleet("h2", "repo", "approve", "--yes", "own");
+        assert.match(taken, /Labels\.io\.fleet\.repo: .*own/);
+        await until("the stack is the repo's", async () => /new .* in step/.test(await ls("h2")));
+        const leader =
+          (await lab.fleet("h2", "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}"))
+            .split("\n").find((line) => line.endsWith("Leader"))!.split(" ")[0]!;
+        if (leader !== "h3") await lab.host(leader).crash();
+        const alive = leader === "h2" ? "h1" : "h2";
+        commit = await server.push({ "apps/new/compose.yaml": web("3") });
+        await until("the change waits", async () => {
+          return /waits for your approval/.test((await lab.try(alive, "repo", "ls")).stdout);
+        }, 90_000);
+        assert.equal(await versions(lab, "new_web", alive), "VERSION=2");
+        const said = await lab.fleet(alive, "repo", "approve", "--yes", "own");
+        assert.match(said, /VERSION/);
+        await until(
+          "the approved version runs",
+          async () => await versions(lab, "new_web", alive) === "VERSION=3",
+        );
+      });
+    } finally {
+      await server.close();
+    }
+  }, options);
+});

@@ -1,0 +1,194 @@
+/**
+ * Tests the commands in docs/backups.md: backing up a database while it is under load, and
+ * restoring a whole cluster on a new machine.
+ */
+import assert from "node:assert/strict";
+import { withFleetLab } from "../support/fleet_lab.ts";
+import type { FleetLab } from "../support/fleet_lab.ts";
+import { until } from "../../support/until.ts";
+import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts";
+
+/** PostgreSQL has its tables in `/data`, and its write-ahead log in `/tmp`, which any user may write. */
+const START =
+  "[ -e /data/db ] || /pg/initdb -D /data/db -X /tmp/wal -A trust --no-locale >/dev/null; " +
+  "exec /pg/postgres -D /data/db -c unix_socket_directories=/tmp -c max_wal_size=48MB";
+/**
+ * Counts pgbench's transactions, and checks that each is complete. A transaction adds the same
+ * amount to an account and to a branch, and records the amount in the history. So the accounts, the
+ * branches and the history must all add up to the same sum.
+ */
+const HISTORY = "SELECT count(*), " +
+  "(SELECT sum(abalance) FROM pgbench_accounts) = sum(delta) AND " +
+  "(SELECT sum(bbalance) FROM pgbench_branches) = sum(delta) FROM pgbench_history";
+
+/** Runs a command on a host as a user would type it, and returns its output. */
+async function typed(lab: FleetLab, host: string, line: string): Promise<string> {
+  const { code, stdout, stderr } = await lab.host(host).exec(["sh", "-c", line], {
+    timeoutMs: 120_000,
+  });
+  assert.equal(code, 0, `${line}\n${stdout}${stderr}`);
+  return stdout + stderr;
+}
+
+/**
+ * Runs a command in the service's running task and returns its output, even if the command fails.
+ * Returns an empty string if no task is running.
+ */
+async function inTask(lab: FleetLab, service: string, command: string): Promise<string> {
+  const [container] = await lab.containers(service);
+  if (!container) return "";
+  const exec = ["exec", container.id, "sh", "-c", command];
+  return (await lab.host(container.host).docker(exec, { timeoutMs: 60_000 })).stdout.trim();
+}
+
+/** What each replica of the wiki has in its volume, with the replica's node. */
+async function pages(lab: FleetLab): Promise<string[]> {
+  const found = await Promise.all((await lab.containers("wiki")).map(async ({ host, id }) => {
+    const { stdout } = await lab.host(host).docker([
+      "exec",
+      id,
+      "sh",
+      "-c",
+      "echo $SLOT $(cat /data/word)",
+    ]);
+    return `${stdout.trim()} on ${host}`;
+  }));
+  return found.sort();
+}
+
+const asked = (lab: FleetLab, sql: string) =>
+  inTask(lab, "db", `/pg/psql -h /tmp -U postgres -qtAc "${sql}"`);
+
+/** The number of transactions in the database; 0 until the database answers. */
+async function transactions(lab: FleetLab): Promise<number> {
+  const [count = "", isBalanced] = (await asked(lab, HISTORY)).split("|");
+  if (Number(count) > 0) assert.equal(isBalanced, "t", "some transactions are there in part");
+  return Number(count);
+}
+
+Deno.test("volumes are backed up on a schedule, and restored on the same or new machines", async (t) => {
+  const nas = await Deno.makeTempDir({ prefix: "nas-" });
+  await Deno.writeTextFile(`${nas}/restic.pass`, "a long password\n");
+  await Deno.writeTextFile(`${nas}/backup.pass`, "a long passphrase\n");
+  await withFleetLab("volume-backup", 4, async (lab) => {
+    const [h1, h2, h3, h4] = ["h1", "h2", "h3", "h4"] as const;
+    await typed(lab, h1, `fleet init --advertise-addr ${lab.host(h1).address}`);
+    const token = (await lab.fleet(h1, "join-token", "-q", "worker")).trim();
+    await lab.fleet(h2, "join", "--token", token, `${lab.host(h1).address}:2377`);
+    await loadPostgresImage([lab.host(h2), lab.host(h4)]);
+    const create = ["service", "create", "-q", "-d", "--no-resolve-image"];
+    const mount = (name: string) => ["--mount", `type=volume,source=${name},target=/data`];
+    await lab.fleet(
+      h1,
+      ...[...create, "--name", "db", "--constraint", "node.role==worker", ...mount("db_data")],
+      ...[
+        "--mount",
+        "type=volume,source=db_wal,target=/tmp",
+        "--label",
+        "io.fleet.backup.before=echo dump >>/data/before",
+      ],
+      ...["--container-label", "docker-volume-backup.archive-post=sh -c 'echo over >/data/after'"],
+      ...["--user", "999", POSTGRES_IMAGE, "sh", "-c", START],
+    );
+    await lab.fleet(
+      h1,
+      ...[
+        ...create,
+        "--name",
+        "wiki",
+        "--replicas",
+        "2",
+        "--env",
+        "SLOT={{.Task.Slot}}",
+        ...mount("wiki"),
+      ],
+      ...["--label", "io.fleet.backup.stop=true", "--stop-grace-period", "1s"],
+      ...["busybox:latest", "sleep", "100000"],
+    );
+    await lab.converged("wiki", 2);
+    for (const { host, id } of await lab.containers("wiki")) {
+      await lab.host(host).docker(["exec", id, "sh", "-c", "echo page$SLOT >/data/word"]);
+    }
+    await until("the database answers", async () => await asked(lab, "SELECT 1") === "1");
+    await inTask(lab, "db", "/pg/pgbench -h /tmp -U postgres -q -i -s 5 postgres");
+    let saved = 0;
+
+    await t.step("a database is backed up under load", async () => {
+      const said = await typed(
+        lab,
+        h1,
+        `fleet volume repository --password-file ${nas}/restic.pass ${nas}/volumes`,
+      );
+      assert.match(said, /^Created the repository\n$/);
+      const load = inTask(lab, "db", "/pg/pgbench -h /tmp -U postgres -c 2 -T 10 postgres");
+      await until("the load runs", async () => (saved = await transactions(lab)) > 100);
+      const done = await typed(lab, h1, "fleet volume backup db_data");
+      console.log(done.trim());
+      assert.match(done, /Backed up db_data, db_wal as \w{8}: [^]* pause of \d\.\d s/);
+      assert.equal(await inTask(lab, "db", "cat /data/before /data/after"), "dump\nover");
+      assert.match(await load, /number of failed transactions: 0|actually processed: \d+/);
+    });
+
+    await t.step("backups have a schedule, are listed, and can be read back", async () => {
+      await typed(
+        lab,
+        h1,
+        "fleet volume update --backup '0 3 * * *' --time-zone Europe/Berlin --keep-daily 7 --keep-weekly 5 db_data",
+      );
+      const listed = await typed(lab, h1, "fleet volume snapshots db_data");
+      assert.equal(listed.trim().split("\n").length, 2, listed);
+      assert.match(await typed(lab, h1, "fleet volume check db_data"), /is whole: read/);
+    });
+
+    await t.step("a service can be stopped for its backup", async () => {
+      const [before, words] = [await lab.containers("wiki"), await pages(lab)];
+      for (const host of [h1, h2]) await typed(lab, h1, `fleet volume backup --node ${host} wiki`);
+      const after = await lab.containers("wiki");
+      assert.ok(after.every(({ id }) => before.every((old) => old.id !== id)));
+      assert.deepEqual(await pages(lab), words);
+    });
+
+    await t.step("a restore brings data and log back, and can be undone", async () => {
+      await asked(lab, "ALTER TABLE pgbench_history RENAME TO later; CHECKPOINT");
+      const said = await typed(lab, h1, "fleet volume restore --yes db_data");
+      assert.match(said, /Restored db_data, db_wal of db.1 on h2: /);
+      await until("all transactions are back", async () => await transactions(lab) >= saved);
+      const [aside] = /db_wal@\S+(?= +h2 .*set aside)/.exec(await lab.fleet(h1, "volume", "ls"))!;
+      assert.match(
+        await typed(lab, h1, `fleet volume restore --yes ${aside}`),
+        /Restored db_data, db_wal/,
+      );
+      const later = async () => Number(await asked(lab, "SELECT count(*) FROM later"));
+      await until("the later state is back", async () => await later() >= saved);
+    });
+
+    await t.step("a whole cluster comes back on new machines, with its data", async () => {
+      await typed(
+        lab,
+        h1,
+        `fleet backup --force --passphrase-file ${nas}/backup.pass ${nas}/cluster.backup`,
+      );
+      await lab.host(h1).crash();
+      await lab.host(h2).crash();
+      await typed(
+        lab,
+        h3,
+        `fleet restore --yes --passphrase-file ${nas}/backup.pass ${nas}/cluster.backup`,
+      );
+      await typed(lab, h3, "fleet node rm --force h2");
+      const [join] = /fleet join --token.*/.exec(await typed(lab, h3, "fleet join-token worker"))!;
+      await typed(lab, h4, join);
+      await until("the database waits for its data", async () => {
+        const tasks = await lab.fleet(h3, "service", "ps", "--no-trunc", "db");
+        const nodes = await lab.fleet(h3, "node", "ls");
+        return /fleet volume restore db_data/.test(tasks) && /h4 +Ready/.test(nodes);
+      });
+      const said = await typed(lab, h3, "fleet volume restore --all --yes");
+      console.log(said.trim());
+      await until("all transactions are back", async () => await transactions(lab) >= saved);
+      const isBack = /^1 page1 on (h\d),2 page2 on (?!\1)/;
+      await until("each replica has its data", async () => isBack.test((await pages(lab)).join()));
+    });
+  });
+  await Deno.remove(nas, { recursive: true });
+});
