@@ -34,7 +34,7 @@ export class Claims {
 
   /** Records that the task uses its data on its node. */
   add(task: Task): void {
-    if (task.Slot === undefined) return;
+    if (task.Slot === undefined || !task.Spec.ContainerSpec?.Mounts?.length) return;
     for (const data of dataOf(this.#view, task)) {
       const volume = this.get(data.name) ?? this.#newVolume(data.name);
       if (!volume || !this.isPossible) continue;

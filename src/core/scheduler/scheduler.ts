@@ -151,7 +151,7 @@ export class Scheduler {
       awaits ??= nodes.infos.some(({ node }) =>
         isAwaited(node) && (node.Spec.Availability ?? "active") === "active"
       );
-    const placed: Placed[] = [];
+    const placed: Pick<Placed, "info" | "task">[] = [];
     const claims = new Claims(view, nowMs);
     let wakeAtMs = Infinity;
     this.#dependent = false;
@@ -160,12 +160,13 @@ export class Scheduler {
       const unready = waitsFor(view, tasks[0]!.ServiceID);
       this.#dependent ||= unready !== undefined;
       const group = new PlacementGroup(view, nodes.infos, this.#nodes, tasks[0]!, nowMs, nodes);
+      const pass = { view, group, claims, nowMs };
       for (const task of tasks) {
         if (changes.length >= MAX_CHANGES) {
           wakeAtMs = nowMs;
           break;
         }
-        const result = unready ?? placeWithData(task, { view, group, claims, nowMs });
+        const result = unready ?? placeWithData(task, pass);
         if (typeof result !== "string" && "untilMs" in result) {
           wakeAtMs = Math.min(wakeAtMs, result.untilMs);
         } else if (typeof result !== "string") {
@@ -173,7 +174,7 @@ export class Scheduler {
           claims.add(object);
           result.info.count(object, 1);
           nodes.changed(result.info);
-          placed.push({ ...result, task: object });
+          placed.push({ info: result.info, task: object });
           changes.push({ op: "update", table: "task", object });
         } else if (task.DesiredState === "ready" && task.Status.Err === undefined && isEarly()) {
           // A node that has not reconnected yet may have room, so don't record an error yet. The
