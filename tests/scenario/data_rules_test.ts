@@ -325,3 +325,32 @@ Deno.test("a drained database is told where it can move, and starts empty only a
   await cluster.run();
   assert.deepEqual(cluster.places("db"), ["n2"]);
 });
+
+Deno.test("data that a task has left behind comes back together", async () => {
+  const leaving: Record<string, (cluster: DataCluster) => void> = {
+    anywhere: () => {},
+    reset(cluster) {
+      for (const name of ["data", "wal"]) cluster.perform("volume.reset", { name });
+    },
+  };
+  for (const [how, leave] of Object.entries(leaving)) {
+    const cluster = await withDatabase(how === "reset" ? "stay" : undefined, ["data", "wal"]);
+    cluster.lose("n1");
+    await cluster.run();
+    leave(cluster);
+    await cluster.run();
+    assert.deepEqual(cluster.places("db"), ["n2"], how);
+    cluster.setNodeState("n1", "ready");
+    await cluster.run();
+    cluster.perform("volume.move", { name: "data", from: "n1", to: "n2" });
+    assert.equal(cluster.store.get("volume", "wal")!.Move?.From, "n1", how);
+  }
+});
+
+Deno.test("data that no task has used moves alone", async () => {
+  const cluster = await withDatabase("stay", ["data", "uploads"]);
+  for (const name of ["data", "uploads"]) cluster.put("n2", name);
+  await cluster.run();
+  cluster.perform("volume.move", { name: "uploads", from: "n2", to: "n1" });
+  assert.equal(cluster.store.get("volume", "data")!.Move, undefined);
+});

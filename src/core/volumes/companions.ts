@@ -1,30 +1,25 @@
+import { servicesMounting } from "../../model/relations.ts";
 import type { Task } from "../../model/task.ts";
 import { slotName } from "../../model/task.ts";
 import { isFolder } from "../../model/task_data.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
+import type { Volume } from "../../model/volume.ts";
 import { placeOn, slotsAtHome } from "./home.ts";
-import { dataOf, nextTaskOf } from "./task_data.ts";
+import { dataOf, nextTaskOf, serviceOfSlot } from "./task_data.ts";
 
 /**
  * Returns the volumes and folders on a node that are moved, copied, backed up and restored at one
  * moment: `name`, and all data that shares a task with it, directly or indirectly. Stopped and
- * removed services count too. The names are sorted.
+ * removed services count too. Data that tasks have left belongs with the other data that they left
+ * on this node. The names are sorted.
  */
 export function companions(view: View, name: string, nodeId: string): string[] {
-  const isThere = (each: string) => {
-    const place = placeOn(view.get("volume", each), nodeId);
-    return place !== undefined && !place.Shared && !place.Dismissed;
-  };
-  const sets = [
-    ...tasksOn(view, nodeId).map((task) =>
-      dataOf(view, task).filter((data) => data.counts || data.name === name).map((data) =>
-        data.name
-      )
-    ),
-    ...setsOfRemovedServices(view, nodeId),
-  ].map((set) => set.filter(isThere));
+  const volume = view.get("volume", name);
+  const sets = volume && isLeft(volume, nodeId)
+    ? setsLeftBehind(view, nodeId)
+    : setsInUse(view, name, nodeId);
   const found = new Set([name]);
   for (let before = 0; before < found.size;) {
     before = found.size;
@@ -33,6 +28,40 @@ export function companions(view: View, name: string, nodeId: string): string[] {
     }
   }
   return [...found].sort();
+}
+
+function setsInUse(view: View, name: string, nodeId: string): string[][] {
+  const isThere = (each: string) => {
+    const place = placeOn(view.get("volume", each), nodeId);
+    return place !== undefined && !place.Shared && !place.Dismissed;
+  };
+  return [
+    ...tasksOn(view, nodeId).map((task) =>
+      dataOf(view, task).filter((data) => data.counts || data.name === name).map((data) =>
+        data.name
+      )
+    ),
+    ...setsOfRemovedServices(view, nodeId),
+  ].map((set) => set.filter(isThere));
+}
+
+/** Whether all slots that used the data on this node have other data now. */
+function isLeft(volume: Volume, nodeId: string): boolean {
+  const { Dismissed = false, Users = [] } = placeOn(volume, nodeId) ?? {};
+  return Dismissed || (Users.length > 0 && slotsAtHome(volume, nodeId).length === 0);
+}
+
+/** The names of the data that each service has left on the node. */
+function setsLeftBehind(view: View, nodeId: string): string[][] {
+  const left = [...view.all("volume")].filter((volume) => isLeft(volume, nodeId));
+  const uses = left.flatMap((volume) => {
+    // A reset forgets the slots of the data, so the services that mount it stand for them.
+    const services = placeOn(volume, nodeId)!.Users?.map(({ Slot }) => serviceOfSlot(Slot)) ??
+      servicesMounting(view, volume.ID).map(({ Spec }) => Spec.Name ?? "");
+    return services.map((service) => ({ service, name: volume.ID }));
+  });
+  return [...Map.groupBy(uses, ({ service }) => service).values()]
+    .map((set) => set.map(({ name }) => name));
 }
 
 /** Maps each slot whose newest data is on the node to the names of that data. */

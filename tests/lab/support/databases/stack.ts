@@ -28,7 +28,7 @@ export const insertion = (id: number): string =>
 /** The error of a database that was made anew: only the test creates the tables, once. */
 export const NO_TABLES = /relation "entries" does not exist|no such table: entries/;
 
-export const POSTGRES: Database = {
+const POSTGRES: Database = {
   service: "shop_db",
   data: ["shop_data", "shop_wal"],
   client: ["/pg/psql", "-XqtA", "-v", "ON_ERROR_STOP=1", "-h", "127.0.0.1", "-U", "postgres"],
@@ -41,7 +41,7 @@ export const POSTGRES: Database = {
 };
 
 export const FOLDER = "/srv/notes";
-export const SQLITE: Database = {
+const SQLITE: Database = {
   service: "shop_notes",
   data: [FOLDER],
   client: ["/bin/nc", "127.0.0.1", "7000"],
