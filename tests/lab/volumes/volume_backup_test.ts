@@ -38,7 +38,7 @@ async function inTask(lab: FleetLab, service: string, command: string): Promise<
   const [container] = await lab.containers(service);
   if (!container) return "";
   const exec = ["exec", container.id, "sh", "-c", command];
-  return (await lab.host(container.host).docker(exec, { timeoutMs: 60_000 })).stdout.trim();
+  return (await lab.host(container.host).docker(exec, { timeoutMs: 180_000 })).stdout.trim();
 }
 
 /** What each replica of the wiki has in its volume, with the replica's node. */
@@ -120,7 +120,9 @@ Deno.test("volumes are backed up on a schedule, and restored on the same or new 
         `fleet volume repository --password-file ${nas}/restic.pass ${nas}/volumes`,
       );
       assert.match(said, /^Created the repository\n$/);
-      const load = inTask(lab, "db", "/pg/pgbench -h /tmp -U postgres -c 2 -T 10 postgres");
+      // The load ends only after the backup, however busy this machine is.
+      const bench = "/pg/pgbench -h /tmp -U postgres -n -c 2 -T 3 postgres";
+      const load = inTask(lab, "db", `until [ -e /data/after ]; do ${bench}; done`);
       await until("the load runs", async () => (saved = await transactions(lab)) > 100);
       const done = await typed(lab, h1, "fleet volume backup db_data");
       console.log(done.trim());
