@@ -114,15 +114,15 @@ def services(secret, config, network):
     print("in use", refused(secret.remove))
     print("taken", refused(client.services.create, "busybox:latest", name="web"))
 
-    print("scale", service.scale(3), len(running(client.services.get("web"), 3)))
+    print("scale", warned(service.scale(3)), len(running(client.services.get("web"), 3)))
     service = client.services.get("web")
-    print("changed", service.update(env=["A=2"], labels={"team": "b"}, mode=types.ServiceMode("replicated", 1)))
+    print("changed", warned(service.update(env=["A=2"], labels={"team": "b"}, mode=types.ServiceMode("replicated", 1))))
     until("update", lambda: client.services.get("web").attrs.get("UpdateStatus", {}).get("State") == "completed")
     service = client.services.get("web", insert_defaults=True)
     [task] = running(service, 1)
     print("now", task["Spec"]["ContainerSpec"]["Env"], service.attrs["Spec"]["Labels"],
           "PreviousSpec" in service.attrs, service.attrs["Spec"]["TaskTemplate"]["ContainerSpec"]["Configs"][0]["ConfigName"])
-    print("forced", service.force_update()["Warnings"], client.services.get("web").attrs["Spec"]["TaskTemplate"]["ForceUpdate"])
+    print("forced", warned(service.force_update()), client.services.get("web").attrs["Spec"]["TaskTemplate"]["ForceUpdate"])
     everywhere = client.services.create("busybox:latest", "sleep 1000", name="each", mode="global",
                                         stop_grace_period=10**9)
     print("global", len(running(everywhere, 1)), "Slot" in everywhere.tasks()[0],
@@ -132,6 +132,11 @@ def services(secret, config, network):
         each.remove()
     print("gone", refused(client.services.get, "web"))
     until("end of all tasks", lambda: not client.api.tasks())
+
+
+def warned(answer):
+    """The beginning of each warning."""
+    return [warning.split(",")[0] for warning in answer["Warnings"] or []]
 
 
 def removal(secret, config, network):
