@@ -331,6 +331,9 @@ export class Sessions {
       else changes.push(withState(away ? { ...node, Away: true } : node, "down", message, now));
     }
     for (const node of sorted(view.all("node"), ({ Status }) => Status.State === "down")) {
+      // A node that leaves is down before its session ends. `isBack` would refuse these changes, and
+      // the caller would ask again without a pause.
+      if (this.#sessions.has(node.ID)) continue;
       // If `DownSince` is missing, the node went down under an older fleet version that did not
       // record the time. Set it now, so that the node's tasks are orphaned after `ORPHAN_AFTER_MS`.
       if (!node.DownSince) changes.push(withState(node, "down", node.Status.Message ?? "", now));

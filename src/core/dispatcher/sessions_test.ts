@@ -266,3 +266,14 @@ Deno.test("a node that opens too many sessions must wait", () => {
   assert.equal(sessions.admit("b", at(20)), true);
   assert.equal(sessions.admit("a", at(8_005)), true);
 });
+
+Deno.test("a node that has left gets no change that `isBack` refuses while its session lasts", () => {
+  const state = new State("a");
+  const sessions = new Sessions();
+  state.open(sessions, "a", "s1", at(0));
+  state.nodes.set("a", { ...state.nodes.get("a")!, Status: { State: "down" } });
+  assert.deepEqual(sessions.expire(state.view, at(1)).changes, []);
+  sessions.closed("a", "s1", at(2));
+  state.expire(sessions, at(2));
+  assert.notEqual(state.nodes.get("a")!.DownSince, undefined);
+});
