@@ -202,3 +202,21 @@ Deno.test("a waiting move fails when its node is lost, so that a copy can take o
   assert.match(volume("data8")?.LastMove?.Problem ?? "", /node1 is down/);
   stop();
 });
+
+Deno.test("a move does not take a removed target for an old node", async () => {
+  const { clock, lead, volume, beginMove, store } = world(
+    (nodeId) =>
+      store.get("node", nodeId)
+        ? Promise.resolve()
+        : Promise.reject(new FleetError("not-found", `${nodeId} was removed`)),
+    ["/srv/data"],
+  );
+  await beginMove("node2", "/srv/data");
+  const tx = new Transaction(store, clock.now());
+  tx.remove("node", "node2");
+  store.apply(store.index + 1, tx.changes());
+  const stop = lead();
+  await clock.advance(30_000);
+  assert.equal(volume("/srv/data")?.LastMove?.Problem, "node2 was removed");
+  stop();
+});

@@ -101,10 +101,10 @@ export class VolumeWork {
     return timeMs(store.get("volume", name)?.UpdatedAt) || clock.now();
   }
 
-  /** The name of the first of these nodes that lacks `DATA_LEVEL`. */
+  /** The name of the first of these nodes that lacks `DATA_LEVEL`. A removed node is not old. */
   oldNode(...nodeIds: string[]): string | undefined {
     const { store } = this.options;
-    const old = nodeIds.find((id) => !hasDataLevel(store.get("node", id)));
+    const old = nodeIds.find((id) => store.get("node", id) && !hasDataLevel(store.get("node", id)));
     return old === undefined ? undefined : nameOfNode(store, old);
   }
 
