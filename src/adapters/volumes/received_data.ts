@@ -416,10 +416,12 @@ export class ReceivedData {
     return sized.sort((a, b) => a.id < b.id ? -1 : 1);
   }
 
-  /** Deletes the leftovers with these ids, or all except previous copies. Returns their ids. */
+  /** Deletes the leftovers with these ids, or all except earlier copies. Returns their ids. */
   async removeAside(signal: AbortSignal, ids?: readonly string[]): Promise<string[]> {
     const own = await this.#own(signal);
-    const all = this.#leftovers(own).filter(({ kind }) => ids || kind !== "previous");
+    const all = this.#leftovers(own).filter(({ kind }) =>
+      ids || (kind !== "previous" && kind !== "copy")
+    );
     const removed = [];
     for (const id of ids ?? all.map(({ id }) => id)) {
       // Look again each time, because a transfer may have begun meanwhile.

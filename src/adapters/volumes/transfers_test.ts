@@ -61,9 +61,9 @@ for line in sys.stdin:
     page[0:3] = line[:3].encode()
     print(flush=True)`;
 
-for (const type of ["the disk", "tmpfs"]) {
-  Deno.test(`a copy from ${type} has mapped writes, and changes that keep size and mtime`, () =>
-    withNodes(async ({ data, pass, copy, place }) => {
+for (const [type, work] of ["the disk", "tmpfs"].flatMap((t) => [[t, "copy"], [t, "move"]])) {
+  Deno.test(`a ${work} from ${type} has mapped writes, and changes that keep size and mtime`, () =>
+    withNodes(async ({ data, own, pass, copy, place }) => {
       if (type === "tmpfs") await sh(`mount -t tmpfs none ${data}`);
       await sh(`cd ${data}; mkdir x y; for f in mapped '#same' still mode; do printf old >$f; done
         printf one >x/f; printf two >y/f; touch -d @1 '#same' x/f y/f`);
@@ -73,23 +73,95 @@ for (const type of ["the disk", "tmpfs"]) {
       const [input, output] = [writer.stdin.getWriter(), writer.stdout.getReader()];
       const write = (text: string) =>
         input.write(new TextEncoder().encode(`${text}\n`)).then(() => output.read());
+      const store = work === "copy" ? "copies" : "incoming";
       await write("1st");
       await copy(data);
       await write("2nd");
-      await pass([data], "use");
+      await pass([data], "use", store);
       await write("3rd");
       await sh(`cd ${data}; printf new >'#same'; touch -d @1 '#same'; chmod 600 mode
         mv x z; mv y x; mv z y`);
-      await pass([data], "freeze");
+      await pass([data], work === "copy" ? "freeze" : "unused", store);
       await input.close();
       await output.cancel();
-      const [now, old] = [`${place(data)}/current`, `${place(data)}/previous`];
+      const [now, old] = work === "copy"
+        ? [`${place(data)}/current`, `${place(data)}/previous`]
+        : [`${own}/incoming/${keyOf(own, data)}/next`, `${place(data)}/current`];
       const texts = (tree: string) => ["mapped", "#same", "x/f"].map((f) => read(`${tree}/${f}`));
       assert.deepEqual([texts(now), texts(old)], [["3rd", "new", "two"], ["1st", "old", "one"]]);
       assert.notEqual(Deno.statSync(`${old}/mode`).mode, Deno.statSync(`${now}/mode`).mode);
       assert.equal(Deno.statSync(`${old}/still`).ino, Deno.statSync(`${now}/still`).ino);
     }));
 }
+
+/** Fails if FIEMAP says that the file's first extent is only in memory (`FIEMAP_EXTENT_DELALLOC`). */
+const IS_ON_DISK = `
+import fcntl, struct, sys
+request = struct.pack("QQIIII", 0, 4096, 0, 0, 1, 0) + bytes(56)
+answer = fcntl.ioctl(open(sys.argv[1]), 0xC020660B, request)
+assert not struct.unpack_from("I", answer, 72)[0] & 4, "the data is only in memory"`;
+
+Deno.test("moved data is on the disk when the target confirms it, and so is a copy", () =>
+  withNodes(async ({ data, target, pass, place }) => {
+    const checkOnDisk = (path: string) => must(["python3", "-c", IS_ON_DISK, path]);
+    await pass([data], "use");
+    await sh(`seq 2000 >${data}/copied`);
+    await pass([data], "freeze");
+    await checkOnDisk(`${place(data)}/current/copied`);
+    await pass([data], "use", "incoming");
+    await sh(`seq 2000 >${data}/moved`);
+    await pass([data], "unused", "incoming");
+    await target.received.adopt(data, "incoming", {}, signal);
+    await checkOnDisk(`${data}/moved`);
+  }));
+
+Deno.test("the previous copy is kept, and can be put back", () =>
+  withNodes(async ({ data, target, copy }) => {
+    for (const text of ["1st", "2nd", "3rd"]) {
+      await sh(`printf ${text} >${data}/f`);
+      await copy(data);
+    }
+    assert.deepEqual(await target.received.removeAside(signal), []);
+    const id = `${data}@${new Date(2).toISOString()}`;
+    const aside = await target.received.aside(signal);
+    assert.deepEqual(aside.map((each) => [each.id, each.kind]), [[id, "previous"]]);
+    await target.received.fillFromAside(data, id, signal);
+    await target.received.adopt(data, "incoming", {}, signal);
+    assert.equal(read(`${data}/f`), "2nd");
+  }));
+
+for (
+  const [title, loss] of [
+    ["emptied", "rm db/*"],
+    ["deleted and made anew", "mkdir new; seq 9000 >new/1; seq 9000 >new/2; rm -r db; mv new db"],
+    ["cut to a small part", "echo >db/1; echo >db/2"],
+  ]
+) {
+  Deno.test(`the good copy of data that was ${title} outlasts later copies and a prune`, () =>
+    withNodes(async ({ data, target, copy }) => {
+      const name = `${data}/db`;
+      await sh(`mkdir ${name}; printf good >${name}/1; seq 9000 >${name}/2`);
+      await copy(name);
+      await sh(`cd ${data}; ${loss}`);
+      await copy(name);
+      await copy(name);
+      await target.received.removeAside(signal);
+      await target.expire(Date.now() + 2 * MOVED_KEPT_MS, signal);
+      await target.received.fillFromAside(name, `${name}@${new Date(1).toISOString()}`, signal);
+      await target.received.adopt(name, "incoming", {}, signal);
+      assert.equal(read(`${name}/1`), "good");
+    }));
+}
+
+Deno.test("a deleted folder is not copied, and its copy stays", () =>
+  withNodes(async ({ data, copy, place }) => {
+    const name = `${data}/db`;
+    await sh(`mkdir ${name}; printf good >${name}/f`);
+    await copy(name);
+    await sh(`rm -r ${name}`);
+    await assert.rejects(copy(name), { kind: "not-found" });
+    assert.equal(read(`${place(name)}/current/f`), "good");
+  }));
 
 Deno.test("if one folder is emptied and filled anew, the old copies of all are set aside", () =>
   withNodes(async ({ data, target, copy }) => {
@@ -144,7 +216,7 @@ for (
       assert.equal(read(file), "rows");
       if (name === data) assert.deepEqual(namesIn(data).sort(), ["f", "other"]);
       const counts = [];
-      for (const afterMs of [0, MOVED_KEPT_MS]) {
+      for (const afterMs of [MOVED_KEPT_MS - 600_000, MOVED_KEPT_MS]) {
         for (const node of [source, target]) {
           await node.expire(Date.now() + afterMs, signal);
           counts.push((await node.received.aside(signal)).length);
