@@ -1,4 +1,5 @@
 import { shellWord } from "../../src/base/shell_words.ts";
+import { dataTitle } from "../../src/model/task_data.ts";
 import type { ApiClient } from "../client.ts";
 import { ConnectError } from "../client.ts";
 import { ok, warning } from "./findings.ts";
@@ -23,7 +24,7 @@ function backupFindings({ Volumes = [] }: Backups): Finding[] {
     // A backup by hand would make data that began empty the newest snapshot.
     const isDoubtful = text?.includes("fleet volume restore") ?? false;
     const fix = `fleet volume ${isDoubtful ? "snapshots" : "backup"} ${shellWord(Name)}`;
-    return text === undefined ? [] : [warning(`volume ${Name}`, text, fix)];
+    return text === undefined ? [] : [warning(dataTitle(Name), text, fix)];
   });
   if (found.length > 0 || Volumes.length === 0) return found;
   return [ok("cluster", `backups of volumes are up to date (${Volumes.length})`)];

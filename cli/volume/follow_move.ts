@@ -1,5 +1,6 @@
 import { humanDuration } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
+import { dataTitle } from "../../src/model/task_data.ts";
 import type { Volume } from "../../src/model/volume.ts";
 import { bytesText } from "../render/text.ts";
 import { segment } from "../query.ts";
@@ -28,7 +29,7 @@ export async function followMove(
       if (Problem !== undefined) {
         throw new FleetError(
           "unavailable",
-          `volume ${name} was not moved, its data stays where it was: ${Problem}`,
+          `${dataTitle(name)} was not moved, its data stays where it was: ${Problem}`,
         );
       }
       print(

@@ -41,7 +41,7 @@ export function moveVolume(
     }
     throw new FleetError(
       "conflict",
-      `volume ${name} is being moved to ${nameOfNode(tx, volume.Move.To)} already`,
+      `${dataTitle(name)} is being moved to ${nameOfNode(tx, volume.Move.To)} already`,
     );
   }
   const place = choosePlace(tx, volume, from, "--from");
@@ -54,7 +54,7 @@ export function moveVolume(
   movingNode(tx, place.NodeID);
   const target = to === undefined ? bestTarget(tx, name, place.NodeID) : movingNode(tx, to);
   if (place.NodeID === target.ID) {
-    throw new FleetError("conflict", `volume ${name} is on ${nodeName(target)} already`);
+    throw new FleetError("conflict", `${dataTitle(name)} is on ${nodeName(target)} already`);
   }
   const names = companions(tx, name, place.NodeID);
   for (const each of names) checkSource(tx, each, place.NodeID);
@@ -121,17 +121,25 @@ function checkMove(
   { from, to, isChosen }: { from: string; to: Node; isChosen: boolean },
 ): void {
   if (findVolume(view, name).Move) {
-    throw new FleetError("conflict", `volume ${name}, which the same tasks use, is being moved`);
+    throw new FleetError(
+      "conflict",
+      `${dataTitle(name)}, which the same tasks use, is being moved`,
+    );
   }
   const { Job } = findVolume(view, name);
   if (Job) {
-    throw new FleetError("conflict", `a ${Job.Kind} of volume ${name} runs: move it afterwards`);
+    throw new FleetError(
+      "conflict",
+      `a ${Job.Kind} of ${dataTitle(name)} runs: move it afterwards`,
+    );
   }
   const fixed = runningUsers(view, from).get(name)?.find(({ Slot }) => Slot === undefined);
   if (fixed) {
     throw new FleetError(
       "conflict",
-      `volume ${name} is used by ${slotName(fixed)}, which runs on every node and cannot follow`,
+      `${dataTitle(name)} is used by ${
+        slotName(fixed)
+      }, which runs on every node and cannot follow`,
     );
   }
   const once = runningUsers(view, from).get(name)?.find(({ Spec }) =>
@@ -140,16 +148,16 @@ function checkMove(
   if (once) {
     throw new FleetError(
       "conflict",
-      `${
-        slotName(once)
-      } uses volume ${name} and may not start a second time: wait until it has ended`,
+      `${slotName(once)} uses ${
+        dataTitle(name)
+      } and may not start a second time: wait until it has ended`,
     );
   }
   const there = isChosen ? undefined : ownerOn(view, name, to.ID);
   if (there !== undefined) {
     throw new FleetError(
       "conflict",
-      `${there} uses other data of volume ${name} on ${
+      `${there} uses other data of ${dataTitle(name)} on ${
         nodeName(to)
       }: stop it, or name the data to keep with --from`,
     );
@@ -281,7 +289,7 @@ export function cancelMove(
   { name }: ControlArgs<"volume.cancel">,
 ): null {
   const { Move } = findVolume(context.tx, name);
-  if (!Move) throw new FleetError("not-found", `volume ${name} is not being moved`);
+  if (!Move) throw new FleetError("not-found", `${dataTitle(name)} is not being moved`);
   endMove(context, { id: Move.ID, result: { Problem: "it was cancelled" } });
   return null;
 }

@@ -99,17 +99,17 @@ export function choosePlace(
   if (nodeId !== undefined) {
     const place = places.find(({ NodeID }) => NodeID === nodeId);
     if (place) return place;
-    throw new FleetError("not-found", `${nameOfNode(view, nodeId)} has no volume ${volume.ID}`);
+    throw new FleetError("not-found", `${nameOfNode(view, nodeId)} has no ${dataTitle(volume.ID)}`);
   }
   const used = places.filter(({ NodeID }) => runningUsers(view, NodeID).has(volume.ID));
   const homes = places.filter(({ NodeID }) => slotsAtHome(volume, NodeID).length > 0);
   const [first, ...others] = [used, homes].find(({ length }) => length > 0) ?? places;
-  if (!first) throw new FleetError("not-found", `no node has data of volume ${volume.ID}`);
+  if (!first) throw new FleetError("not-found", `no node has data of ${dataTitle(volume.ID)}`);
   if (others.length > 0) {
     const names = [first, ...others].map((place) => nameOfPlace(view, place)).sort().join(", ");
     throw new FleetError(
       "invalid",
-      `volume ${volume.ID} has different data on ${names}: name one with ${flag}`,
+      `${dataTitle(volume.ID)} has different data on ${names}: name one with ${flag}`,
     );
   }
   return first;
