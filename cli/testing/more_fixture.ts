@@ -186,7 +186,7 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   "POST /fleet/volumes/db_data/use-copy": { At: "2026-11-20T14:00:00Z" },
   "POST /fleet/volumes/db_data/reset": {},
   "DELETE /fleet/volumes/old_data": {},
-  "POST /fleet/volumes/prune": { Problems: [] },
+  "POST /fleet/volumes/prune-listed": { Deleted: [ASIDE], Problems: [] },
   "GET /fleet/images": [IMAGE],
   "GET /fleet/images/shop%2Fweb%3A2": IMAGE,
   "DELETE /fleet/images/shop%2Fweb%3A2": {},

@@ -31,8 +31,8 @@ export const verb: Verb<ListFlags> = {
     addFormatFlags(command)
       .addHelpText(
         "after",
-        "\nShows the volumes whose data is on one node. Data that was set aside when other data took its place is\n" +
-          "listed as VOLUME@TIME; fleet volume prune removes it.",
+        "\nShows the volumes and folders whose data is on one node. Data that was set aside, and the previous copy,\n" +
+          "are listed as VOLUME@TIME; fleet volume restore puts such data back, and fleet volume prune removes it.",
       )
       .examples("fleet volume ls", "fleet volume ls --format '{{.Name}} {{.Node}} {{.Size}}'");
   },
@@ -42,29 +42,40 @@ export const verb: Verb<ListFlags> = {
     const rows = Volumes.map((volume) => ({
       Name: volume.Name,
       Node: volume.Node,
-      Size: volume.Bytes === undefined ? "?" : bytesText(volume.Bytes),
+      Size: volume.Missing ? "-" : volume.Bytes === undefined ? "?" : bytesText(volume.Bytes),
       Tasks: volume.Tasks.join(", "),
       UsedAt: volume.UsedAt === undefined ? "" : ago(volume.UsedAt, now),
       Copies: volume.Copies.map(({ Node, At }) => `${Node} (${ago(At, now)})`).join(", "),
       Backup: volume.BackupAt === undefined ? "" : ago(volume.BackupAt, now),
       Note: noteOf(volume),
     }));
-    const old = Aside.map(({ ID, Node, Bytes }) => ({
-      Name: ID,
-      Node,
-      Size: bytesText(Bytes),
+    const old = Aside.map((aside) => ({
+      Name: aside.ID,
+      Node: aside.Node,
+      Size: bytesText(aside.Bytes),
       Tasks: "",
       UsedAt: "",
       Copies: "",
       Backup: "",
-      Note: "set aside",
+      Note: asideNote(aside),
     }));
     env.stdout.write(renderList(SHAPE, [...rows, ...old], flags));
     for (const problem of Problems) warn(problem);
   },
 };
 
-function noteOf({ Available, Move, Note, CopyProblem, BackupProblem }: ListedVolume): string {
+function asideNote({ Kind, Until, NeededBy, LastBecause }: AsideVolume): string {
+  if (Kind === "previous") return "the previous copy";
+  if (Kind === "copy") return "set aside: the last copy before its source lost data";
+  if (Kind === "unfinished" && NeededBy) return `part of a running ${NeededBy}`;
+  const until = Until ? ` by a move, until ${Until.slice(0, 16).replace("T", " ")} UTC` : "";
+  return `set aside${until}${LastBecause ? `; ${LastBecause}` : ""}`;
+}
+
+function noteOf(volume: ListedVolume): string {
+  const { Available, Missing, Removed, Move, Note, CopyProblem, BackupProblem } = volume;
+  if (Removed) return "the node was removed from the cluster";
+  if (Missing) return "the data is missing on the node";
   if (!Available) return "the node does not answer";
   if (Move) {
     const { Bytes = 0, Total = 0, ToName } = Move;

@@ -1,4 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
+import { shellWord } from "../../src/base/shell_words.ts";
+import { dataTitle } from "../../src/model/task_data.ts";
 import { segment } from "../query.ts";
 import { nodeReference } from "../node/shared.ts";
 import type { Verb, VerbContext } from "../verb.ts";
@@ -10,9 +12,21 @@ interface Flags {
   readonly cancel?: boolean;
 }
 
+interface Begun {
+  readonly ID: string;
+  readonly To?: string;
+  readonly With?: readonly string[];
+  readonly Kept?: { readonly Node: string; readonly ForMs: number };
+}
+
+const DAY_MS = 24 * 60 * 60_000;
+
 export const verb: Verb<Flags> = {
   define(command) {
-    command.argument("<volume>", "Name of the volume").argument("[node]", "Where the data goes")
+    command.argument("<volume>", "Name of the volume, or path of the folder").argument(
+      "[node]",
+      "Where the data goes",
+    )
       .value("--from <node>", "The node with the data, if several nodes have data")
       .flag("-d, --detach", "Return at once; the move continues")
       .flag("--cancel", "Cancel a move; the data stays where it is")
@@ -52,7 +66,7 @@ export async function moveTo(
   },
 ): Promise<void> {
   const { client } = context;
-  const { ID, To } = await client.post<{ ID: string; To?: string }>(
+  const { ID, To, With = [], Kept } = await client.post<Begun>(
     `/fleet/volumes/${segment(name)}/move`,
     {
       body: {
@@ -61,6 +75,14 @@ export async function moveTo(
       },
     },
   );
-  if (detach) context.print(name);
-  else await followMove(context, name, ID, to ?? To ?? "another node");
+  if (With.length > 0) {
+    context.warn(`${name} moves together with ${With.map(dataTitle).join(", ")}`);
+  }
+  if (detach) return context.print(name);
+  await followMove(context, name, ID, to ?? To ?? "another node");
+  if (!Kept) return;
+  context.warn(
+    `${Kept.Node} keeps the old data aside for ${Kept.ForMs / DAY_MS} days; ` +
+      `delete it sooner: fleet volume prune ${[name, ...With].map(shellWord).join(" ")}`,
+  );
 }

@@ -1,5 +1,6 @@
 import { NS_PER_MS } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
+import { dataTitle } from "../../src/model/task_data.ts";
 import { segment } from "../query.ts";
 import { forEachReference } from "../several.ts";
 import { parseNonNegativeDuration, parseUint } from "../spec/values.ts";
@@ -62,7 +63,12 @@ export const verb: Verb<Flags> = {
         if (isAboutCopies) await context.client.post(`${path}/update`, { body });
         if (plan) await context.client.post(`${path}/plan-backups`, { body: plan });
         if (!isAboutCopies) return;
-        const { TakeOverNotes = [] } = await context.client.get<{ TakeOverNotes?: string[] }>(path);
+        const { TakeOverNotes = [], With = [] } = await context.client.get<
+          { TakeOverNotes?: string[]; With?: string[] }
+        >(path);
+        if (With.length > 0 && copies !== 1) {
+          context.warn(`${name} is copied together with ${With.map(dataTitle).join(", ")}`);
+        }
         for (const note of TakeOverNotes) context.warn(`WARNING: ${name}: ${note}`);
       },
     );

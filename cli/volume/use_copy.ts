@@ -9,7 +9,10 @@ interface Flags {
 
 export const verb: Verb<Flags> = {
   define(command) {
-    command.argument("<volume>", "Name of the volume").flag("-y, --yes", "Do not ask")
+    command.argument("<volume>", "Name of the volume, or path of the folder").flag(
+      "-y, --yes",
+      "Do not ask",
+    )
       .addHelpText(
         "after",
         "\nFor data whose node is lost. Changes that are newer than the copy stay on the lost node, as old data.",

@@ -57,4 +57,21 @@ export interface AsideVolume {
   readonly ID: string;
   readonly Node: string;
   readonly Bytes: number;
+  /**
+   * `moved` for the source's data after a move, `previous` for the copy before the current one,
+   * `copy` for a copy whose source has lost data, or `unfinished`. Absent for replaced data.
+   */
+  readonly Kind?: string;
+  /** When the node deletes the data by itself. */
+  readonly Until?: string;
+  /** `move`, `restore` or `copy`, while such work may need the data. */
+  readonly NeededBy?: string;
+  /** Why this may be the only copy of a service's data. */
+  readonly LastBecause?: string;
 }
+
+export const nameOfAside = (id: string): string => id.slice(0, id.lastIndexOf("@"));
+
+/** Whether a prune deletes the data only if a person names its id. */
+export const isSpared = ({ Kind, LastBecause }: AsideVolume): boolean =>
+  Kind === "previous" || LastBecause !== undefined;

@@ -6,6 +6,7 @@ import { Transaction } from "../../src/core/store/transaction.ts";
 import { timeText } from "../../src/model/meta.ts";
 import type { Node } from "../../src/model/node.ts";
 import type { Task } from "../../src/model/task.ts";
+import { isFolder } from "../../src/model/task_data.ts";
 import type { Change } from "../../src/model/view.ts";
 import { makeTask } from "./make_task.ts";
 
@@ -50,16 +51,17 @@ export class VolumeWorld {
   }
 
   /**
-   * Creates a task that mounts a volume. Returns the task's node, or the reason why it is pending.
+   * Creates a task that mounts some data. Returns the task's node, or the reason why it is pending.
    */
   start(name: string, slot = 1, source = "data"): string {
     const [service, id] = [`service-of-${name}`, `${name}${slot}-${++this.#ids}`];
+    const Type = isFolder(source) ? "bind" : "volume";
     const { NodeID: _, ...task } = makeTask(id, {
       ServiceID: service,
       ServiceAnnotations: { Name: name, Labels: {} },
       Slot: slot,
       Status: { State: "pending" },
-      container: { Mounts: [{ Type: "volume", Source: source, Target: "/data" }] },
+      container: { Mounts: [{ Type, Source: source, Target: "/data" }] },
     });
     this.apply({ op: "create", table: "task", object: task });
     this.apply(...schedule(this.store, this.nowMs).changes);

@@ -2,10 +2,10 @@ import { cronRule } from "../../model/cron_rule.ts";
 import { timeMs } from "../../model/meta.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
-import type { Volume } from "../../model/volume.ts";
+import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { kinship } from "../../model/volume_backup.ts";
 import type { JobResult } from "../../model/volume_backup.ts";
-import { homeOf } from "./home.ts";
+import { homeOf, slotsAtHome } from "./home.ts";
 import { serviceOfSlot } from "./task_data.ts";
 
 /** How late a scheduled backup may be before users are warned. */
@@ -21,6 +21,19 @@ export function goodBackupOf(volume: Volume, slot: string): JobResult | undefine
   const { Backup } = homeOf(volume, slot) ?? {};
   if (Backup && Backup.Problem === undefined) return Backup;
   return kinship([slot], volume.SavedSlots ?? []) === "sibling" ? undefined : goodBackup(volume);
+}
+
+/** Like {@link goodBackup}, for the data on one node. */
+export function goodBackupAt(volume: Volume, place: VolumePlace): JobResult | undefined {
+  if (place.Backup && place.Backup.Problem === undefined) return place.Backup;
+  const backup = goodBackup(volume);
+  const source = volume.BackupOf || (backup?.NodeID ?? "");
+  const slots = slotsAtHome(volume, place.NodeID);
+  if (kinship(slots, volume.SavedSlots ?? []) === "sibling") return undefined;
+  // The backup follows its slots to another node, for example after a restore.
+  const hasFollowed = slotsAtHome(volume, source).length === 0 &&
+    (slots.length > 0 || volume.Places.length === 1);
+  return source === place.NodeID || hasFollowed ? backup : undefined;
 }
 
 /**

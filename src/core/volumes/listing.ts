@@ -4,7 +4,7 @@ import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { cleanPath, dataNames, isFolder } from "../../model/task_data.ts";
 import type { ListedVolume } from "../../model/volume_list.ts";
-import { backupTrouble, goodBackup } from "./backup_state.ts";
+import { backupTrouble, goodBackupAt } from "./backup_state.ts";
 import { copiedSets } from "./copied_sets.ts";
 import { slotsAtHome } from "./home.ts";
 import { dataNote, nameOfNode, nameOfPlace } from "./reasons.ts";
@@ -17,11 +17,9 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
   const sets = copiedSets(view);
   for (const volume of [...view.all("volume")].sort((a, b) => a.ID < b.ID ? -1 : 1)) {
     const { ID: Name, Copies = [], CopyPlan, CopyProblem, Move, LastMove } = volume;
-    const backup = goodBackup(volume);
     const backupProblem = backupTrouble(volume, nowMs);
     const shared = {
       Name,
-      ...(backup ? { BackupAt: backup.At } : {}),
       ...(backupProblem === undefined ? {} : { BackupProblem: backupProblem }),
       ...(CopyPlan ? { CopyPlan } : {}),
       ...(CopyProblem === undefined ? {} : { CopyProblem }),
@@ -34,8 +32,10 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
       const tasks = tasksWith(view, place.NodeID, Name);
       const node = view.get("node", place.NodeID);
       const [note] = tasks.flatMap((task) => dataNote(view, task) ?? []);
+      const backup = goodBackupAt(volume, place);
       rows.push({
         ...shared,
+        ...(backup ? { BackupAt: backup.At } : {}),
         ...(set ? { CopyPlan: set.plan } : {}),
         Node: nameOfPlace(view, place),
         NodeID: place.NodeID,
@@ -88,6 +88,23 @@ export function servicesWith(view: View, name: string): string[] {
     const isUser = users.includes(Spec.Name ?? ID);
     return sources.includes(name) || (isUser && sources.some((source) => source.includes("{{")));
   }).map(({ Spec, ID }) => Spec.Name ?? ID).sort();
+}
+
+/** Says why the data that services used under this name may be lost. Undefined if it is sound. */
+export function lossOf(view: View, name: string): string | undefined {
+  const volume = view.get("volume", name);
+  const places = volume?.Places ?? [];
+  for (const place of places.filter(({ Users, Shared }) => Users?.length && !Shared)) {
+    const data = `the data on ${nameOfPlace(view, place)}`;
+    if (place.GoneAt) return `${data} is missing`;
+    if (place.AnewAt) return `${data} was made anew`;
+    const isReady = view.get("node", place.NodeID)?.Status.State === "ready";
+    if (!isReady && (place.Dismissed || slotsAtHome(volume!, place.NodeID).length > 0)) {
+      return `${data} cannot be reached`;
+    }
+  }
+  const [service] = places.length === 0 ? servicesWith(view, name) : [];
+  return service && `no node has the data of ${service}`;
 }
 
 /** Ready nodes whose version of fleet can report volumes. */

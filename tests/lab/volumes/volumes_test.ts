@@ -152,6 +152,47 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
       },
     );
 
+    await t.step("a folder and a volume are copied at one moment, and move together", async () => {
+      // The hosts of a lab share their files, so each gets a file system of its own.
+      const disk = await Deno.makeTempDir({ dir: "/var/tmp", prefix: "lab-disk-" });
+      const folder = `${disk}/rows`;
+      const on = async (host: string, line: string) =>
+        (await lab.host(host).exec(["sh", "-c", line])).stdout.trim();
+      for (const { name } of lab.lab.hosts) await on(name, `mount -t tmpfs none ${disk}`);
+      await on("h1", `mkdir ${folder}`);
+      await lab.fleet(
+        "h1",
+        ...["service", "create", "-q", "--no-resolve-image", "--name", "pair"],
+        ...["--stop-signal", "SIGKILL", "--constraint", "node.hostname==h1"],
+        ...["--mount", `type=bind,source=${folder},target=/a`, "--mount", "source=log,target=/b"],
+        ...["busybox", "sh", "-c", "while :; do echo >>/a/n; echo >>/b/n; usleep 20000; done"],
+      );
+      assert.match(await typed(`fleet volume update --copies 2 ${folder} 2>&1`), /with volume log/);
+      await until("both have a copy", async () => {
+        const rows = (await volumesOf(lab)).filter(({ Name }) => [folder, "log"].includes(Name));
+        return rows.filter(({ Copies, Bytes }) => Copies.length > 0 && Bytes).length === 2;
+      });
+      const { Copies: [copy] } = (await volumesOf(lab)).find(({ Name }) => Name === folder)!;
+      const root = (await lab.host(copy!.Node).docker(["info", "-f", "{{.DockerRootDir}}"])).stdout;
+      const sizes = await on(
+        copy!.Node,
+        `stat -c %s ${root.trim()}/fleet-volumes/copies/*/current/n`,
+      );
+      const [a, b] = sizes.split("\n").map(Number);
+      assert(Math.abs(a! - b!) <= 1, sizes);
+      await typed("fleet service update -d --constraint-rm node.hostname==h1 pair");
+      const said = await typed(`fleet volume move ${folder} ${home} 2>&1`);
+      assert.match(said, /together with volume log[^]*h1 keeps the old data aside for 7 days/);
+      assert(Number(await on(home, `stat -c %s ${folder}/n`)) >= a!);
+      await until(
+        "the old data is set aside",
+        async () => /\nlog@.* h1 .* by a move, until/.test(await typed("fleet volume ls")),
+      );
+      assert.match(await typed(`fleet volume prune ${folder}`), /^Deleted \S+rows@\S+ on h1 .*\n$/);
+      await typed(`fleet service rm pair; fleet volume update --copies 1 ${folder}`);
+      await Deno.remove(disk);
+    });
+
     await t.step("a task waits for its data, and shows this reason", async () => {
       await lab.host(other).crash();
       await until("the task waits", async () => (await reason(lab)).includes("waits for volume"));

@@ -2,6 +2,7 @@ import type { Hono } from "hono";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import { resultOf } from "../../../base/http/result_lines.ts";
 import { choosePlace, isAway } from "../../../core/control/volumes.ts";
+import { companions } from "../../../core/volumes/companions.ts";
 import { copiedSetOf, sourcesOf } from "../../../core/volumes/copied_sets.ts";
 import { placeOn } from "../../../core/volumes/home.ts";
 import { mayStillRun, takeOverNote } from "../../../core/volumes/lease_notes.ts";
@@ -11,13 +12,16 @@ import {
   servicesWith,
   tasksWith,
 } from "../../../core/volumes/listing.ts";
+import { hasDataLevel } from "../../../core/volumes/looks.ts";
 import { nameOfNode } from "../../../core/volumes/reasons.ts";
 import { usableCopy } from "../../../core/volumes/take_overs.ts";
 import type { UsableCopy } from "../../../core/volumes/take_overs.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
 import { slotName } from "../../../model/task.ts";
-import { isFolder } from "../../../model/task_data.ts";
+import { dataTitle, isFolder } from "../../../model/task_data.ts";
 import { int, obj, opt, str } from "../../../model/json.ts";
 import type { View } from "../../../model/view.ts";
+import { MOVED_KEPT_MS } from "../../../model/volume.ts";
 import type { Volume } from "../../../model/volume.ts";
 import type { AsideVolume, ListedVolume } from "../../../model/volume_list.ts";
 import type { Backend } from "../../backend.ts";
@@ -25,9 +29,12 @@ import { answerOfNode } from "../../node_answer.ts";
 import { lookUp } from "../lookup.ts";
 import { bodyOf, looseBoolean } from "../query.ts";
 import { learnOf } from "./learn.ts";
+import { asideRows, leftoverRoutes, NodeLeftovers } from "./leftovers.ts";
 
 /** How long a request to list volumes waits for the nodes to measure the volumes' sizes. */
 const SIZES_TIMEOUT_MS = 15_000;
+/** A request names this many characters of folders at most. Further folders get no size. */
+const MAX_NAMES_CHARS = 4_000;
 const ADOPT_TIMEOUT_MS = 10 * 60_000;
 const ADOPT_LOOK_MS = 100;
 
@@ -66,19 +73,23 @@ export function volumeRoutes(app: Hono, backend: Backend): void {
     const problems: string[] = [];
     await Promise.all(nodes.map(async ({ id, name }) => {
       try {
-        const { Volumes, Aside } = await ask<
-          { Volumes: NodeVolume[]; Aside: { id: string; bytes: number }[] }
-        >(id, "volume-sizes", {}, signal);
-        for (const volume of Volumes) {
+        let chars = 0;
+        const names = value.rows.filter(({ NodeID }) => NodeID === id).map(({ Name }) => Name)
+          .filter((each) => isFolder(each) && (chars += each.length) <= MAX_NAMES_CHARS);
+        const query = { names: JSON.stringify(names) };
+        const answer = await ask<{ Volumes: NodeVolume[] }>(id, "volume-sizes", query, signal);
+        for (const volume of answer.Volumes) {
           const key = `${id} ${volume.name}`;
           const known = rows.get(key) ?? unused(volume.name, { id, name });
           rows.set(key, {
             ...known,
-            CreatedAt: volume.createdAt,
+            ...(volume.createdAt === "" ? {} : { CreatedAt: volume.createdAt }),
             ...(volume.bytes === undefined ? {} : { Bytes: volume.bytes }),
           });
         }
-        for (const { id: ID, bytes } of Aside) aside.push({ ID, Node: name, Bytes: bytes });
+        const left = decodeFromNode(NodeLeftovers, answer, "volume-sizes");
+        if (left.Aside.length === 0) return;
+        aside.push(...(await backend.read((view) => asideRows(view, { id, name }, left))).value);
       } catch (error) {
         problems.push(`${name}: ${messageOf(error)}`);
       }
@@ -102,6 +113,7 @@ export function volumeRoutes(app: Hono, backend: Backend): void {
       volume: foundVolume(view, name),
       Data: listVolumes(view, Date.now()).filter((row) => row.Name === name),
       Services: servicesWith(view, name),
+      With: othersWith(view, foundVolume(view, name)),
       ...takeOverNotes(view, foundVolume(view, name)),
     }), c.req.raw.signal);
     const { volume, ...rest } = value;
@@ -117,8 +129,17 @@ export function volumeRoutes(app: Hono, backend: Backend): void {
     }));
     const args = { name: c.req.param("name"), ...value };
     const { id, to } = await backend.call("volume.move", args, c.req.raw.signal);
-    const { value: name } = await backend.read((view) => nameOfNode(view, to));
-    return c.json({ ID: id, To: name }, 201);
+    const { value: answer } = await backend.read((view) => {
+      const moving = [...view.all("volume")].filter(({ Move, LastMove }) =>
+        (Move ?? LastMove)?.ID === id
+      );
+      const source = view.get("node", (moving[0]?.Move ?? moving[0]?.LastMove)?.From ?? "");
+      const With = moving.map(({ ID }) => ID).filter((name) => name !== args.name).sort();
+      const kept = source && hasDataLevel(source) &&
+        { Kept: { Node: nameOfNode(view, source.ID), ForMs: MOVED_KEPT_MS } };
+      return { ID: id, To: nameOfNode(view, to), ...(With.length > 0 ? { With } : {}), ...kept };
+    });
+    return c.json(answer, 201);
   });
   app.post("/fleet/volumes/:name/cancel", async (c) => {
     await backend.call("volume.cancel", { name: c.req.param("name") }, c.req.raw.signal);
@@ -179,29 +200,26 @@ export function volumeRoutes(app: Hono, backend: Backend): void {
     if (value.services.length > 0 && !looseBoolean(c, "force")) {
       throw new FleetError(
         "conflict",
-        `volume ${name} belongs to ${
+        `${dataTitle(name)} belongs to ${
           value.services.join(", ")
         }: remove the service first, or use --force`,
       );
     }
     if (value.place === undefined) {
-      throw new FleetError("not-found", `no data of volume ${name} is known: name its node`);
+      throw new FleetError("not-found", `no data of ${dataTitle(name)} is known: name its node`);
     }
     if (!value.isOnlyRecord) await ask(value.place, "volume-remove", { name }, c.req.raw.signal);
     await backend.call("volume.forget", { name, nodeId: value.place }, c.req.raw.signal);
     return c.body(null, 204);
   });
 
-  /** Deletes the data that nodes moved aside when a volume's contents were replaced. */
-  app.post("/fleet/volumes/prune", async (c) => {
-    const { value: nodes } = await backend.read(nodesWithVolumes);
-    const problems: string[] = [];
-    await Promise.all(nodes.map(async ({ id, name }) => {
-      await ask(id, "volume-clear", {}, c.req.raw.signal)
-        .catch((error: unknown) => problems.push(`${name}: ${messageOf(error)}`));
-    }));
-    return c.json({ Problems: problems.sort() });
-  });
+  leftoverRoutes(app, backend);
+}
+
+/** The other volumes and folders that are moved and copied together with this one. */
+function othersWith(view: View, volume: Volume): string[] {
+  const names = sourcesOf(volume).flatMap((id) => companions(view, volume.ID, id));
+  return [...new Set(names)].filter((name) => name !== volume.ID).sort();
 }
 
 /**
@@ -217,7 +235,7 @@ function copyToUse(view: View, volume: Volume): UsableCopy {
     if (tasks.length === 0) continue;
     throw new FleetError(
       "conflict",
-      `${tasks.join(", ")} uses the data of volume ${volume.ID} on ${nameOfNode(view, id)}`,
+      `${tasks.join(", ")} uses the data of ${dataTitle(volume.ID)} on ${nameOfNode(view, id)}`,
     );
   }
   const [copy] = sources.flatMap((id) => copiedSetOf(view, volume.ID, id) ?? [])
@@ -243,7 +261,7 @@ function takeOverNotes(view: View, volume: Volume) {
 function foundVolume(view: View, name: string): Volume {
   const volume = view.get("volume", name);
   if (volume) return volume;
-  throw new FleetError("not-found", `volume ${name} not found: no node has data of it`);
+  throw new FleetError("not-found", `${dataTitle(name)} not found: no node has data of it`);
 }
 
 /** The list entry for a volume that has not been reported to the managers yet. */
