@@ -1,5 +1,6 @@
 import { must } from "../../src/adapters/lab_hosts/process.ts";
 import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
+import type { Volume } from "../../src/model/volume.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
 
@@ -7,11 +8,12 @@ const ROUNDS = 3;
 const BYTES = 1_000_000_000;
 const FILES = 50;
 const PORT = 4022;
+const PEER = "rsync, then rsync --checksum";
 
 /**
- * Measures moving a 1 GB volume to another host, and compares the time with `rsync` over SSH
- * between the same hosts. fleet's time includes the final copy pass, the verification of the copy
- * and the removal of the old data.
+ * Measures moving a 1 GB volume to another host, beside `rsync` over SSH between the same hosts.
+ * Both copy the data once while tasks could run. The pause is the rest: fleet's last pass, or a
+ * second `rsync --checksum`. Both end with the data on the target's disk.
  */
 export async function run(): Promise<void> {
   const lab = await FleetLab.up("benchvolumes", 2);
@@ -19,7 +21,7 @@ export async function run(): Promise<void> {
   try {
     await lab.form();
     await startSshd(lab.host("h2"), folder);
-    const times: Record<string, number[]> = { fleet: [], "rsync over SSH": [] };
+    const times: Record<string, { allMs: number; pauseMs: number }[]> = { fleet: [], [PEER]: [] };
     for (let round = 0; round < ROUNDS; round++) {
       const name = `data${round}`;
       const from = await volumeFolder(lab.host("h1"), name);
@@ -27,25 +29,28 @@ export async function run(): Promise<void> {
       const fill = `for i in $(seq ${FILES}); do head -c ${each} /dev/urandom >"$1/$i"; done; sync`;
       await must(["sh", "-c", fill, "sh", from]);
       const copy = `${folder}/copy${round}/`;
-      // Measure fleet last, because `fleet volume move` deletes the source data that rsync needs.
+      // Measure fleet last, because `fleet volume move` takes away the data that rsync needs.
       await must(["sync"]);
-      times["rsync over SSH"]!.push(await timed(() => withRsync(lab, from, copy, folder)));
+      const firstMs = await timed(() => withRsync(lab, from, copy, folder, []));
+      const pauseMs = await timed(() => withRsync(lab, from, copy, folder, ["--checksum"]));
+      times[PEER]!.push({ allMs: firstMs + pauseMs, pauseMs });
       await must(["rm", "-rf", copy]);
       await must(["sync"]);
-      times["fleet"]!.push(
-        await timed(async () => {
-          console.log((await lab.fleet("h1", "volume", "move", name, "h2")).trim());
-        }),
-      );
-      await lab.fleet("h1", "volume", "rm", name);
+      const allMs = await timed(async () => {
+        console.log((await lab.fleet("h1", "volume", "move", name, "h2")).trim());
+      });
+      const { LastMove } = await lab.get<Volume>("h1", `/fleet/volumes/${name}`);
+      times["fleet"]!.push({ allMs, pauseMs: LastMove!.PauseMs! });
+      await lab.fleet("h1", "volume", "rm", "--node", "h2", name);
+      await lab.fleet("h1", "volume", "prune");
     }
-    const peer = median(times["rsync over SSH"]!);
+    const seconds = (all: number[]) => `${(median(all) / 1000).toFixed(1)} s`;
     printTable([
-      ["", "1 GB to another host", "times rsync"],
+      ["", `${BYTES / 1e9} GB to another host`, "pause"],
       ...Object.entries(times).map(([way, all]) => [
         way,
-        `${(median(all) / 1000).toFixed(1)} s`,
-        (median(all) / peer).toFixed(2),
+        seconds(all.map(({ allMs }) => allMs)),
+        seconds(all.map(({ pauseMs }) => pauseMs)),
       ]),
     ]);
   } finally {
@@ -55,15 +60,22 @@ export async function run(): Promise<void> {
   }
 }
 
-async function withRsync(lab: FleetLab, from: string, to: string, folder: string): Promise<void> {
+async function withRsync(
+  lab: FleetLab,
+  from: string,
+  to: string,
+  folder: string,
+  options: readonly string[],
+): Promise<void> {
   const ssh = `ssh -p ${PORT} -i ${folder}/key -o StrictHostKeyChecking=no ` +
     "-o UserKnownHostsFile=/dev/null -o LogLevel=ERROR";
   const target = `root@${lab.host("h2").address}:${to}`;
   const { code, stderr } = await lab.host("h1").exec(
-    ["rsync", "-aHAXS", "--numeric-ids", "-e", ssh, `${from}/`, target],
+    ["rsync", "-aHAXS", "--numeric-ids", ...options, "-e", ssh, `${from}/`, target],
     { timeoutMs: 120_000 },
   );
   if (code !== 0) throw new Error(stderr);
+  await must(["sync", "-f", to]);
 }
 
 async function startSshd(host: LabHost, folder: string): Promise<void> {
