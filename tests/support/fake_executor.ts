@@ -32,10 +32,20 @@ export class FakeExecutor implements AgentExecutor {
    */
   beforePrepare: (task: Task, signal: AbortSignal) => Promise<void> | void = () => {};
   beforeStart: (task: Task, signal: AbortSignal) => Promise<void> | void = () => {};
+  /** Awaited while a program already runs, like a health check. If it throws, the task fails. */
+  afterStart: (task: Task, signal: AbortSignal) => Promise<void> | void = () => {};
+  /** Called at the moment when a program begins to run, and when it ends. */
+  onRun: (task: Task) => void = () => {};
+  onEnd: (taskId: string) => void = () => {};
   /** Awaited before a program is stopped. */
-  beforeStop: (task: Task, signal: AbortSignal) => Promise<void> | void = () => {};
+  beforeStop: (task: Task, signal: AbortSignal, graceMs?: number) => Promise<void> | void =
+    () => {};
   #up = true;
   readonly #comesUp: (() => void)[] = [];
+
+  get isUp(): boolean {
+    return this.#up;
+  }
 
   goDown(): void {
     for (const id of this.programs.keys()) this.end(id, { code: 143 });
@@ -53,6 +63,7 @@ export class FakeExecutor implements AgentExecutor {
     if (program?.state !== "running") return;
     program.state = "ended";
     program.exit = exit;
+    this.onEnd(taskId);
     program.onEnd?.(exit);
   }
 
@@ -122,8 +133,11 @@ class FakeController implements Controller {
     const program = this.#program;
     if (!program) throw new Error("container was removed before it started");
     if (program.state !== "created") return;
+    this.node.mustBeUp();
     program.state = "running";
     program.starts++;
+    this.node.onRun(this.task);
+    await this.node.afterStart(this.task, signal);
   }
 
   async wait(signal: AbortSignal): Promise<Exit> {
@@ -137,9 +151,9 @@ class FakeController implements Controller {
     });
   }
 
-  async shutdown(signal: AbortSignal): Promise<void> {
+  async shutdown(signal: AbortSignal, graceMs?: number): Promise<void> {
     this.node.mustBeUp();
-    await this.node.beforeStop(this.task, signal);
+    await this.node.beforeStop(this.task, signal, graceMs);
     this.node.end(this.task.ID, { code: 143 });
   }
 

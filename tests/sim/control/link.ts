@@ -14,7 +14,7 @@ export type Reachable = () => boolean;
 
 /** One end of a stream: messages from the other end arrive here. */
 class End implements RpcStream {
-  readonly meta = undefined;
+  meta: unknown;
   readonly peer: Peer;
   other: End | undefined;
   /** Sees each message that arrives. */
@@ -36,8 +36,10 @@ class End implements RpcStream {
   send(message: unknown): Promise<void> {
     if (this.#closed) return Promise.reject(CLOSED);
     // Copy the message, because the ends of a real connection share no objects.
-    const text = JSON.stringify(message);
-    this.carry(() => this.other?.receive(JSON.parse(text)));
+    const copy = message instanceof Uint8Array
+      ? message.slice()
+      : JSON.parse(JSON.stringify(message));
+    this.carry(() => this.other?.receive(copy));
     return Promise.resolve();
   }
 

@@ -2,9 +2,12 @@
  * Simulates the whole control plane on virtual time, once for each seed. Exit status 1 on a
  * failure.
  *
- *     deno task sim-control [--seed N] [--seeds K] [--from N] [--nodes N] [--jobs J]
+ *     deno task sim-control [--seed N] [--seeds K] [--from N] [--nodes N | --data] [--jobs J]
+ *
+ * With `--data`, the clusters are small and their services have data.
  */
 import { parseArgs } from "node:util";
+import { playManyWithData, playOneWithData } from "./data/play.ts";
 import { drawControlOptions } from "./options.ts";
 import { simulateControl } from "./simulation.ts";
 
@@ -15,15 +18,16 @@ const { values } = parseArgs({
     seeds: { type: "string", default: "200" },
     from: { type: "string", default: "1" },
     nodes: { type: "string", default: "50" },
+    data: { type: "boolean", default: false },
     jobs: { type: "string", default: "1" },
   },
 });
 
 const nodes = Number(values.nodes);
 const jobs = Number(values.jobs);
-if (values.seed !== undefined) await playOne(Number(values.seed));
+if (values.seed !== undefined) await (values.data ? playOneWithData : playOne)(Number(values.seed));
 else if (jobs > 1) await playInProcesses();
-else await playMany(Number(values.from), Number(values.seeds));
+else await (values.data ? playManyWithData : playMany)(Number(values.from), Number(values.seeds));
 
 async function playOne(seed: number): Promise<void> {
   const options = drawControlOptions(seed, nodes);
@@ -76,6 +80,7 @@ async function playInProcesses(): Promise<void> {
       args: [
         ...["run", "-A", "--no-check", new URL(import.meta.url).pathname],
         ...["--from", String(from + i * each), "--seeds", String(share), "--nodes", String(nodes)],
+        ...(values.data ? ["--data"] : []),
       ],
       stdin: "null",
     }).spawn();

@@ -41,15 +41,23 @@ export class Managers {
   failure: string | undefined;
   elections = 0;
 
+  /** The control methods that have succeeded, whether a person or the leader called them. */
+  readonly performed = new Set<ControlMethod>();
+
   readonly newStore: () => MemoryStore;
+  /** Tells a leader with volumes whether a machine is up, with or without its agent. */
+  machineAnswers: (address: string) => boolean = () => false;
+  /** Whether the leader also does its work on volumes. */
+  readonly hasVolumes: boolean;
 
   constructor(
     clock: Clock,
     random: SeededRandom,
     count: number,
-    options: { readonly newStore?: () => MemoryStore } = {},
+    options: { readonly newStore?: () => MemoryStore; readonly hasVolumes?: boolean } = {},
   ) {
     this.newStore = options.newStore ?? (() => new MemoryStore());
+    this.hasVolumes = options.hasVolumes ?? false;
     this.#clock = clock;
     this.#random = random;
     this.#members = Array.from({ length: count }, (_, i) => new Member(this, `m${i + 1}`));
@@ -121,8 +129,9 @@ export class Managers {
   async call<M extends ControlMethod>(
     method: M,
     args: ControlArgs<M>,
+    writer: Pick<Managers, "write"> = this,
   ): Promise<ControlResult<M>> {
-    return await this.write((tx) =>
+    const result = await writer.write((tx) =>
       perform(
         {
           tx,
@@ -136,6 +145,8 @@ export class Managers {
         args,
       )
     );
+    this.performed.add(method);
+    return result;
   }
 
   async stop(): Promise<void> {
@@ -191,6 +202,7 @@ class Member implements Proposer {
     const { clock, random } = this.#all;
     const group = new Group();
     this.#group = group;
+    const writer = this.#writer;
     this.#work = startClusterWork(group, {
       store: this.#store,
       writer: this.#writer,
@@ -200,6 +212,12 @@ class Member implements Proposer {
       managers: () => this.#all.addresses(),
       caDigest: () => "",
       caIssuer: () => ({ Subject: "ca", PublicKey: "key" }),
+      ...(this.#all.hasVolumes
+        ? {
+          performVolume: (method, args) => this.#all.call(method, args, writer),
+          machineAnswers: async (address) => this.#all.machineAnswers(address),
+        }
+        : {}),
     });
     group.wait().catch((error: unknown) => {
       // "unavailable" only means that this manager is no longer the leader; any other error is a

@@ -3,13 +3,15 @@ import { sleep } from "../../../src/base/clock.ts";
 import { FleetError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/log.ts";
 import { SeededRandom } from "../../../src/base/random.ts";
+import { removedSentence } from "../../../src/model/node_removal.ts";
 import { modeOf } from "../../../src/model/service.ts";
 import type { FromAgent, FromDispatcher } from "../../../src/model/session.ts";
 import type { Task } from "../../../src/model/task.ts";
 import type { View } from "../../../src/model/view.ts";
 import { Agent } from "../../../src/roles/agent/agent.ts";
-import type { OpenSession } from "../../../src/roles/agent/agent.ts";
+import type { AgentOptions, OpenSession } from "../../../src/roles/agent/agent.ts";
 import { MemoryTaskStore } from "../../../src/roles/agent/task_store.ts";
+import type { BulkStream } from "../../../src/roles/bulk_streams.ts";
 import type { LeaderWork } from "../../../src/roles/manager/leader_work.ts";
 import { FakeExecutor } from "../../support/fake_executor.ts";
 import { link } from "./link.ts";
@@ -45,7 +47,7 @@ interface Managers {
  */
 export class SimNode {
   readonly id: string;
-  readonly executor = new FakeExecutor();
+  readonly executor: FakeExecutor;
   /** Whether the machine can reach the managers. */
   connected = true;
   /** The leader's work from which the agent last got assignments. */
@@ -55,6 +57,8 @@ export class SimNode {
   readonly #linkClock: Clock;
   readonly #random: SeededRandom;
   readonly #managers: Managers;
+  readonly #parts: Partial<AgentOptions>;
+  readonly #address: string;
   #agent: Agent | undefined;
   #busy: Promise<void> = Promise.resolve();
 
@@ -67,6 +71,12 @@ export class SimNode {
       random: SeededRandom;
       managers: Managers;
       weather: Weather;
+      /** The machine's IP address. */
+      address?: string;
+      /** The engine of a machine that was a node before. */
+      executor?: FakeExecutor;
+      /** More parts of the agent, such as its answers about volumes. */
+      parts?: Partial<AgentOptions>;
     },
   ) {
     const { clock, random, managers, weather } = options;
@@ -75,7 +85,9 @@ export class SimNode {
     this.#linkClock = options.linkClock ?? clock;
     this.#random = random;
     this.#managers = managers;
-    const { executor } = this;
+    this.#address = options.address ?? "10.0.0.1";
+    this.#parts = options.parts ?? {};
+    const executor = this.executor = options.executor ?? new FakeExecutor();
     executor.description = {
       Hostname: id,
       Platform: { OS: "linux", Architecture: "x86_64" },
@@ -116,6 +128,7 @@ export class SimNode {
         random: new SeededRandom(this.#random.uint32()),
         logger: silentLogger,
         onSession: () => {},
+        ...this.#parts,
       });
       this.#agent = agent;
       await agent.start();
@@ -143,6 +156,9 @@ export class SimNode {
     if (!this.connected || !work) {
       throw new FleetError("unavailable", "no leader can be reached");
     }
+    if (this.#parts.leases && !this.#managers.truth.get("node", this.id)) {
+      throw new FleetError("forbidden", removedSentence(this.id));
+    }
     const ends = link(this.#linkClock, this.#random, this.id, () => this.connected);
     ends.agent.onMessage = (message) => {
       if ((message as FromDispatcher).type === "assignments") this.assignedBy = work;
@@ -150,7 +166,7 @@ export class SimNode {
     const context = {
       route: "dispatcher.session",
       peer: ends.manager.peer,
-      remoteAddress: "10.0.0.1:1",
+      remoteAddress: `${this.#address}:1`,
       signal: ends.manager.signal,
     };
     work.serveSession(ends.manager, context).then(
@@ -160,11 +176,22 @@ export class SimNode {
     return {
       send: (message: FromAgent) => ends.agent.send(message),
       messages: ends.agent as AsyncIterable<FromDispatcher>,
-      openExchange: () => {
-        throw new FleetError("unavailable", "no exchanges here");
-      },
+      openExchange: (requestId) => this.#openExchange(work, requestId),
       close: () => ends.agent.cancel(),
     };
+  }
+
+  async #openExchange(work: LeaderWork, requestId: string): Promise<BulkStream> {
+    if (!this.connected || work !== this.#managers.work) {
+      throw new FleetError("unavailable", "the leader cannot be reached");
+    }
+    const { agent, manager } = link(this.#linkClock, this.#random, this.id, () => this.connected);
+    manager.meta = { requestId };
+    const { peer, signal } = manager;
+    const close = () => manager.cancel();
+    work.serveExchange(manager, { route: "exchange", peer, remoteAddress: "10.0.0.1:1", signal })
+      .then(close, close);
+    return { stream: agent, release: () => agent.cancel() };
   }
 }
 

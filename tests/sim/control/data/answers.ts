@@ -1,0 +1,220 @@
+/** A simulated machine's answers to the leader's requests, as in `src/wiring/volumes.ts`. */
+import { sleep } from "../../../../src/base/clock.ts";
+import type { Clock } from "../../../../src/base/clock.ts";
+import { FleetError } from "../../../../src/base/errors.ts";
+import type { HttpAnswer } from "../../../../src/base/http/answer.ts";
+import { resultLines } from "../../../../src/base/http/result_lines.ts";
+import type { SeededRandom } from "../../../../src/base/random.ts";
+import type { NodeData } from "../../../../src/model/volume.ts";
+import type { Snapshot } from "../../../../src/model/volume_backup.ts";
+import type { BackupRequest } from "../../../../src/roles/volumes/backup_requests.ts";
+import type { FakeExecutor } from "../../../support/fake_executor.ts";
+import type { Disk } from "./disk.ts";
+import { isEmpty, isPath } from "./history.ts";
+import type { Dir, History } from "./history.ts";
+
+/** The longest time that a transfer, a backup or a download takes. */
+const MAX_TRANSFER_MS = 2_500;
+
+/** One volume or folder of a backup in the repository. */
+export interface Saved extends Snapshot {
+  readonly history: History;
+}
+
+/** The parts of a machine that its answers need. */
+interface Host {
+  readonly name: string;
+  readonly disk: Disk;
+  readonly executor: FakeExecutor;
+  readonly isReachable: boolean;
+  readonly world: HostWorld;
+}
+
+export interface HostWorld {
+  readonly time: Clock;
+  readonly random: SeededRandom;
+  readonly machines: readonly Host[];
+  readonly snapshots: Saved[];
+  fail(sentence: string): void;
+  trace(line: string): void;
+}
+
+interface Request {
+  readonly machine: Host;
+  readonly query: URLSearchParams;
+  readonly name: string;
+  readonly signal: AbortSignal;
+}
+
+const nothing = () => null;
+
+const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
+  "volumes": ({ machine }) => volumeNames(machine),
+  "data": listData,
+  "data-offer": offer,
+  "data-fetch": fetchData,
+  "data-sent": noteSent,
+  "data-adopted": ({ machine: { disk }, query, name }) =>
+    disk.adopted.get(`incoming ${name}`) === query.get("at"),
+  "data-leave": leave,
+  "volume-adopt": adopt,
+  "volume-image": nothing,
+  "volume-flush": ({ machine, name }) => void dirOf(machine, name),
+  "volume-drop": ({ machine: { disk }, name }) => void disk.copies.delete(name),
+  "backup-read": async (request) => (await transferTime(request), ""),
+  "backup-save": save,
+  "backup-fetch": download,
+  "backup-check": async (request) => (await transferTime(request), 1),
+  "backup-unused": ({ machine, name }) => refuseUsed(machine, name),
+  "backup-after": nothing,
+  "backup-tidy": nothing,
+  "backup-unlock": nothing,
+};
+
+export function answer(machine: Host, address: string, signal: AbortSignal): HttpAnswer {
+  const [path = "", rest = ""] = address.split("?");
+  const query = new URLSearchParams(rest);
+  return resultLines(async () => {
+    const act = ANSWERS[path];
+    if (!act) return machine.world.fail(`the simulated machines cannot answer "${path}"`);
+    if (!machine.executor.isUp) throw new FleetError("unavailable", "no engine answers");
+    if (path !== "data") {
+      machine.world.trace(`  ${machine.name} gets ${path} ${[...query.values()]}`);
+    }
+    return await act({ machine, query, name: query.get("name") ?? "", signal });
+  });
+}
+
+export const volumeNames = ({ disk }: Host): string[] =>
+  [...disk.dirs].filter(([name, { history }]) =>
+    !isPath(name) && (!isEmpty(history) || disk.isUsed(name))
+  ).map(([name]) => name);
+
+function listData({ machine: { disk, world }, query }: Request): NodeData[] {
+  const folders = JSON.parse(query.get("folders") ?? "[]") as string[];
+  return [...disk.dirs].filter(([name]) => !isPath(name) || folders.includes(name))
+    .map(([name, dir]) => {
+      if (!isEmpty(dir.history)) dir.toldMs ??= world.time.now();
+      return { name, isShared: false, isEmpty: isEmpty(dir.history), birth: dir.birth };
+    });
+}
+
+function dirOf({ disk }: Host, name: string): Dir {
+  const dir = disk.dirs.get(name);
+  if (dir) return dir;
+  throw new FleetError("not-found", `this node has no volume ${name}`);
+}
+
+function refuseUsed({ disk }: Host, name: string): void {
+  if (disk.isUsed(name)) throw new FleetError("conflict", `a container uses volume ${name}`);
+}
+
+export function removeVolume(machine: Host, name: string): void {
+  dirOf(machine, name);
+  refuseUsed(machine, name);
+  machine.disk.remove(name, "removal");
+}
+
+function transferTime({ machine: { world }, signal }: Request): Promise<void> {
+  return sleep(world.time, world.random.float() ** 3 * MAX_TRANSFER_MS, signal);
+}
+
+const namesOf = (query: URLSearchParams) => JSON.parse(query.get("names")!) as string[];
+
+function offer({ machine, query }: Request) {
+  const names = namesOf(query);
+  for (const name of names) dirOf(machine, name);
+  const quiet = query.get("quiet");
+  if (quiet === "unused") { for (const name of names) refuseUsed(machine, name); }
+  const ticket = `${machine.name} ${quiet}`;
+  return { port: 1, ticket, certificate: "", sizes: names.map(() => 1), strangers: [] };
+}
+
+/** One pass. Only the last pass is of one moment, because programs write during the others. */
+async function fetchData(request: Request) {
+  const { machine: { disk, world }, query } = request;
+  const store = query.get("store");
+  const parts = JSON.parse(query.get("parts")!) as { name: string; continues: boolean }[];
+  const [sender, quiet] = query.get("ticket")!.split(" ");
+  const source = world.machines.find(({ name }) => name === sender)!;
+  for (const { name, continues } of parts) {
+    disk.adopted.delete(`${store} ${name}`);
+    if (store === "copies" && query.get("first") === "true" && !continues) disk.copies.delete(name);
+  }
+  await transferTime(request);
+  if (!source.isReachable || !request.machine.isReachable) {
+    throw new FleetError("unavailable", `${source.name} does not answer`);
+  }
+  for (const { name } of parts) {
+    dirOf(source, name);
+    if (quiet === "unused") refuseUsed(source, name);
+  }
+  source.disk.write();
+  for (const { name } of parts) {
+    if (quiet === "use") source.disk.write();
+    const { history } = dirOf(source, name);
+    if (store === "copies" && query.has("at")) disk.copies.set(name, history);
+    else disk.received.set(`${store} ${name}`, history);
+  }
+  return { Bytes: 1, Labels: parts.map(() => ({})) };
+}
+
+function noteSent({ machine: { disk }, query }: Request): void {
+  for (const name of namesOf(query)) disk.sent.set(name, query.get("move")!);
+}
+
+function leave({ machine, query, name }: Request): void {
+  const { disk } = machine;
+  if (disk.sent.get(name) !== query.get("move")) return;
+  refuseUsed(machine, name);
+  disk.remove(name, "removal");
+  disk.sent.delete(name);
+}
+
+function adopt({ machine, query, name }: Request): void {
+  const { disk } = machine;
+  const key = `${query.get("store")} ${name}`;
+  const isCopy = query.get("store") === "copies";
+  if (disk.adopted.has(key)) return;
+  if (!(isCopy ? disk.copies.has(name) : disk.received.has(key))) {
+    throw new FleetError("not-found", `this node has received no data of volume ${name}`);
+  }
+  refuseUsed(machine, name);
+  const history = isCopy ? disk.copies.get(name) : disk.received.get(key);
+  disk.adopt(name, history, isCopy ? "take-over" : query.has("labels") ? "move" : "restore");
+  disk.copies.delete(name);
+  disk.received.delete(key);
+  disk.sent.delete(name);
+  disk.adopted.set(key, query.get("at") ?? "");
+}
+
+const backupRequest = ({ query }: Request) => JSON.parse(query.get("request")!) as BackupRequest;
+
+async function save(request: Request) {
+  const { machine } = request;
+  const { name = "", others = [], slots = {}, quiet } = backupRequest(request);
+  const names = [name, ...others];
+  if (quiet === "unused") { for (const each of names) refuseUsed(machine, each); }
+  await transferTime(request);
+  machine.disk.write();
+  const { snapshots, time } = machine.world;
+  const ID = String(snapshots.length + 1).padStart(8, "0");
+  snapshots.push(...names.map((Volume) => ({
+    ...{ ID, Volume, Node: machine.name, Time: new Date(time.now()).toISOString() },
+    With: names.filter((each) => each !== Volume),
+    Slots: slots[Volume] ?? [],
+    history: dirOf(machine, Volume).history,
+  })));
+  return { snapshot: ID, bytes: 1, added: 1, pauseMs: 1 };
+}
+
+async function download(request: Request): Promise<number> {
+  const { disk, world } = request.machine;
+  const { name = "", snapshot } = backupRequest(request);
+  disk.adopted.delete(`incoming ${name}`);
+  await transferTime(request);
+  const saved = world.snapshots.find(({ ID, Volume }) => ID === snapshot && Volume === name);
+  if (!saved) throw new FleetError("not-found", `no snapshot ${snapshot} of ${name}`);
+  disk.received.set(`incoming ${name}`, saved.history);
+  return 1;
+}

@@ -1,0 +1,93 @@
+import type { Clock } from "../../../../src/base/clock.ts";
+import type { Arrival, Dir, History, Program } from "./history.ts";
+
+/** A machine's volumes and folders, the data that it has received, and the programs that write. */
+export class Disk {
+  readonly dirs = new Map<string, Dir>();
+  /** Every directory that the disk has ever had, for the checker. */
+  readonly allDirs: Dir[] = [];
+  /** The running programs, by task id. */
+  readonly programs = new Map<string, Program>();
+  /** Received data that is not in use yet, by `STORE NAME`. */
+  readonly received = new Map<string, History>();
+  /** Complete standby copies, by name. */
+  readonly copies = new Map<string, History>();
+  /** The time in the request that has put received data in place, by `STORE NAME`. */
+  readonly adopted = new Map<string, string>();
+  /** The last move that has sent each volume or folder to another machine. */
+  readonly sent = new Map<string, string>();
+  /** The folders whose file system is not mounted, by path. */
+  readonly unmounted = new Map<string, Dir>();
+
+  constructor(readonly machine: string, private readonly clock: Clock) {}
+
+  ensureDir(name: string): Dir {
+    return this.dirs.get(name) ?? this.#newDir(name, undefined);
+  }
+
+  #newDir(name: string, history: History, birth = `${this.machine}-${this.allDirs.length}`): Dir {
+    const dir = { birth, history };
+    this.allDirs.push(dir);
+    this.dirs.set(name, dir);
+    return dir;
+  }
+
+  /** Programs write all the time. It is enough to record a write before each look at the data. */
+  write(programs: Iterable<Program> = this.programs.values()): void {
+    const [atMs, machine] = [this.clock.now(), this.machine];
+    for (const writer of programs) {
+      const round = ++writer.rounds;
+      for (const dir of writer.dirs.values()) {
+        dir.history = { before: dir.history, atMs, machine, writer, round };
+      }
+    }
+  }
+
+  /** Whether a running program mounts the volume or folder, even if it only reads. */
+  isUsed(name: string): boolean {
+    return this.programs.values().some(({ task }) =>
+      task?.Spec.ContainerSpec?.Mounts?.some(({ Source }) => Source === name)
+    );
+  }
+
+  /** Replaces a volume or folder with received data. */
+  adopt(name: string, history: History, arrival: Arrival): void {
+    this.remove(name, arrival);
+    this.#newDir(name, { before: history, atMs: this.clock.now(), machine: this.machine, arrival });
+  }
+
+  remove(name: string, by: NonNullable<Dir["lost"]>["by"]): Dir | undefined {
+    const dir = this.dirs.get(name);
+    if (dir) dir.lost = { atMs: this.clock.now(), by };
+    this.dirs.delete(name);
+    return dir;
+  }
+
+  /** Deletes the files, and keeps the directory. */
+  empty(name: string): void {
+    const dir = this.remove(name, "emptying");
+    if (dir) this.#newDir(name, undefined, dir.birth);
+  }
+
+  /** Leaves the empty mount point in the folder's place. */
+  unmount(path: string): void {
+    const dir = this.unmounted.has(path) ? undefined : this.remove(path, "fault");
+    if (!dir) return;
+    this.unmounted.set(path, dir);
+    this.#newDir(path, undefined);
+  }
+
+  /** Nobody mounts a file system over a folder that was filled meanwhile. */
+  mount(path: string): void {
+    const dir = this.unmounted.get(path);
+    this.unmounted.delete(path);
+    if (!dir || this.isUsed(path) || this.dirs.get(path)?.history) return;
+    this.dirs.set(path, dir);
+  }
+
+  wipe(): void {
+    for (const name of [...this.dirs.keys()]) this.remove(name, "fault");
+    const { received, copies, adopted, sent, unmounted } = this;
+    for (const each of [received, copies, adopted, sent, unmounted]) each.clear();
+  }
+}

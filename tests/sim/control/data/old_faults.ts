@@ -1,0 +1,113 @@
+/**
+ * Faults that fleet once had. Each is put back by patches of temporary copies of source files,
+ * and the simulator must find it.
+ */
+import type { DataOptions } from "./world.ts";
+
+interface Patch {
+  /** The path in the repository. */
+  readonly file: string;
+  readonly replace: readonly [string, string];
+}
+
+export interface OldFault extends Patch {
+  /** Removes a second guard against the same fault. */
+  readonly also?: Patch;
+  /** Settings that lead to the fault within a few seeds. */
+  readonly options: Partial<DataOptions>;
+  readonly failure: RegExp;
+}
+
+const PLAIN: Partial<DataOptions> = {
+  nodes: 3,
+  policy: "stay",
+  services: 2,
+  sharing: 0,
+  replicated: 0,
+  hasCopies: false,
+  length: 6,
+};
+
+export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
+  "a restart starts first": {
+    file: "src/core/orchestrator/rollout.ts",
+    replace: ["!isWished || pace.isSetByPerson", "true"],
+    also: { file: "cli/everyday/restart.ts", replace: ["hostPorts || isUnsafe", "hostPorts"] },
+    options: { ...PLAIN, steps: ["restart"] },
+    failure: /^rule 1: .* both write to \S+$/,
+  },
+  "a replica joins another's data": {
+    file: "src/core/scheduler/data.ts",
+    replace: ["task.Slot! > MAX_RECORDED_SLOT", "true"],
+    options: { ...PLAIN, nodes: 2, replicated: 1, steps: ["scale", "power loss"] },
+    failure: /^rule 1: .* the data of/,
+  },
+  "a crash moves a task away": {
+    file: "src/core/scheduler/data.ts",
+    replace: [
+      "if (first) {",
+      "if (first && ![...view.tasksOfService(task.ServiceID!)].some((t) => t.Status.State === 'failed')) {" +
+      "const there = besideData(task, needed, taken, pass);" +
+      "if (typeof there !== 'string' || !mayStartWithout(view, task, needed)) return there;" +
+      "} else if (first) { return pass.group.place(task); } else if (first) {",
+    ],
+    options: { ...PLAIN, policy: "anywhere", length: 12, steps: ["image", "program ends"] },
+    failure: /^rule 2: .* starts without/,
+  },
+  "a shared new volume is split": {
+    file: "src/core/scheduler/claims.ts",
+    replace: ["task.Slot === undefined", "true"],
+    options: { ...PLAIN, services: 0, length: 2, steps: ["deploy a pair"] },
+    failure: /^rule 2: .* does not find/,
+  },
+  "no look before placement": {
+    file: "src/core/scheduler/data.ts",
+    replace: ["awaitsLook(view, task)", "false"],
+    options: { ...PLAIN, services: 0, length: 3, steps: ["fill and deploy"] },
+    failure: /^rule 2: .* does not find the data that a person/,
+  },
+  "bind mounts do not count": {
+    file: "src/model/task_data.ts",
+    replace: ['if (Type === "bind") return isFolder(Source) ? Source : "";', ""],
+    options: { ...PLAIN, services: 4, steps: ["availability"] },
+    failure: /^rule 2: .* to \/srv\//,
+  },
+  "a rejoined machine is not recognised": {
+    file: "src/core/control/volume_reports.ts",
+    replace: ["old && old.NodeID !== nodeId", "false"],
+    options: { ...PLAIN, nodes: 1, length: 2, steps: ["leave and join"] },
+    failure: /^rule [24]: /,
+  },
+  "no wait for a stopping task": {
+    file: "src/roles/agent/last_writers.ts",
+    replace: ["own.length === 0", "true"],
+    options: { ...PLAIN, steps: ["create again", "slow stops"] },
+    failure: /^rule 1: .* both write to \S+$/,
+  },
+  "a cut-off node does not stop": {
+    file: "src/roles/agent/agent.ts",
+    replace: ["leases?.guard(executor) ?? executor", "executor"],
+    options: {
+      ...PLAIN,
+      nodes: 5,
+      hasCopies: true,
+      length: 35,
+      // The other steps make partitions rare enough that a node with a copy stays connected.
+      steps: ["partition", "restart", "secret", "config", "program ends", "slow stops"],
+    },
+    failure: /^rule 1: .* the copy that took over/,
+  },
+};
+
+export const patchesOf = (fault: OldFault): Patch[] => fault.also ? [fault, fault.also] : [fault];
+
+export const sourceOf = ({ file }: Patch): URL => new URL(`../../../../${file}`, import.meta.url);
+
+/** The text of the patched file, with absolute imports. @throws if the patch no longer applies */
+export function patchedText(patch: Patch): string {
+  const source = sourceOf(patch);
+  const parts = Deno.readTextFileSync(source).split(patch.replace[0]);
+  if (parts.length !== 2) throw new Error(`${patch.file} must have "${patch.replace[0]}" once`);
+  return parts.join(patch.replace[1])
+    .replace(/from "(\.[^"]*)"/g, (_, path: string) => `from "${new URL(path, source)}"`);
+}
