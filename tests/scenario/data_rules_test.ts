@@ -354,3 +354,26 @@ Deno.test("data that no task has used moves alone", async () => {
   cluster.perform("volume.move", { name: "uploads", from: "n2", to: "n1" });
   assert.equal(cluster.store.get("volume", "data")!.Move, undefined);
 });
+
+Deno.test("a task names the ways out if the node of its copy is lost during the take-over", async () => {
+  const cluster = await withDatabase("stay");
+  cluster.perform("volume.update", { name: "data", plan: { Count: 2 } });
+  copyAll(cluster);
+  cluster.lose("n1");
+  await cluster.run();
+  cluster.perform("volume.take-over", { name: "data", nodeId: "n2" });
+  await cluster.run();
+  assert.deepEqual(cluster.places("db"), ["waits for the copy of volume data"]);
+  cluster.lose("n2");
+  await cluster.run();
+  assert.match(cluster.places("db")[0]!, /^waits for volume data on n2, which is down.*: fleet /);
+});
+
+Deno.test("the advice to share a volume keeps the volumes that are shared already", async () => {
+  const cluster = new DataCluster(["n1"], "stay");
+  cluster.create("db", ["data", "wal"], { Labels: { "fleet.volumes.shared": "data" } });
+  await cluster.run();
+  cluster.scale("db", 2);
+  await cluster.run();
+  assert.match(cluster.places("db")[1]!, /--label-add '?io.fleet.volumes.shared=data,wal'? db$/);
+});

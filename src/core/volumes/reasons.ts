@@ -2,6 +2,7 @@
 import { shellWord } from "../../base/shell_words.ts";
 import { timeMs } from "../../model/meta.ts";
 import { isAwaited, nodeName } from "../../model/node.ts";
+import { sharedEntries } from "../../model/shared_data.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames, dataTitle, isFolder } from "../../model/task_data.ts";
@@ -164,7 +165,8 @@ export function waitsForSibling(
   { volume: { ID: name }, place }: { readonly volume: Volume; readonly place: VolumePlace },
 ): string {
   const [{ Slot: sibling = "" } = {}] = siblingsOf(task, place);
-  const label = shellWord(`${SHARED_DATA_LABEL}=${name}`);
+  const listed = sharedEntries(view.get("service", task.ServiceID ?? "")?.Spec.Labels);
+  const label = shellWord(`${SHARED_DATA_LABEL}=${[...listed, name].join(",")}`);
   return `waits for a node of its own, because ${dataTitle(name)} on ${
     nameOfPlace(view, place)
   } has the data of ${sibling}; if replicas may write to the same files${

@@ -15,7 +15,7 @@ import { isLeftBehind } from "./whereabouts.ts";
 export function switching(view: View, task: Task): Volume | undefined {
   for (const name of dataNames(task)) {
     const volume = view.get("volume", name);
-    if (volume && (isReplaced(volume, task) || isStopped(volume, task))) return volume;
+    if (volume && (isReplaced(view, volume, task) || isStopped(volume, task))) return volume;
   }
   return undefined;
 }
@@ -24,11 +24,13 @@ export function switching(view: View, task: Task): Volume | undefined {
  * Whether a move or a take-over is replacing the task's data. Replicas on other nodes have their
  * own data and keep running.
  */
-function isReplaced(volume: Volume, task: Task): boolean {
+function isReplaced(view: View, volume: Volume, task: Task): boolean {
   const nodeId = task.NodeID ?? homeOf(volume, slotName(task))?.NodeID ?? "";
   const { Move } = volume;
   if (Move?.Phase === "switch" && (nodeId === Move.From || nodeId === Move.To)) return true;
-  return placeOn(volume, nodeId)?.Adopting === true;
+  // A lost node cannot finish a take-over. Its tasks then wait as for any other lost data.
+  const isThere = task.NodeID !== undefined || view.get("node", nodeId)?.Status.State === "ready";
+  return isThere && placeOn(volume, nodeId)?.Adopting === true;
 }
 
 /** Whether a task on a node must stop, because its data is off limits or is elsewhere now. */
