@@ -24,7 +24,8 @@ async function withNodes(run: (world: ReturnType<typeof worldIn>) => Promise<voi
   } finally {
     Date.now = now;
     await world.source.close();
-    await sh(`umount ${world.data} 2>/dev/null || true; rm -r ${world.root}`);
+    // A program of the last transfer may still be ending inside the mount.
+    await sh(`umount --lazy ${world.data} 2>/dev/null || true; rm -r ${world.root}`);
   }
 }
 
