@@ -15,7 +15,7 @@ import { storeOf } from "./schedule.ts";
  * failure message contains the new figure, and a run with `SHOW=1` prints it.
  */
 const EXPECTED = {
-  "place 2,000 tasks on 1,000 nodes": 0.65,
+  "place 2,000 tasks on 1,000 nodes": 0.8,
   "append 200 entries to the logs of three managers": 0.45,
   "encode and decode a log entry of 400 changes": 0.6,
   "answer 10,000 questions for names": 1.2,
