@@ -63,7 +63,7 @@ export function dataAdvice(reason: string): DataAdvice | undefined {
         : "change its constraints or reservations, so that the node with its data fits",
     };
   }
-  const way = ways.find((text) => !text.startsWith("start empty"));
+  const way = ways.find((text) => !/^start (empty|with older data)/.test(text));
   return {
     problem,
     advice: way

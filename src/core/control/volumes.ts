@@ -63,6 +63,7 @@ export function resetVolume(
     [...tx.waitingTasks()].some((task) => mounts(task, name) && dataAdvice(task.Status.Err ?? ""));
   let volume = found;
   for (const { NodeID, GoneAt } of isWaited ? places.filter((place) => !isUsed(place)) : lost) {
+    volume = withoutOlderUses(volume, NodeID);
     volume = GoneAt
       ? withoutPlace(volume, NodeID)
       : withPlace(withoutOrigin(volume, NodeID), { NodeID, Dismissed: true });
@@ -70,6 +71,18 @@ export function resetVolume(
   const Places = volume.Places.map(({ NewerOn: _, FromCopy: __, AnewAt: ___, ...rest }) => rest);
   saveVolume(tx, withoutOrigin({ ...volume, Places }, ""));
   return null;
+}
+
+/** Keeps the slots of the data on this node from going back to data that they had before. */
+function withoutOlderUses(volume: Volume, nodeId: string): Volume {
+  const slots = slotsAtHome(volume, nodeId);
+  const Places = volume.Places.map((place) => {
+    const { Users = [], ...rest } = place;
+    const others = Users.filter(({ Slot }) => !slots.includes(Slot));
+    if (place.NodeID === nodeId || others.length === Users.length) return place;
+    return others.length > 0 ? { ...rest, Users: others } : { ...rest, Dismissed: true };
+  });
+  return { ...volume, Places };
 }
 
 const mounts = (task: Task, name: string) => dataNames(task).includes(name);

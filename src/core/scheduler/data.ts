@@ -9,7 +9,7 @@ import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { restoredNext } from "../volumes/backup_state.ts";
 import { bundleOf, stackSettlesMs } from "../volumes/bundle.ts";
-import { isOnlyCopied } from "../volumes/home.ts";
+import { isLeft, isOnlyCopied } from "../volumes/home.ts";
 import { awaitsLook } from "../volumes/looks.ts";
 import { obstacle } from "../volumes/obstacles.ts";
 import { apart, waitsForData, waitsForSibling, waitsForWork } from "../volumes/reasons.ts";
@@ -148,12 +148,14 @@ interface Wishes {
   readonly hasOwn: boolean;
 }
 
-/** Places a task that begins with empty data, away from the data of the other replicas. */
+/** Places a task that begins with empty data, away from other replicas' data and from old data. */
 function withNewData(task: Task, wishes: Wishes, pass: Pass): Placed | string {
   const { view, group, claims } = pass;
   const { preferred, taken, hasOwn } = wishes;
   const { others, names } = bundleOf(view, task);
+  const volumes = dataNames(task).flatMap((name) => claims.get(name) ?? []);
   const isFree = ({ ID }: Node) => !taken.has(ID);
+  const isClean = (node: Node) => isFree(node) && !volumes.some((each) => isLeft(each, node.ID));
   const suitsAll = (node: Node) =>
     isFree(node) && others.every((other) => obstacle(view, other, node) === undefined);
   const near = others.length === 0 ? [] : names.flatMap((name) => claims.get(name)?.Places ?? [])
@@ -162,7 +164,9 @@ function withNewData(task: Task, wishes: Wishes, pass: Pass): Placed | string {
     const placed = taken.has(id) ? "" : group.place(task, id);
     if (typeof placed !== "string") return placed;
   }
-  const placed = group.placeWhere(task, suitsAll) ?? group.placeWhere(task, isFree);
+  const placed = group.placeWhere(task, (node) => isClean(node) && suitsAll(node)) ??
+    group.placeWhere(task, suitsAll) ?? group.placeWhere(task, isClean) ??
+    group.placeWhere(task, isFree);
   if (placed || taken.size === 0) return placed ?? group.place(task);
   // A node that is only away for now would give the task data of its own.
   const isAway = (node: Node) =>

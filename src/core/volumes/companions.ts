@@ -6,7 +6,7 @@ import { isTerminal } from "../../model/task_state.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { Volume } from "../../model/volume.ts";
-import { placeOn, slotsAtHome } from "./home.ts";
+import { isLeft, placeOn, slotsAtHome } from "./home.ts";
 import { dataOf, nextTaskOf, serviceOfSlot } from "./task_data.ts";
 
 /**
@@ -43,12 +43,6 @@ function setsInUse(view: View, name: string, nodeId: string): string[][] {
     ),
     ...setsOfRemovedServices(view, nodeId),
   ].map((set) => set.filter(isThere));
-}
-
-/** Whether all slots that used the data on this node have other data now. */
-function isLeft(volume: Volume, nodeId: string): boolean {
-  const { Dismissed = false, Users = [] } = placeOn(volume, nodeId) ?? {};
-  return Dismissed || (Users.length > 0 && slotsAtHome(volume, nodeId).length === 0);
 }
 
 /** The names of the data that each service has left on the node. */

@@ -28,6 +28,12 @@ export function slotsAtHome(volume: Volume, nodeId: string): string[] {
     .filter((slot) => homeOf(volume, slot)?.NodeID === nodeId);
 }
 
+/** Whether a person has given up the data on this node, or all its slots have other data now. */
+export function isLeft(volume: Volume, nodeId: string): boolean {
+  const { Dismissed = false, Users = [] } = placeOn(volume, nodeId) ?? {};
+  return Dismissed || (Users.length > 0 && slotsAtHome(volume, nodeId).length === 0);
+}
+
 /**
  * The time to record for a new use of a volume. It follows all earlier uses even if the leader's
  * clock is behind, because the order of the uses decides where a slot's data is.

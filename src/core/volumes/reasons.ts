@@ -2,6 +2,7 @@
 import { shellWord } from "../../base/shell_words.ts";
 import { timeMs } from "../../model/meta.ts";
 import { isAwaited, nodeName } from "../../model/node.ts";
+import type { Node } from "../../model/node.ts";
 import { sharedEntries } from "../../model/shared_data.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
@@ -11,7 +12,7 @@ import { SHARED_DATA_LABEL } from "../../model/volume.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { goodBackup, goodBackupOf } from "./backup_state.ts";
 import { copiedSetOf, copiesOn } from "./copied_sets.ts";
-import { homeOf, placeOn } from "./home.ts";
+import { homeOf, isLeft, placeOn } from "./home.ts";
 import { whyNotAutomatic } from "./lease_notes.ts";
 import { moveTarget, obstacle } from "./obstacles.ts";
 import { usableCopy } from "./take_overs.ts";
@@ -126,7 +127,19 @@ function waysOut(view: View, task: Task, { name, nodeId }: Blocked, nowMs: numbe
     const names = uncopied.join(", ");
     return [...texts, `start from the copy, with ${names} empty: ${reset(uncopied)}`];
   }
-  return [...texts, `start empty: ${reset(lost.length > 0 ? lost.map(({ ID }) => ID) : [name])}`];
+  const names = lost.length > 0 ? lost.map(({ ID }) => ID) : [name];
+  return [...texts, `start ${afterReset(view, task, lost)}: ${reset(names)}`];
+}
+
+/** A task can only start empty on a node that has no older data under the same names. */
+function afterReset(view: View, task: Task, lost: readonly Volume[]): string {
+  const nodes = [...view.all("node")].filter((node) =>
+    node.Status.State === "ready" && (node.Spec.Availability ?? "active") === "active" &&
+    !obstacle(view, task, node)
+  );
+  const hasOlder = ({ ID }: Node) => lost.some((volume) => isLeft(volume, ID));
+  if (nodes.length === 0 || !nodes.every(hasOlder)) return "empty";
+  return `with older data on ${nodes.map(nodeName).sort().join(" or ")}`;
 }
 
 function withoutCopy(view: View, names: readonly string[], from: string): string[] {

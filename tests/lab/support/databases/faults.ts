@@ -95,6 +95,8 @@ async function startEmpty(turn: Turn): Promise<void> {
   const sinceMs = Date.now();
   await site.until("the task waits", () => waitsLong(turn));
   const reasons = await site.type(`fleet service ps --no-trunc ${turn.service}`);
+  // Earlier take-overs may have left older data on all other hosts.
+  if (reasons.includes("start with older data on")) return;
   const [, reset] = /start empty: (fleet [^";\n]+)/.exec(reasons) ?? [];
   assert(reset, `the waiting task does not say how to start empty:\n${reasons}`);
   writers.mayBeEmpty = true;
