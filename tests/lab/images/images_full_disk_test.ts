@@ -56,11 +56,12 @@ Deno.test("a node with a full disk refuses images by name, and cleans up by itse
       await until(`${tag} runs`, async () => (await lab.running(tag)).length === 1);
     }));
     assert.deepEqual((await stored("current")).Nodes, ["h1", "h3"]);
+    const [old] = await lab.running("previous");
     await lab.fleet("h1", "service", "update", "-d", "--image", `${APP}:current`, "previous");
-    await until("the update", async () => {
-      const tasks = await lab.tasks("previous");
-      return tasks.length === 2 && (await lab.running("previous")).length === 1;
-    });
+    await until(
+      "the new task runs",
+      async () => (await lab.running("previous")).some(({ ID }) => ID !== old!.ID),
+    );
 
     await full.stop("agent");
     await shell(full, AGE, `${disk}/images`);

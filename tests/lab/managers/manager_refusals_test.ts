@@ -3,6 +3,7 @@ import { DatabaseSync } from "node:sqlite";
 import { dataKeys, stateFiles } from "../../../src/adapters/host/data_directory.ts";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { RaftLogStore } from "../../../src/adapters/sqlite/raft_log_store.ts";
+import type { MemoryRecord } from "../../../src/roles/manager/member_memory.ts";
 import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 
@@ -39,6 +40,34 @@ async function refusal(lab: FleetLab, host: string, words: RegExp): Promise<void
   const info = await lab.get<{ Swarm: { LocalNodeState: string; Error: string } }>(host, "/info");
   assert.equal(info.Swarm.LocalNodeState, "error");
   assert.match(info.Swarm.Error, words);
+}
+
+/** Reads the raft log in a data directory from a copy, since its manager may be running. */
+async function readLog<T>(folder: string, read: (log: RaftLogStore) => T): Promise<T> {
+  const copied = `${folder}-look`;
+  await copy(folder, copied);
+  const key = dataKeys(stateFiles(copied), { mayCreate: false }).current;
+  const log = RaftLogStore.open(`${copied}/raft.db`, key);
+  try {
+    return read(log);
+  } finally {
+    log.close();
+    await Deno.remove(copied, { recursive: true });
+  }
+}
+
+/** Whether what h1 and h2 have each saved about h3 passes `check`. */
+async function bothRemember(
+  lab: FleetLab,
+  check: (h3: MemoryRecord["peers"][number]) => boolean,
+): Promise<boolean> {
+  const id = (await lab.fleet("h1", "node", "inspect", "--format", "{{.ID}}", "h3")).trim();
+  for (const host of ["h1", "h2"]) {
+    const folder = lab.host(host).layout.dataDir;
+    const memory = await readLog(folder, (log) => log.memory<MemoryRecord>());
+    if (!memory?.peers.some((peer) => peer.id === id && check(peer))) return false;
+  }
+  return true;
 }
 
 Deno.test("a manager whose data cannot be trusted is refused, with the reason and the fix", async (t) => {
@@ -138,8 +167,13 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
     await t.step("an old disk image of a manager that was stopped", async () => {
       await third.stop("agent");
       await copy(dataDir, image);
+      const starts = await readLog(image, (log) => log.memory<MemoryRecord>()!.starts);
       await third.startAgent();
-      await allBack(lab);
+      // "Reachable" is no proof: the leader may not have missed h3 yet.
+      await until(
+        "the others have seen the new start",
+        () => bothRemember(lab, ({ run }) => run!.starts > starts),
+      );
       await third.stop("agent");
       await copy(dataDir, spare);
       await copy(image, dataDir);
@@ -170,8 +204,10 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
         for (let i = 0; i < 5; i++) assert.equal((await write(lab, "h1")).code, 0);
         // Wait until h1 and h2 have saved h3's log position on their disks. This takes a few
         // seconds.
+        const end = await readLog(image, (log) => log.lastIndex());
         await until("it is remembered", async () => {
-          return (await write(lab, "h1")).code === 0 && await remembers(lab);
+          return (await write(lab, "h1")).code === 0 &&
+            await bothRemember(lab, ({ confirmed }) => confirmed > end);
         });
         for (const host of MANAGERS) await lab.host(host).stop("agent", "SIGKILL");
         await copy(image, dataDir);
@@ -251,34 +287,4 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
       },
     );
   });
-
-  /** Whether h1 and h2 have recorded that h3 acknowledged entries newer than its disk image. */
-  async function remembers(lab: FleetLab): Promise<boolean> {
-    const id = (await lab.fleet("h1", "node", "inspect", "--format", "{{.ID}}", "h3")).trim();
-    for (const host of ["h1", "h2"]) {
-      const folder = lab.host(host).layout.dataDir;
-      const copied = `${folder}-look`;
-      await copy(folder, copied);
-      try {
-        const log = RaftLogStore.open(
-          `${copied}/raft.db`,
-          dataKeys(stateFiles(copied), { mayCreate: false }).current,
-        );
-        const memory = log.memory<{ peers: { id: string; confirmed: number }[] }>();
-        const confirmed = memory?.peers.find((peer) => peer.id === id)?.confirmed ?? 0;
-        log.close();
-        const image = RaftLogStore.open(
-          `${lab.host("h3").layout.dataDir}-image/raft.db`,
-          dataKeys(stateFiles(`${lab.host("h3").layout.dataDir}-image`), { mayCreate: false })
-            .current,
-        );
-        const end = image.lastIndex();
-        image.close();
-        if (confirmed <= end) return false;
-      } finally {
-        await Deno.remove(copied, { recursive: true });
-      }
-    }
-    return true;
-  }
 });
