@@ -57,6 +57,7 @@ export function nodeStates(
     if (State !== "ready") {
       const held = data.filter(({ NodeID, Slots = [] }) => NodeID === node.ID && Slots.length > 0)
         .map(({ Name }) => Name);
+      const demote = node.Spec.Role === "manager" ? `fleet node demote ${reference}, then ` : "";
       return trouble(
         name,
         `${State}${Message ? `: ${Message}` : ""}`,
@@ -64,7 +65,7 @@ export function nodeStates(
           ? `look at its agent's log: journalctl -u fleet on ${name}`
           : held.length > 0
           ? `start its agent (systemctl start fleet): it has the data of ${held.join(", ")}`
-          : `start its agent (systemctl start fleet), or fleet node rm --force ${reference}`,
+          : `start its agent (systemctl start fleet), or ${demote}fleet node rm --force ${reference}`,
       );
     }
     const managerAddr = node.ManagerStatus?.Addr ?? "";

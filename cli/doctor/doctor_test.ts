@@ -174,6 +174,11 @@ Deno.test("when two nodes share a name, the fix removes the one that is down by 
   assert.equal(here!.level, "ok");
 });
 
+Deno.test("a lost manager is demoted before it is removed", () => {
+  const node = { ID: "a1", Spec: { Name: "h2", Role: "manager" }, Status: { State: "down" } };
+  assert.match(nodeStates([node as ApiNode], "c1")[0]!.fix!, /demote h2, then .* rm --force h2$/);
+});
+
 Deno.test("a node without an agent is not reported as healthy", async () => {
   const { code, out } = await runFleet(["doctor"], { host: "unix:///nonexistent/fleet.sock" });
   assert.equal(code, 1);
