@@ -46,6 +46,13 @@ export function dataAdvice(reason: string): DataAdvice | undefined {
   if (OWN_NODE.test(problem)) {
     return { problem, advice: "add a node or bring one back, or run fewer replicas" };
   }
+  if (problem.startsWith("its volumes are on")) {
+    return {
+      problem,
+      advice: "make one of the two nodes active and allowed for all tasks with this data, " +
+        "or give the service a volume of its own",
+    };
+  }
   const [, node = "its node"] = / on (\S+), (?:which|where) /.exec(problem) ?? [];
   const back = problem.includes("was removed")
     ? `join ${node} to the cluster again`

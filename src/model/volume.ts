@@ -19,6 +19,8 @@ export const VolumeUser = obj({
   Stack: opt(str),
   /** How many replicas the service had when the slot began to use this data. */
   Replicas: opt(int),
+  /** Set if the service then had more replicas than nodes. */
+  Crowded: opt(bool),
 });
 export type VolumeUser = Infer<typeof VolumeUser>;
 

@@ -46,6 +46,9 @@ export class TestCluster {
     this.store.onApply((changes) => {
       this.scheduler.apply(changes);
       for (const { table, object, previous } of changes) {
+        if (table === "volume") {
+          for (const { NodeID } of object.Places) this.#enforce.add(NodeID);
+        }
         if (table !== "node") continue;
         if (concernsEnforcer(object, previous)) {
           this.#enforce.add(object.ID);

@@ -102,14 +102,16 @@ export function takeOver(
     );
   }
   const running = isAway(tx, set.from) ? new Map() : runningUsers(tx, set.from);
-  if (isDue ? !isLostForGood(tx, set, nowMs, lapse) : set.names.some((each) => running.has(each))) {
+  const isUsed = set.names.some((each) => running.has(each));
+  const isWhole = !set.names.some((each) => placeOn(tx.get("volume", each), set.from)?.GoneAt);
+  if (isDue ? !isLostForGood(tx, set, nowMs, lapse) : isUsed && isWhole) {
     throw new FleetError(
       "conflict",
       `${nameOfNode(tx, set.from)} is back, and its tasks use the data`,
     );
   }
   const isStopped = hasStopped(tx, set, lapse) || (isDue && hasLeft(tx.get("node", set.from)));
-  const mayRun = set.from !== "" && isAway(tx, set.from) && !isStopped;
+  const mayRun = isUsed || (set.from !== "" && isAway(tx, set.from) && !isStopped);
   for (const [i, each] of set.names.entries()) {
     const volume = findVolume(tx, each);
     if (volume.Move || volume.Job?.Kind === "restore") {

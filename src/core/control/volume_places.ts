@@ -26,7 +26,14 @@ const textOf = (volume: Volume) => JSON.stringify(canonicalObject("volume", volu
 function withoutRemovedNodes(view: View, before: Volume): Volume {
   const Copies = before.Copies?.filter(({ NodeID }) => view.get("node", NodeID));
   let volume = Copies ? { ...before, Copies } : before;
-  for (const place of before.Places) {
+  // No task has used the copy of an unfinished take-over, so its slots go back to the original.
+  for (const { NodeID, Adopting } of before.Places) {
+    const hasOriginal = volume.Places.some((other) =>
+      other.NodeID !== NodeID && other.Users?.length
+    );
+    if (Adopting && hasOriginal && !view.get("node", NodeID)) volume = withoutPlace(volume, NodeID);
+  }
+  for (const place of volume.Places) {
     if (view.get("node", place.NodeID) || isMissed(view, volume, place)) continue;
     volume = withoutPlace(volume, place.NodeID);
   }
@@ -36,7 +43,7 @@ function withoutRemovedNodes(view: View, before: Volume): Volume {
 function isMissed(view: View, volume: Volume, { NodeID: id, Dismissed }: VolumePlace): boolean {
   if (Dismissed) return false;
   const slots = slotsAtHome(volume, id).filter((slot) => /\.\d+$/.test(slot));
-  if (volume.Places.some(({ NewerOn }) => NewerOn === id)) return true;
+  if (volume.Places.some(({ NewerOn, Adopting }) => NewerOn === id || Adopting)) return true;
   if (hasCopyOf(volume, id) && (slots.length > 0 || volume.Places.length === 1)) return true;
   return slots.some((slot) => {
     const task = nextTaskOf(view, slot);

@@ -47,9 +47,10 @@ export function reportVolumes(
   checkManagersKnow(tx, "volumes");
   const entries = exact?.data ?? volumes.map((name) => ({ name, isShared: false, isEmpty: false }));
   const found = new Map(entries.filter(({ name }) => isDataName(name)).map((d) => [d.name, d]));
-  const known = [...tx.all("volume")].filter((volume) => placeOn(volume, nodeId)).map(({ ID }) =>
-    ID
-  );
+  const formerIds = formerIdsOf(tx, nodeId, found);
+  const known = [...tx.all("volume")]
+    .filter((volume) => [nodeId, ...formerIds].some((id) => placeOn(volume, id)))
+    .map(({ ID }) => ID);
   const users = Map.groupBy(
     [...tx.tasksOfNode(nodeId)].flatMap((task) => dataNames(task).map((name) => ({ name, task }))),
     ({ name }) => name,
@@ -66,7 +67,7 @@ export function reportVolumes(
     const data = found.get(name);
     const sighting = { view: tx, nowMs, nodeId, data, isExact: !!exact, tasks, isInUse };
     const volume = stored ?? { ID: name, Places: [] } as unknown as Volume;
-    saveVolume(tx, withUsers(sighted(rejoined(volume, sighting), sighting), sighting));
+    saveVolume(tx, withUsers(sighted(rejoined(volume, formerIds, sighting), sighting), sighting));
   }
   return null;
 }
@@ -86,14 +87,37 @@ export function isOvertaken(
   return before !== (place && (place.UsedAt ?? ""));
 }
 
-/** Recognises the data of a machine that has left the cluster and joined it again as a new node. */
-function rejoined(volume: Volume, { view, nodeId, data }: Sighting): Volume {
+/** Whether the place's node has gone from the cluster, so that its machine can be a new node. */
+function isFormer(view: View, { NodeID }: VolumePlace): boolean {
+  const node = view.get("node", NodeID);
+  return !node || (node.HostnameReleased === true && node.Status.State === "down");
+}
+
+/** The nodes that this machine was before: they had its name, and some of its data. */
+function formerIdsOf(view: View, nodeId: string, found: ReadonlyMap<string, NodeData>): string[] {
+  const node = view.get("node", nodeId)!;
+  const names = [nodeName(node), node.Description?.Hostname];
+  const places = [...found.values()].flatMap(({ name, birth }) =>
+    (view.get("volume", name)?.Places ?? []).filter((place) =>
+      birth !== undefined && place.Birth === birth && isFormer(view, place) &&
+      names.includes(place.NodeName ?? view.get("node", place.NodeID)?.Description?.Hostname ?? "")
+    )
+  );
+  return [...new Set(places.map(({ NodeID }) => NodeID))];
+}
+
+/**
+ * Recognises the data of a machine that has left the cluster and joined it again as a new node.
+ * Data that it has lost meanwhile becomes its missing data, and so stays with the rest.
+ */
+function rejoined(volume: Volume, formerIds: readonly string[], sighting: Sighting): Volume {
+  const { view, nodeId, data } = sighting;
   const name = nodeName(view.get("node", nodeId)!);
-  const old = data && !data.isEmpty && volume.Places.find(({ NodeID, NodeName, Birth }) => {
-    const node = view.get("node", NodeID);
-    if (node && !(node.HostnameReleased && node.Status.State === "down")) return false;
-    return Birth && data.birth ? Birth === data.birth : NodeName === name;
-  });
+  const isFound = (place: VolumePlace) =>
+    data && !data.isEmpty && isFormer(view, place) &&
+    (place.Birth && data.birth ? place.Birth === data.birth : place.NodeName === name);
+  const old = volume.Places.find(isFound) ??
+    volume.Places.find(({ NodeID }) => formerIds.includes(NodeID) && !placeOn(volume, nodeId));
   return old && old.NodeID !== nodeId ? reunited(volume, old.NodeID, nodeId) : volume;
 }
 

@@ -9,7 +9,7 @@ import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { restoredNext } from "../volumes/backup_state.ts";
 import { bundleOf, stackSettlesMs } from "../volumes/bundle.ts";
-import { isLeft, isOnlyCopied } from "../volumes/home.ts";
+import { isLeft, isOnlyCopied, placeOn } from "../volumes/home.ts";
 import { awaitsLook } from "../volumes/looks.ts";
 import { obstacle } from "../volumes/obstacles.ts";
 import { apart, waitsForData, waitsForSibling, waitsForWork } from "../volumes/reasons.ts";
@@ -87,17 +87,19 @@ function mayStartWithout(view: View, task: Task, needed: readonly Whereabouts[])
 }
 
 /** Other replicas' data to which the task would write, by node id. */
-type Taken = ReadonlyMap<string, { readonly volume: Volume; readonly place: VolumePlace }>;
+type Taken = ReadonlyMap<
+  string,
+  readonly { readonly volume: Volume; readonly place: VolumePlace }[]
+>;
 
 function takenPlaces(task: Task, all: readonly TaskData[], { claims }: Pass): Taken {
   if (task.Slot! > MAX_RECORDED_SLOT) return new Map();
-  return new Map(
-    all.filter(({ counts, isCommon }) => counts && !isCommon)
-      .flatMap(({ name }) => claims.get(name) ?? []).flatMap((volume) =>
-        volume.Places.filter((place) => !place.Shared && siblingsOf(task, place).length > 0)
-          .map((place) => [place.NodeID, { volume, place }] as const)
-      ),
-  );
+  const taken = all.filter(({ counts, isCommon }) => counts && !isCommon)
+    .flatMap(({ name }) => claims.get(name) ?? []).flatMap((volume) =>
+      volume.Places.filter((place) => !place.Shared && siblingsOf(task, place).length > 0)
+        .map((place) => ({ volume, place }))
+    );
+  return Map.groupBy(taken, ({ place }) => place.NodeID);
 }
 
 /** Places the task on a node that has all of the data in `needed`. */
@@ -120,10 +122,11 @@ function besideData(
   }
   const goneOn = (id: string) =>
     needed.find(({ places }) => places.some((place) => idOf(place) === id && place.GoneAt));
-  const isTaken = (id: string) =>
-    first.kind !== "own" && task.JobIteration === undefined && taken.has(id) &&
-    !mayJoin(view, task, taken.get(id)!, false);
-  const usable = common.filter((id) => !goneOn(id) && !isTaken(id));
+  const barredOn = (id: string) =>
+    first.kind === "own"
+      ? undefined
+      : taken.get(id)?.find((each) => !mayJoin(view, task, each, "common"));
+  const usable = common.filter((id) => !goneOn(id) && !barredOn(id));
   if (needed.every(({ kind }) => kind === "spread")) {
     const placed = group.placeWhere(task, ({ ID }) => usable.includes(ID));
     if (placed) return placed;
@@ -135,7 +138,8 @@ function besideData(
     refusal ??= placed;
   }
   const nodeId = usable[0] ?? common[0]!;
-  if (isTaken(nodeId)) return waitsForSibling(view, task, taken.get(nodeId)!);
+  const barred = barredOn(nodeId);
+  if (barred) return waitsForSibling(view, task, barred);
   const { name } = (goneOn(nodeId) ?? first).data;
   return waitsForData(view, task, { name, nodeId, refusal: refusal ?? "" }, nowMs);
 }
@@ -153,30 +157,38 @@ function withNewData(task: Task, wishes: Wishes, pass: Pass): Placed | string {
   const { view, group, claims } = pass;
   const { preferred, taken, hasOwn } = wishes;
   const { others, names } = bundleOf(view, task);
-  const volumes = dataNames(task).flatMap((name) => claims.get(name) ?? []);
-  const isFree = ({ ID }: Node) => !taken.has(ID);
+  const volumes = dataOf(view, task).flatMap(({ name, counts }) =>
+    counts ? claims.get(name) ?? [] : []
+  );
+  // A start there would make missing data anew, and so end the wait of the tasks that need it.
+  const isMissed = (id: string) => volumes.some((each) => placeOn(each, id)?.GoneAt);
+  const isFree = ({ ID }: Node) => !taken.has(ID) && !isMissed(ID);
   const isClean = (node: Node) => isFree(node) && !volumes.some((each) => isLeft(each, node.ID));
   const suitsAll = (node: Node) =>
     isFree(node) && others.every((other) => obstacle(view, other, node) === undefined);
   const near = others.length === 0 ? [] : names.flatMap((name) => claims.get(name)?.Places ?? [])
     .filter(({ Shared, Dismissed }) => !Shared && !Dismissed).map(idOf);
   for (const id of new Set([...preferred, ...near])) {
-    const placed = taken.has(id) ? "" : group.place(task, id);
+    const placed = taken.has(id) || isMissed(id) ? "" : group.place(task, id);
     if (typeof placed !== "string") return placed;
   }
   const placed = group.placeWhere(task, (node) => isClean(node) && suitsAll(node)) ??
     group.placeWhere(task, suitsAll) ?? group.placeWhere(task, isClean) ??
     group.placeWhere(task, isFree);
-  if (placed || taken.size === 0) return placed ?? group.place(task);
+  if (placed) return placed;
   // A node that is only away for now would give the task data of its own.
   const isAway = (node: Node) =>
     node.Status.State !== "ready" && (node.Spec.Availability ?? "active") === "active" &&
     isFree(node) && !preferred.includes(node.ID) && !obstacle(view, task, node);
   const mayShare = !staysWithData(view, task) || ![...view.all("node")].some(isAway);
-  const isOpen = ({ ID }: Node) =>
-    mayShare && taken.has(ID) && mayJoin(view, task, taken.get(ID)!, hasOwn);
+  const barredOn = (id: string) =>
+    taken.get(id)?.find((each) => !mayShare || !mayJoin(view, task, each, hasOwn ? "own" : "none"));
+  const isOpen = ({ ID }: Node) => !isMissed(ID) && !barredOn(ID);
   const beside = group.placeWhere(task, isOpen);
   if (beside) return beside;
-  const id = group.bestNode(task);
-  return id === undefined ? group.place(task) : waitsForSibling(view, task, taken.get(id)!);
+  const nodeId = group.bestNode(task) ?? "";
+  const missed = volumes.find((each) => placeOn(each, nodeId)?.GoneAt);
+  if (missed) return waitsForData(view, task, { name: missed.ID, nodeId, refusal: "" }, pass.nowMs);
+  const barred = barredOn(nodeId);
+  return barred ? waitsForSibling(view, task, barred) : group.place(task);
 }

@@ -45,7 +45,7 @@ export function timeOfUse({ Places }: Pick<Volume, "Places">, nowMs: number): st
 
 /** True if the volume has a copy whose source is the node `nodeId`. */
 export const hasCopyOf = ({ Copies = [] }: Volume, nodeId: string): boolean =>
-  Copies.some(({ From }) => From === nodeId);
+  Copies.some(({ From, NodeID }) => From === nodeId && NodeID !== nodeId);
 
 /**
  * True if the volume's original data is lost and only copies remain. The volume then fails over to

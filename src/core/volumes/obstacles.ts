@@ -44,18 +44,24 @@ export function obstacle(view: View, task: Task, to: Node): string | undefined {
 }
 
 /**
- * The best node to move a volume to: one that can run the volume's tasks, has no other slot's data
- * under the same names, and has the fewest volumes.
+ * The nodes to which a volume can move without harm: they can run the volume's tasks, and have no
+ * other slot's data under the same names.
  */
-export function moveTarget(view: View, name: string, from: string): Node | undefined {
+export function moveTargets(view: View, name: string, from: string): Node[] {
   const names = companions(view, name, from);
   const users = usersOn(view, names, from);
-  const load = (id: string) => [...view.all("volume")].filter((each) => placeOn(each, id)).length;
   return [...view.all("node")].filter((node) =>
     node.ID !== from && node.Status.State === "ready" &&
     (node.Spec.Availability ?? "active") === "active" && node.Description?.Volumes !== undefined &&
     node.Description.Volumes.Problem === undefined &&
     users.every((task) => obstacle(view, task, node) === undefined) &&
     names.every((each) => slotsAtHome(view.get("volume", each)!, node.ID).length === 0)
-  ).sort((a, b) => load(a.ID) - load(b.ID) || (nodeName(a) < nodeName(b) ? -1 : 1))[0];
+  );
+}
+
+/** The one of {@link moveTargets} that has the fewest volumes. */
+export function moveTarget(view: View, name: string, from: string): Node | undefined {
+  const load = (id: string) => [...view.all("volume")].filter((each) => placeOn(each, id)).length;
+  return moveTargets(view, name, from)
+    .sort((a, b) => load(a.ID) - load(b.ID) || (nodeName(a) < nodeName(b) ? -1 : 1))[0];
 }

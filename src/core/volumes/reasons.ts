@@ -14,7 +14,7 @@ import { goodBackup, goodBackupOf } from "./backup_state.ts";
 import { copiedSetOf, copiesOn } from "./copied_sets.ts";
 import { homeOf, isLeft, placeOn } from "./home.ts";
 import { whyNotAutomatic } from "./lease_notes.ts";
-import { moveTarget, obstacle } from "./obstacles.ts";
+import { moveTarget, moveTargets, obstacle } from "./obstacles.ts";
 import { usableCopy } from "./take_overs.ts";
 import { dataOf, serviceOfSlot } from "./task_data.ts";
 import { siblingsOf } from "./whereabouts.ts";
@@ -123,12 +123,29 @@ function waysOut(view: View, task: Task, { name, nodeId }: Blocked, nowMs: numbe
   const reset = (names: readonly string[]) =>
     `fleet volume reset ${names.map(shellWord).join(" ")}`;
   const uncopied = set && !copy ? withoutCopy(view, set.names, nodeId) : [];
-  if (uncopied.length > 0 && uncopied.length < set!.names.length) {
+  const isLost = (each: string) => !isReady || placeOn(view.get("volume", each), nodeId)?.GoneAt;
+  texts.push(...olderData(view, task, { name, nodeId }));
+  if (uncopied.length > 0 && uncopied.length < set!.names.length && uncopied.every(isLost)) {
     const names = uncopied.join(", ");
     return [...texts, `start from the copy, with ${names} empty: ${reset(uncopied)}`];
   }
   const names = lost.length > 0 ? lost.map(({ ID }) => ID) : [name];
   return [...texts, `start ${afterReset(view, task, lost)}: ${reset(names)}`];
+}
+
+/** The way back to data that the slot had before a take-over or an empty start, if it has any. */
+function olderData(view: View, task: Task, { name, nodeId }: Omit<Blocked, "refusal">): string[] {
+  const volume = view.get("volume", name);
+  const older = volume?.Places.findLast(({ NodeID, Users = [], Filled, GoneAt }) =>
+    Filled && !GoneAt && Users.some(({ Slot }) => Slot === slotName(task)) &&
+    isLeft(volume, NodeID) && view.get("node", NodeID)?.Status.State === "ready"
+  );
+  if (!older) return [];
+  const home = view.get("node", nodeId);
+  const target = home?.Status.State === "ready" ? home : moveTarget(view, name, older.NodeID);
+  if (!target) return [];
+  const command = moveCommand(view, name, older.NodeID, shellWord(nodeName(target)));
+  return [`start with older data from ${nameOfPlace(view, older)}: ${command}`];
 }
 
 /** A task can only start empty on a node that has no older data under the same names. */
@@ -165,10 +182,13 @@ export function apart(
     isGone || view.get("node", nodeId)?.Status.State !== "ready"
   );
   if (lost) return waitsForData(view, task, lost, nowMs);
-  const here = nameOfNode(view, home.nodeId);
-  return `its volumes are on different nodes (${home.name} on ${here}, ${other.name} on ${
-    nameOfNode(view, other.nodeId)
-  }): ${moveCommand(view, other.name, other.nodeId, shellWord(here))}`;
+  const where = [home, other].map(({ name, nodeId }) => `${name} on ${nameOfNode(view, nodeId)}`);
+  const problem = `its volumes are on different nodes (${where.join(", ")})`;
+  for (const [{ name, nodeId }, to] of [[other, home.nodeId], [home, other.nodeId]] as const) {
+    if (!moveTargets(view, name, nodeId).some(({ ID }) => ID === to)) continue;
+    return `${problem}: ${moveCommand(view, name, nodeId, shellWord(nameOfNode(view, to)))}`;
+  }
+  return `${problem}, and neither can move to the other's node`;
 }
 
 /** Explains why a replica waits although a node could take it: another replica's data is there. */

@@ -4,6 +4,7 @@ import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "../../model/volume.ts";
 import { homeOf, placeOn, timeOfUse } from "./home.ts";
+import { obstacle } from "./obstacles.ts";
 import { STACK_LABEL } from "./task_data.ts";
 import type { TaskData } from "./task_data.ts";
 
@@ -35,6 +36,7 @@ export function withUse(
     At,
     ...(stack ? { Stack: stack } : {}),
     ...(spec ? { Replicas: replicasOf(spec) } : {}),
+    ...(spec && isCrowded(view, task, replicasOf(spec)) ? { Crowded: true } : {}),
   };
   // Data that began empty is never the data to bring back, so follow its own `NewerOn`.
   const left = data.counts && !home?.Shared ? home?.NewerOn ?? home?.NodeID : undefined;
@@ -45,6 +47,16 @@ export function withUse(
     Users: Users.slice(-MAX_USERS),
     ...(left === undefined || left === nodeId ? {} : { NewerOn: left }),
   });
+}
+
+/** Whether fewer than `replicas` active nodes meet the task's constraints. Lost nodes count. */
+function isCrowded(view: View, task: Task, replicas: number): boolean {
+  let nodes = 0;
+  for (const node of view.all("node")) {
+    if (nodes >= replicas) break;
+    if ((node.Spec.Availability ?? "active") === "active" && !obstacle(view, task, node)) nodes++;
+  }
+  return replicas > Math.max(1, nodes);
 }
 
 /** Adds the place to the volume, or replaces the volume's place on the same node. */

@@ -106,20 +106,23 @@ export function mayLeave(view: View, task: Task, nodeId: string): boolean {
 /**
  * Whether the task may write to a place that other replicas use, when no other node can take it.
  * It may if several replicas share the place already, or if a person asked for more replicas than
- * there are nodes before the data existed. `hasOwn` is true if the task has data on another node.
+ * there are nodes before the data existed. `has` says which other data the task has: its `own` on
+ * another node, `common` data that ties all replicas to this node, or `none`.
  */
 export function mayJoin(
   view: View,
   task: Task,
   { volume, place }: { readonly volume: Volume; readonly place: VolumePlace },
-  hasOwn: boolean,
+  has: "own" | "common" | "none",
 ): boolean {
   const [sibling, ...others] = siblingsOf(task, place);
   if (!sibling || others.length > 0 || task.JobIteration) return true;
   if (place.Users!.some(({ Slot }) => Slot === slotName(task))) return true;
-  if (hasOwn) return false;
+  if (has === "own") return false;
   const siblings = volume.Places.flatMap((each) => siblingsOf(task, each));
-  if (siblings.every(({ Replicas = 0 }) => task.Slot! <= Replicas)) return true;
+  const beganSo = siblings.every(({ Replicas = 0 }) => task.Slot! <= Replicas) &&
+    (has === "common" || siblings.some(({ Crowded }) => Crowded));
+  if (beganSo) return true;
   const spec = view.get("service", task.ServiceID ?? "")?.Spec;
   return !staysWithData(view, task) && !(spec && workingScaling(spec));
 }

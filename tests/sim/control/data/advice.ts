@@ -6,7 +6,7 @@ import { endTrouble } from "./faults.ts";
 import type { LatestData } from "./latest_data.ts";
 import { fits } from "./said.ts";
 import { update } from "./service_commands.ts";
-import { withConstraints, withContainer } from "./specs.ts";
+import { withConstraints, withContainer, withMounts } from "./specs.ts";
 import { move, reset, restore, setRepository, useCopy } from "./volume_commands.ts";
 import type { World } from "./world.ts";
 
@@ -46,11 +46,17 @@ export async function repairServices(world: World): Promise<void> {
 
 /** Runs the first command in the message of a waiting task. */
 export async function followAdvice(world: World, task: Task, latest: LatestData): Promise<void> {
+  const service = world.managers.truth.get("service", task.ServiceID!)!;
+  const [, stuck] = /, (\S+) on \S+\), and neither can move/.exec(task.Status.Err ?? "") ?? [];
+  if (stuck !== undefined) {
+    const mounts = service.Spec.TaskTemplate!.ContainerSpec!.Mounts!;
+    const rest = mounts.filter(({ Source }) => Source !== stuck);
+    return void await update(world, service, withMounts(service.Spec, rest));
+  }
   const [command] = /fleet (volume|service) [^;]*/.exec(task.Status.Err ?? "") ?? [];
   if (command === undefined) return;
   world.trace(`${slotName(task)}: ${task.Status.Err}`);
   const [, , verb, ...words] = command.replaceAll("'", "").split(" ");
-  const service = world.managers.truth.get("service", task.ServiceID!)!;
   const idOf = (name: string | undefined) =>
     world.pick(
       world.all("node").filter(({ Description, Spec: spec }) =>

@@ -2,7 +2,7 @@
  * Checks the rules on data whenever a program starts, because only a start can break them. The
  * checker sees the disks, the programs and what the person has said.
  */
-import { entriesOf, mountsOf, originOf, titleOf } from "./history.ts";
+import { entriesOf, isPath, mountsOf, originOf, titleOf } from "./history.ts";
 import type { Dir, Entry, Program } from "./history.ts";
 import { LatestData } from "./latest_data.ts";
 import { fits, isListedAsShared, isLost, isNoData, mayStartEmpty } from "./said.ts";
@@ -81,26 +81,37 @@ export class DataChecker {
     const own = entries.filter(({ writer }) => writer?.service === service);
     const first = own.at(-1);
     if (!first || own.some(({ writer }) => writer!.slot === slot)) return undefined;
+    if (own.every(({ writer }) => this.latest.hasLeft(writer!.slot, name, dir))) return undefined;
     // The person has chosen the snapshot or the target, and with it the data of this slot.
     if (entries.some(({ arrival, atMs }) => arrival === "restore" && atMs > first.atMs)) return;
     if (this.latest.wasMovedOnto(program, name)) return undefined;
     const isShared = (at: Situation) =>
       isListedAsShared(at, service, name) || isNoData(at, service, name);
+    // After a reset, the service begins anew.
+    const resetMs = said.words("reset", 0).findLast((word) => word.name === name)?.atMs ?? 0;
+    const beganMs = own.findLast(({ atMs }) => atMs >= resetMs)?.atMs ?? Infinity;
     // Clusters with `anywhere` also keep Swarm's behaviour when a person scales up later.
     const isCrowded = (at: Situation) => {
       const isLax = mayStartEmpty(at, service, program.dirs.keys());
-      return (isLax || at.atMs <= first.atMs) && this.#hasTooFewNodes(at, program, isLax);
+      return (isLax || at.atMs <= beganMs) && this.#hasTooFewNodes(at, program, isLax);
     };
     if (said.ever(0, (at) => isShared(at) || isCrowded(at))) return undefined;
     return `rule 1: ${titleOf(program)} writes to ${name}, the data of ${first.writer!.slot}`;
   }
 
   #hasTooFewNodes(at: Situation, { service }: Program, isLax: boolean): boolean {
+    const { machines } = this.#world;
     const spec = at.services.get(service);
     const usable = at.machines.filter((machine) =>
       machine.spec?.Availability === "active" && fits(spec, machine) && !(isLax && isLost(machine))
     );
-    return (spec?.Mode?.Replicated?.Replicas ?? 0) > Math.max(1, usable.length);
+    // All replicas go to the one node with data that they only read, or that they share by a label.
+    const isTied = mountsOf(spec?.TaskTemplate).some(({ name, writes }) =>
+      writes
+        ? !isPath(name) && isListedAsShared(at, service, name)
+        : machines.some(({ disk }) => disk.dirs.has(name))
+    );
+    return (spec?.Mode?.Replicated?.Replicas ?? 0) > (isTied ? 1 : Math.max(1, usable.length));
   }
 
   /** Rule 3: data that has arrived from elsewhere is of one moment with the task's other data. */

@@ -1,5 +1,5 @@
 /** Rule 2: a program starts with the latest data of its slot, unless a person has said otherwise. */
-import { contains, entriesOf, isPath, titleOf } from "./history.ts";
+import { contains, entriesOf, isPath, originOf, titleOf } from "./history.ts";
 import type { Dir, Entry, Program } from "./history.ts";
 import {
   fits,
@@ -60,10 +60,13 @@ export class LatestData {
   #missedData(program: Program, name: string, dir: Dir): string | undefined {
     const { said, managers } = this.#world;
     const { service, task } = program;
-    const replicas = (at: Situation) => at.services.get(service)?.Mode?.Replicated?.Replicas ?? 0;
-    if (said.ever(0, (at) => replicas(at) > 1)) return undefined;
+    // Each replica has data of its own, so another service can only meet one of them.
+    const isReplicated = (name: string) =>
+      said.ever(0, (at) => (at.services.get(name)?.Mode?.Replicated?.Replicas ?? 0) > 1);
+    const others = [...this.#last.get(name)?.values() ?? []];
+    if ([program, ...others].some(({ service }) => isReplicated(service))) return undefined;
     const created = managers.truth.get("service", task!.ServiceID!)?.CreatedAt;
-    const losses = [...this.#last.get(name)?.values() ?? []].map((last) => {
+    const losses = others.map((last) => {
       const sinceMs = Math.min(last.createdMs, created ? Date.parse(created) : 0);
       return { program, name, dir, last, sinceMs };
     });
@@ -161,14 +164,17 @@ export class LatestData {
   }
 
   /** Whether a fault has destroyed the data, and fleet could not know or need not care. */
-  #wasDestroyed({ program, name, last }: Loss): boolean {
+  #wasDestroyed({ program, name, dir, last }: Loss): boolean {
     const { said } = this.#world;
     const { service } = last;
     return this.#dirsWith(last, name).some(({ dir: { lost, toldMs = Infinity } }) => {
       if (lost?.by === "emptying") return true;
       if (lost?.by !== "fault") return false;
       // The leader looks at the data before it chooses the node, and not again before the start.
-      if (lost.atMs >= program.createdMs || lost.atMs < toldMs + TELL_MS) return true;
+      // A task that was placed before the loss makes the data anew, also for the other tasks.
+      const first = originOf(dir.history)?.writer ?? program;
+      if (lost.atMs >= Math.min(program.createdMs, first.createdMs)) return true;
+      if (lost.atMs < toldMs + TELL_MS) return true;
       return last.task?.ServiceID !== program.task?.ServiceID ||
         said.ever(last.createdMs, (at) => !at.services.has(service)) ||
         said.ever(
@@ -176,6 +182,12 @@ export class LatestData {
           (at) => mayStartEmpty(at, service, program.dirs.keys()) || !mounts(at, service, name),
         );
     });
+  }
+
+  /** Whether the slot has gone on with other data, and so left the data in `dir` behind. */
+  hasLeft(slot: string, name: string, dir: Dir): boolean {
+    const last = this.#last.get(name)?.get(slot);
+    return last !== undefined && !contains(dir.history, lastWrite(last, name));
   }
 
   /** Whether a person has moved other data onto the data of the program's slot. */

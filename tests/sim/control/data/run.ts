@@ -173,7 +173,9 @@ class Run {
       if (time.now() > endMs) return world.fail(`not running after the storm: ${wrong.join("; ")}`);
       if (time.now() < adviceMs) continue;
       adviceMs = time.now() + PATIENCE_MS;
-      const advised = this.#waiting().filter(({ Status }) => Status.Err?.includes("fleet "));
+      const advised = this.#waiting().filter(({ Status }) =>
+        /fleet |neither can move/.test(Status.Err ?? "")
+      );
       await this.#do(() => followAdvice(world, world.pick(advised), this.#checker.latest));
     }
   }

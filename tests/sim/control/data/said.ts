@@ -114,7 +114,7 @@ export class Said {
 }
 
 const labelOf = (spec: ServiceSpec | undefined, name: string) =>
-  spec?.Labels?.[`fleet.${name}`] ?? spec?.Labels?.[`io.fleet.${name}`];
+  spec?.Labels?.[`io.fleet.${name}`] ?? spec?.Labels?.[`fleet.${name}`];
 
 export const isLabelledAnywhere = (at: Situation, service: string): boolean =>
   labelOf(at.services.get(service), "volumes") === "anywhere";
