@@ -9,7 +9,7 @@ import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { restoredNext } from "../volumes/backup_state.ts";
 import { bundleOf, stackSettlesMs } from "../volumes/bundle.ts";
-import { isLeft, isOnlyCopied, placeOn } from "../volumes/home.ts";
+import { isLeft, isOnlyCopied, placeOn, twinsOf } from "../volumes/home.ts";
 import { awaitsLook } from "../volumes/looks.ts";
 import { obstacle } from "../volumes/obstacles.ts";
 import { apart, waitsForData, waitsForSibling, waitsForWork } from "../volumes/reasons.ts";
@@ -97,9 +97,9 @@ function takenPlaces(task: Task, all: readonly TaskData[], { claims }: Pass): Ta
   const taken = all.filter(({ counts, isCommon }) => counts && !isCommon)
     .flatMap(({ name }) => claims.get(name) ?? []).flatMap((volume) =>
       volume.Places.filter((place) => !place.Shared && siblingsOf(task, place).length > 0)
-        .map((place) => ({ volume, place }))
+        .flatMap((place) => twinsOf(volume, place).map((twin) => ({ volume, place, twin })))
     );
-  return Map.groupBy(taken, ({ place }) => place.NodeID);
+  return Map.groupBy(taken, ({ twin }) => twin.NodeID);
 }
 
 /** Places the task on a node that has all of the data in `needed`. */
@@ -122,10 +122,11 @@ function besideData(
   }
   const goneOn = (id: string) =>
     needed.find(({ places }) => places.some((place) => idOf(place) === id && place.GoneAt));
+  const tie = needed.some(({ data }) => data.isCommon) ? "common" : "none";
   const barredOn = (id: string) =>
     first.kind === "own"
       ? undefined
-      : taken.get(id)?.find((each) => !mayJoin(view, task, each, "common"));
+      : taken.get(id)?.find((each) => !mayJoin(view, task, each, tie));
   const usable = common.filter((id) => !goneOn(id) && !barredOn(id));
   if (needed.every(({ kind }) => kind === "spread")) {
     const placed = group.placeWhere(task, ({ ID }) => usable.includes(ID));

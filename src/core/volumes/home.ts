@@ -4,6 +4,13 @@ import type { Volume, VolumePlace } from "../../model/volume.ts";
 export const placeOn = (volume: Volume | undefined, nodeId: string): VolumePlace | undefined =>
   volume?.Places.find(({ NodeID }) => NodeID === nodeId);
 
+/**
+ * The place itself, and other places with the same data: a machine that has joined again has two
+ * until its old node is removed.
+ */
+export const twinsOf = ({ Places }: Volume, place: VolumePlace): VolumePlace[] =>
+  place.Birth === undefined ? [place] : Places.filter(({ Birth }) => Birth === place.Birth);
+
 /** Records never change, so each is indexed once. The entries go with their records. */
 const HOMES = new WeakMap<Volume, Map<string, { place: VolumePlace; at: string }>>();
 

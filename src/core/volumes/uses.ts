@@ -25,11 +25,14 @@ export function withUse(
   const [nodeId, slot] = [task.NodeID!, slotName(task)];
   const home = homeOf(volume, slot);
   const { Dismissed: _, ...place } = placeOn(volume, nodeId) ?? { NodeID: nodeId } as VolumePlace;
-  if (home?.NodeID === nodeId || place.Shared || (task.Slot ?? 0) > MAX_RECORDED_SLOT) {
-    return volume;
+  if (place.Shared || (task.Slot ?? 0) > MAX_RECORDED_SLOT) return volume;
+  const { Spec: spec, CreatedAt = "" } = view.get("service", task.ServiceID ?? "") ?? {};
+  if (home?.NodeID === nodeId) {
+    // A service that was created anew depends on the data from its first task on.
+    const isFirst = (place.UsedAt ?? "") < CreatedAt;
+    return isFirst ? withPlace(volume, { ...place, UsedAt: CreatedAt }) : volume;
   }
   const At = timeOfUse(volume, nowMs);
-  const spec = view.get("service", task.ServiceID ?? "")?.Spec;
   const stack = task.ServiceAnnotations?.Labels?.[STACK_LABEL];
   const user: VolumeUser = {
     Slot: slot,

@@ -7,7 +7,7 @@ import type { Task } from "../../model/task.ts";
 import { commonMounts, isFolder } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "../../model/volume.ts";
-import { homeOf, slotsAtHome } from "./home.ts";
+import { homeOf, slotsAtHome, twinsOf } from "./home.ts";
 import { obstacle } from "./obstacles.ts";
 import { isLabelledAnywhere, nextTaskOf, serviceOfSlot, staysWithData } from "./task_data.ts";
 import type { TaskData } from "./task_data.ts";
@@ -68,7 +68,7 @@ function adoptable(
   { data, volume, known }: { data: TaskData; volume: Volume; known: readonly VolumePlace[] },
 ): VolumePlace[] {
   const joins = data.isCommon ||
-    (task.JobIteration !== undefined && known.some(hasOtherService(task)));
+    (task.JobIteration !== undefined && known.some(hasOtherService(view, task)));
   const free = known.filter((place) => joins || siblingsOf(task, place).length === 0);
   const homes = free.filter(({ NodeID }) => slotsAtHome(volume, NodeID).length > 0);
   const inUse = homes.filter(({ NodeID }) =>
@@ -76,13 +76,18 @@ function adoptable(
   );
   const hasSibling = (place: VolumePlace) => Number(siblingsOf(task, place).length > 0);
   if (inUse.length > 0) return inUse.sort((a, b) => hasSibling(a) - hasSibling(b));
-  return homes.length > 0 ? homes.slice(0, 1) : free.filter(({ Users }) => !Users?.length);
+  if (homes.length > 0) return homes.slice(0, 1);
+  return free.filter((place) => twinsOf(volume, place).every(({ Users }) => !Users?.length));
 }
 
 const serviceOfTask = (task: Task) => serviceOfSlot(slotName(task));
 
-const hasOtherService = (task: Task) => ({ Users = [] }: VolumePlace) =>
-  Users.some(({ Slot }) => serviceOfSlot(Slot) !== serviceOfTask(task));
+/** A removed service with the same name is another service too. */
+const hasOtherService = (view: View, task: Task) => ({ Users = [] }: VolumePlace) =>
+  Users.some(({ Slot, At }) =>
+    serviceOfSlot(Slot) !== serviceOfTask(task) ||
+    At < (view.get("service", task.ServiceID ?? "")?.CreatedAt ?? "")
+  );
 
 /** The other replicas of the task's service that have used the place. */
 export function siblingsOf(task: Task, { Users = [] }: VolumePlace): VolumeUser[] {
@@ -120,8 +125,9 @@ export function mayJoin(
   if (place.Users!.some(({ Slot }) => Slot === slotName(task))) return true;
   if (has === "own") return false;
   const siblings = volume.Places.flatMap((each) => siblingsOf(task, each));
-  const beganSo = siblings.every(({ Replicas = 0 }) => task.Slot! <= Replicas) &&
-    (has === "common" || siblings.some(({ Crowded }) => Crowded));
+  const beganSo = siblings.every(({ Replicas = 0, Crowded }) =>
+    task.Slot! <= Replicas && (Crowded || has === "common")
+  );
   if (beganSo) return true;
   const spec = view.get("service", task.ServiceID ?? "")?.Spec;
   return !staysWithData(view, task) && !(spec && workingScaling(spec));

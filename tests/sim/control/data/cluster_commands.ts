@@ -109,7 +109,11 @@ export const CLUSTER_COMMANDS: Readonly<Record<string, Step>> = {
     weight: 1,
     methods: ["network.create", "network.remove", "network.rotate-keys"],
     async run(world) {
-      const spec = { Name: "net", Driver: { Name: "overlay" }, Attachable: true };
+      const spec = {
+        Name: "net",
+        Driver: { Name: "overlay", Options: { encrypted: "" } },
+        Attachable: true,
+      };
       const id = world.managers.truth.byName("network", "net")?.ID ??
         (await world.call("network.create", { spec })).id;
       if (world.chance(0.2)) return await world.call("network.remove", { id });

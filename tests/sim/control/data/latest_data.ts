@@ -75,6 +75,9 @@ export class LatestData {
         const machine = stateOf(at, last.machine);
         // The leader cannot ask a machine that is away for a volume that a person has made there.
         if (!last.task && isLost(machine)) return true;
+        // The other service has gone on without the data that both had on this machine.
+        const hasLeft = mayStartEmpty(at, last.service, last.dirs.keys());
+        if (hasLeft && isLost(stateOf(at, program.machine))) return true;
         // Services on different nodes can each have a folder with the same path.
         return isPath(name) && (isNoData(at, last.service, name) ||
           !fits(at.services.get(service), machine) ||
@@ -89,9 +92,12 @@ export class LatestData {
   }
 
   #isExcused(loss: Loss): boolean {
-    const { said } = this.#world;
+    const { said, machines } = this.#world;
     const { program: { service }, name, dir, last, sinceMs } = loss;
-    const arrivals = entriesOf(dir.history).filter(({ atMs }) => atMs >= sinceMs).toArray();
+    // A directory that was emptied keeps its birth, and so what had arrived in it.
+    const arrivals = machines.flatMap(({ disk }) => disk.allDirs)
+      .filter(({ birth }) => birth === dir.birth)
+      .flatMap(({ history }) => [...entriesOf(history)]).filter(({ atMs }) => atMs >= sinceMs);
     if (arrivals.some(({ arrival }) => arrival === "restore")) return true;
     if (arrivals.some((entry) => entry.arrival === "take-over" && this.#wasDue(entry))) return true;
     if (said.ever(sinceMs, (at) => isNoData(at, service, name))) return true;

@@ -99,7 +99,7 @@ class Run {
         tx.create("cluster", {
           ID: "cluster",
           Spec: initialClusterSpec(undefined),
-          RootCA: { CACert: "", JoinTokens: { Worker: "", Manager: "" } },
+          RootCA: { CACert: "", CAKey: "key", JoinTokens: { Worker: "", Manager: "" } },
           DefaultAddrPool: [...CLUSTER_DEFAULTS.addrPool],
           SubnetSize: CLUSTER_DEFAULTS.subnetSize,
           ...(options.policy === "stay" ? { Policy: { Volumes: "stay" } } : {}),
