@@ -35,7 +35,12 @@ export async function followDoctor(turn: Turn): Promise<void> {
 async function typeAdvice({ site, random }: Turn, command: string) {
   site.advised.add(command.split(" ").filter((word) => /^[a-z][a-z-]*$/.test(word)).join(" "));
   for (const writers of site.writers) writers.mayOverlap ||= GIVES_UP.test(command);
-  if (!command.includes("NODE")) return await site.try(command);
+  if (!command.includes("NODE")) {
+    const { code } = await site.try(command);
+    const [, demoted] = code === 0 && /^fleet node demote (\S+)/.exec(command) || [];
+    site.managers = site.managers.filter((host) => host !== demoted);
+    return;
+  }
   const workers = (await site.nodes().catch(() => []))
     .filter(({ Spec, Status }) => Spec.Role === "worker" && Status.State === "ready")
     .map(hostOf).filter((host) => !site.faults.has(host)).sort();
