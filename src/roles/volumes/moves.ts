@@ -255,10 +255,14 @@ export class VolumeMoves {
     }
     const done: Transferred[] = [];
     const sum = () => done.reduce((bytes, each) => bytes + each.bytes, 0);
+    // An older target overlooks changes that keep a file's size and time, so it gets all again.
+    const anew = isLast && this.#work.oldNode(to) !== undefined;
     for (const name of names) {
+      if (anew) await this.#work.ask(to, "volume-drop", { name, store: "incoming" }, signal);
+      const each = { ...both, name, anew };
       const onBytes = (bytes: number, total: number) => report?.(sum() + bytes, sum() + total);
-      done.push(await this.#work.transfer({ ...both, name, checksum: isLast }, signal, onBytes));
-      if (isLast) await this.#work.transfer({ ...both, name, compare: true }, signal);
+      done.push(await this.#work.transfer({ ...each, checksum: isLast }, signal, onBytes));
+      if (isLast) await this.#work.transfer({ ...each, compare: true }, signal);
     }
     const strangers = done.flatMap((each) => each.strangers);
     return { bytes: sum(), labels: done.map(({ labels }) => labels), strangers };

@@ -23,7 +23,7 @@ const OFFER = {
 
 /** Sets up a leader, its store and two nodes. `node1` holds the volumes with these `names`. */
 function world(
-  answer: (nodeId: string, what: string, name: string) => Promise<unknown>,
+  answer: (nodeId: string, what: string, name: string, query: URLSearchParams) => Promise<unknown>,
   names: readonly string[] = ["data"],
 ) {
   const clock = new ManualClock();
@@ -54,7 +54,7 @@ function world(
       const asked = new URLSearchParams(query);
       const name = asked.get("name") ??
         JSON.parse(asked.get("names") ?? "null")?.[0] ?? JSON.parse(asked.get("parts")!)[0].name;
-      const result = await answer(nodeId, what, name);
+      const result = await answer(nodeId, what, name, asked);
       if (what === "data-offer") return OFFER;
       return what === "data-fetch" ? { Bytes: 1, Labels: [] } : result ?? null;
     }));
@@ -218,5 +218,29 @@ Deno.test("a move does not take a removed target for an old node", async () => {
   const stop = lead();
   await clock.advance(30_000);
   assert.equal(volume("/srv/data")?.LastMove?.Problem, "node2 was removed");
+  stop();
+});
+
+Deno.test("an old target gets all data again in the pause, because it compares no contents", async () => {
+  const asked: string[] = [];
+  const { clock, lead, moveTo, call, store } = world((nodeId, what, _, query) => {
+    if (what === "volume-offer") {
+      return Promise.resolve({ ...OFFER, bytes: 1, holes: false, labels: {} });
+    }
+    if (nodeId === "node2") asked.push(`${what} ${query.get("continues") ?? query.get("store")}`);
+    return Promise.resolve({ Bytes: 1 });
+  });
+  const tx = new Transaction(store, clock.now());
+  tx.update("node", { ...store.get("node", "node2")!, Description: { Volumes: {} } });
+  store.apply(store.index + 1, tx.changes());
+  const copy = { NodeID: "node2", From: "node1", At: "2026-01-01T00:00:00.000Z", Bytes: 1 };
+  await call("volume.copied", { name: "data", copy });
+  const stop = lead();
+  await moveTo("node2");
+  assert.deepEqual(asked.slice(0, 3), [
+    "volume-fetch true",
+    "volume-drop incoming",
+    "volume-fetch false",
+  ]);
   stop();
 });

@@ -161,10 +161,12 @@ export class VolumeWork {
    * @throws FleetError unavailable, conflict
    */
   async transfer(
-    { name, from, to, store, quiet, first = false, compare = false, checksum = false }: Transfer,
+    request: Transfer,
     signal: AbortSignal,
     onBytes: (bytes: number, total: number) => void = () => {},
   ): Promise<Transferred> {
+    const { name, from, to, store, quiet } = request;
+    const { first = false, compare = false, checksum = false, anew = false } = request;
     const offer = decodeFromNode(
       Offer,
       await this.ask<unknown>(from, "volume-offer", { name, quiet }, signal),
@@ -175,8 +177,8 @@ export class VolumeWork {
     const { port, ticket, certificate, bytes, holes, strangers } = offer;
     const connection = { address: this.#addressOf(from), port, ticket, certificate };
     const { continues, isSpare: spare } = this.#heldCopy(name, from, to);
-    const how = { first, compare, checksum };
-    const query = { name, continues, spare, store, ...connection, bytes, holes, ...how };
+    const how = { first, compare, checksum, continues: continues && !anew };
+    const query = { name, spare, store, ...connection, bytes, holes, ...how };
     const answer = await this.ask<unknown>(
       to,
       "volume-fetch",
@@ -199,6 +201,8 @@ interface Transfer {
   readonly compare?: boolean;
   /** Only a target with `DATA_LEVEL` obeys this. */
   readonly checksum?: boolean;
+  /** Whether the target must take no files from its standby copy. */
+  readonly anew?: boolean;
 }
 
 interface Pass extends Pick<Transfer, "from" | "to" | "store" | "quiet" | "first"> {
