@@ -19,12 +19,14 @@ export interface DataMount {
 const MAX_PATH = 1_024;
 /** Paths that belong to the machine, with everything below them. */
 const SYSTEM_TREES = new RegExp(
-  "^/(dev|proc|sys|run|boot|bin|sbin|lib|lib64|usr(?!/local/)|var/(run|lock|log/journal)|" +
+  "^/(dev|proc|sys|run(?!/media/)|boot|bin|sbin|lib|lib64|var/(run|lock|log/journal)|" +
+    "usr/(s?bin|lib|lib64|libexec|include|src/linux[^/]*|share/(zoneinfo|ca-certificates|fonts))|" +
     "var/lib/(docker|containerd)(?!/volumes/.)|etc/ssl/certs|tmp/\\.X11-unix)(/|$)",
 );
 /** Paths that belong to the machine, although folders below them can hold a service's data. */
 const SYSTEM_PATHS: ReadonlySet<string> = new Set([
   ...["/", "/etc", "/tmp", "/var", "/var/lib", "/var/log", "/var/tmp"],
+  ...["/usr", "/usr/local", "/usr/share", "/usr/src"],
   ...["localtime", "timezone", "hosts", "hostname", "resolv.conf", "machine-id", "os-release"]
     .map((name) => `/etc/${name}`),
   ...["passwd", "group", "shadow", "fstab", "mtab"].map((name) => `/etc/${name}`),

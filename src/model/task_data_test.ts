@@ -12,7 +12,8 @@ const withOptions = (Options: Record<string, string>): Mount => ({
 });
 
 Deno.test("folders of people are data, and the machine's own paths are not", () => {
-  const data = ["/srv/db", "/etc/pihole", "/usr/local/app", "/var/lib/mysql", "/home/a/app.db"];
+  const data = ["/srv/db", "/etc/pihole", "/usr/local/app", "/var/lib/mysql", "/home/a/app.db"]
+    .concat("/usr/src/app/data", "/usr/share/elasticsearch/data", "/run/media/a/disk/db");
   const system = ["/", "/etc", "/etc/localtime", "/var/run/x", "/dev/dri", "/lib/modules"];
   const odd = ["/opt/a.sock", "/var/lib/docker", "/srv/../etc", "/srv/a\nb", "/srv/db/", "a/b"];
   assert.deepEqual([...data, ...system, ...odd].filter(isDataName), data);

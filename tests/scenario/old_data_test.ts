@@ -132,3 +132,19 @@ Deno.test("the advice for split volumes names a move that is allowed", async () 
   await cluster.run();
   assert.match(cluster.places("both")[0]!, /: fleet volume move one n2$/);
 });
+
+Deno.test("a task stays with its data when it mounts a folder around it or inside it", async () => {
+  for (const [before, after] of [["/srv/app/db", "/srv/app"], ["/srv/app", "/srv/app/db"]]) {
+    const cluster = new DataCluster(["n1", "n2"], "stay");
+    cluster.create("db", [before!], { where: "==n2" });
+    await cluster.run();
+    const Mounts = [{ Type: "bind" as const, Source: after!, Target: "/m" }];
+    cluster.change("db", (spec) => ({
+      ...spec,
+      TaskTemplate: { ContainerSpec: { Image: "good:1", Mounts } },
+    }));
+    cluster.put("n1", after!);
+    await cluster.run();
+    assert.deepEqual(cluster.places("db"), ["n2"], after);
+  }
+});

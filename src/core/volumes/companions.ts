@@ -5,7 +5,6 @@ import { isFolder } from "../../model/task_data.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import type { Volume } from "../../model/volume.ts";
 import { isLeft, placeOn, slotsAtHome } from "./home.ts";
 import { dataOf, nextTaskOf, serviceOfSlot } from "./task_data.ts";
 

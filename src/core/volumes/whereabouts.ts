@@ -4,7 +4,7 @@ import { servicesMounting } from "../../model/relations.ts";
 import { workingScaling } from "../../model/scaling.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
-import { commonMounts, isFolder } from "../../model/task_data.ts";
+import { commonMounts, dataNames, isFolder, overlaps } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "../../model/volume.ts";
 import { homeOf, slotsAtHome, twinsOf } from "./home.ts";
@@ -32,6 +32,8 @@ export function whereaboutsOf(
   data: TaskData,
   volume: Volume | undefined,
 ): Whereabouts | undefined {
+  const before = formerFolder(view, task, data.name);
+  if (before) return { data: { ...data, name: before.name }, places: [before.home], kind: "own" };
   if (!volume) return undefined;
   const home = homeOf(volume, slotName(task));
   if (home && !home.Shared) return { data, places: [home], kind: "own" };
@@ -47,6 +49,27 @@ export function whereaboutsOf(
     ? known.filter(({ Shared, Filled, Users }) => Shared || Filled || !Users?.length)
     : adoptable(view, task, { data, volume, known });
   return places.length > 0 ? { data, places, kind: isSame ? "spread" : "found" } : undefined;
+}
+
+/**
+ * The slot's data under another path, if the service has changed to a folder inside or around it
+ * since the slot last used the folder `name`.
+ */
+function formerFolder(
+  view: View,
+  task: Task,
+  name: string,
+): { name: string; home: VolumePlace } | undefined {
+  if (!isFolder(name)) return undefined;
+  const [slot, mounted] = [slotName(task), dataNames(task)];
+  const [newest] = [...view.all("volume")]
+    .filter(({ ID }) => ID === name || (overlaps(ID, name) && !mounted.includes(ID)))
+    .flatMap((volume) => {
+      const home = homeOf(volume, slot);
+      const at = home?.Users!.find(({ Slot }) => Slot === slot)!.At;
+      return home && !home.Shared ? [{ name: volume.ID, home, at: at! }] : [];
+    }).sort((a, b) => a.at > b.at ? -1 : 1);
+  return newest?.name === name ? undefined : newest;
 }
 
 const isWritten = (view: View, name: string) =>

@@ -10,7 +10,6 @@ import {
   mounts,
   stateOf,
 } from "./said.ts";
-import type { Situation } from "./said.ts";
 import type { World } from "./world.ts";
 
 /** How long a machine's answer may take to reach the store. */
