@@ -66,8 +66,8 @@ function formerFolder(
     .filter(({ ID }) => ID === name || (overlaps(ID, name) && !mounted.includes(ID)))
     .flatMap((volume) => {
       const home = homeOf(volume, slot);
-      const at = home?.Users!.find(({ Slot }) => Slot === slot)!.At;
-      return home && !home.Shared ? [{ name: volume.ID, home, at: at! }] : [];
+      if (!home || home.Shared) return [];
+      return [{ name: volume.ID, home, at: home.Users!.find(({ Slot }) => Slot === slot)!.At }];
     }).sort((a, b) => a.at > b.at ? -1 : 1);
   return newest?.name === name ? undefined : newest;
 }

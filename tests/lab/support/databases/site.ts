@@ -71,8 +71,10 @@ export class Site {
       this.deploy(),
     ]);
     for (const writers of this.writers) {
-      await this.until("the database answers", async () => !!await writers.ask("SELECT 1;"));
-      await writers.ask(writers.database.schema);
+      await this.until(
+        "the tables exist",
+        async () => !!await writers.ask(writers.database.schema),
+      );
       writers.start();
     }
   }
