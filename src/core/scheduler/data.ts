@@ -3,13 +3,14 @@
  * here, whether a restart, an update, a drain or a lost node has caused it.
  */
 import type { Node } from "../../model/node.ts";
+import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames, dataTitle } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { restoredNext } from "../volumes/backup_state.ts";
 import { bundleOf, stackSettlesMs } from "../volumes/bundle.ts";
-import { isLeft, isOnlyCopied, placeOn, twinsOf } from "../volumes/home.ts";
+import { homeOf, isLeft, isOnlyCopied, placeOn, twinsOf } from "../volumes/home.ts";
 import { awaitsLook } from "../volumes/looks.ts";
 import { obstacle } from "../volumes/obstacles.ts";
 import { apart, waitsForData, waitsForSibling, waitsForWork } from "../volumes/reasons.ts";
@@ -162,7 +163,10 @@ function withNewData(task: Task, wishes: Wishes, pass: Pass): Placed | string {
     counts ? claims.get(name) ?? [] : []
   );
   // A start there would make missing data anew, and so end the wait of the tasks that need it.
-  const isMissed = (id: string) => volumes.some((each) => placeOn(each, id)?.GoneAt);
+  const isMissed = (id: string) =>
+    volumes.some((each) =>
+      placeOn(each, id)?.GoneAt && homeOf(each, slotName(task))?.NodeID !== id
+    );
   const isFree = ({ ID }: Node) => !taken.has(ID) && !isMissed(ID);
   const isClean = (node: Node) => isFree(node) && !volumes.some((each) => isLeft(each, node.ID));
   const suitsAll = (node: Node) =>

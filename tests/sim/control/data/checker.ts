@@ -82,6 +82,9 @@ export class DataChecker {
     const first = own.at(-1);
     if (!first || own.some(({ writer }) => writer!.slot === slot)) return undefined;
     if (own.every(({ writer }) => this.latest.hasLeft(writer!.slot, name, dir))) return undefined;
+    // `volume rm` makes fleet forget whose data a folder is, and leaves the files.
+    const forgotten = said.words("rm", first.atMs).filter((word) => word.name === name);
+    if (forgotten.some(({ machine }) => machine === program.machine) && isPath(name)) return;
     // The person has chosen the snapshot or the target, and with it the data of this slot.
     if (entries.some(({ arrival, atMs }) => arrival === "restore" && atMs > first.atMs)) return;
     if (this.latest.wasMovedOnto(program, name)) return undefined;

@@ -216,13 +216,15 @@ export class LatestData {
     );
   }
 
-  /** A machine that has the slot's latest data under this name now. */
+  /** A machine that has the slot's latest data under this name, and where no person removed it. */
   machineWith(slot: string, name: string): string | undefined {
     const last = this.#last.get(name)?.get(slot);
-    return last &&
-      this.#world.machines.find(({ disk }) =>
-        contains(disk.dirs.get(name)?.history, lastWrite(last, name))
-      )?.name;
+    if (!last) return undefined;
+    const removed = this.#world.said.words("rm", last.createdMs)
+      .filter((word) => word.name === name).map(({ machine }) => machine);
+    return this.#world.machines.find(({ name: machine, disk }) =>
+      !removed.includes(machine) && contains(disk.dirs.get(name)?.history, lastWrite(last, name))
+    )?.name;
   }
 }
 
