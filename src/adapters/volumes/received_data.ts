@@ -1,4 +1,4 @@
-import { basename, dirname } from "node:path";
+import { basename } from "node:path";
 import { close } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
 import { NewestWins } from "../../base/newest_wins.ts";
@@ -6,7 +6,6 @@ import { dataTitle } from "../../model/task_data.ts";
 import { expireAside, replaceData } from "./aside.ts";
 import { Channel } from "./channel.ts";
 import { connectWithTicket } from "./door.ts";
-import type { Ticket } from "./door.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
 import { copyTree, exists, firstFolder, flush, removeTree, sizeOf } from "./folders.ts";
 import {
@@ -24,6 +23,8 @@ import { forgetSent } from "./moved_away.ts";
 import { contentOf, keyOf, readNote, storeAs } from "./own_folder.ts";
 import { pullData } from "./pulling.ts";
 import type { Landing } from "./pulling.ts";
+import { beginCopy, beginMove, marker, MARKERS, ownOf } from "./receiving.ts";
+import type { Fetch, FetchAll, Store } from "./receiving.ts";
 import { receiveFolder } from "./rsync.ts";
 import { checkSpace, failTransfer } from "./space.ts";
 import { checkReplaceable, finishSwaps, stage } from "./swap.ts";
@@ -33,57 +34,14 @@ import { checkReplaceable, finishSwaps, stage } from "./swap.ts";
  */
 export const SIZE_TIMEOUT_MS = 10_000;
 
-/**
- * Where received data is stored: `incoming` is for moves and restores, and `copies` is for standby
- * copies, which are used if the node with the data is lost.
- */
-export type Store = "incoming" | "copies";
+export type { Fetch, Store };
 
 const MAX_BASES = 10_000;
-const MARKERS = ["adopted", "separate"] as const;
-
-/**
- * The path of a marker: an empty file beside the folder `place`. The marker's presence records a
- * fact about the received data. Volume names cannot contain `@`, so a marker never collides with a
- * volume's folder.
- */
-const marker = (place: string, kind: typeof MARKERS[number]): string => `${place}@${kind}`;
-
-const ownOf = (place: string): string => dirname(dirname(place));
 
 const nothingReceived = (name: string): FleetError =>
   new FleetError("not-found", `this node has received no data of ${dataTitle(name)}`);
 
 export type ListedAside = Pick<Leftover, "id" | "kind" | "until"> & { readonly bytes: number };
-
-export interface Fetch {
-  readonly name: string;
-  readonly store: Store;
-  readonly address: string;
-  readonly ticket: Ticket;
-  /** Size of the data, used to check for enough free space first; 0 if it was not measured. */
-  readonly bytes: number;
-  readonly holes: boolean;
-  /** True if this node's standby copy of the volume is an older version of the incoming data. */
-  readonly continues: boolean;
-  /**
-   * True if this node's standby copy is safe to delete, because its source node still has the data.
-   */
-  readonly isSpare?: boolean;
-  /** True for the first pass of a transfer. A move copies the volume in several passes. */
-  readonly first: boolean;
-  /** Whether to only compare the received data with the sender's, without changing anything. */
-  readonly compare: boolean;
-  /** Whether to compare the contents of all files, because the sender cannot prove anything. */
-  readonly checksum?: boolean;
-}
-
-/** One pass over several volumes and folders, from a node with `DATA_LEVEL`. */
-export interface FetchAll extends Pick<Fetch, "store" | "address" | "ticket" | "first"> {
-  readonly parts: readonly Pick<Fetch, "name" | "continues" | "isSpare">[];
-  /** Set for the last pass, while the source's containers are frozen or stopped. */
-  readonly last?: { readonly at: string; readonly from: string } | undefined;
-}
 
 /**
  * The volume data that this node keeps beside the engine's volumes: incoming moves and restores,
@@ -238,8 +196,8 @@ export class ReceivedData {
     if (data) checkReplaceable(data.folder);
     const place = await this.#place(store, name, signal);
     await Deno.remove(marker(place, "adopted")).catch(() => {});
-    if (store === "copies" && first) await this.#beginCopy(place, part, signal);
-    if (store === "incoming") await this.#beginMove(place, continues);
+    if (store === "copies" && first) await beginCopy(place, part);
+    if (store === "incoming") await beginMove(place, continues);
     const [next, copy] = [`${place}/next`, `${ownOf(place)}/copies/${basename(place)}/current`];
     if (!exists(next)) this.#bases.delete(next);
     const like = continues ? firstFolder(copy) : undefined;
@@ -257,44 +215,6 @@ export class ReceivedData {
   #setBase(tree: string, listing: string): void {
     if (this.#bases.size >= MAX_BASES) this.#bases.clear();
     this.#bases.set(tree, listing);
-  }
-
-  /**
-   * Prepares to receive a standby copy in the folder `next`. If an earlier copy exists in the
-   * folder `current`, a leftover `next` is removed first: its files are hard links into `current`,
-   * so writing to them would damage the earlier copy.
-   *
-   * If `continues` is false, `current` is unrelated to the incoming data and must go. It is deleted
-   * if another node also has its data (`isSpare`), and set aside otherwise.
-   */
-  async #beginCopy(
-    place: string,
-    { name, continues, isSpare = false }: FetchAll["parts"][number],
-    signal: AbortSignal,
-  ): Promise<void> {
-    if (!exists(`${place}/current`)) return;
-    await removeTree(`${place}/next`);
-    if (continues) return;
-    if (isSpare) await removeCopy(place);
-    else await setCopyAside(ownOf(place), name, place);
-    await this.#place("copies", name, signal);
-  }
-
-  /**
-   * Prepares to receive a volume that moves to this node. If `continues` is true, this node's
-   * standby copy is an older version of the same data, and unchanged files are hard-linked from the
-   * copy.
-   *
-   * Otherwise the received data must not share files with the copy. The marker `separate`
-   * records that no files are shared. If the marker is missing, data left by an interrupted
-   * transfer may contain hard links to the copy, so that data is removed first.
-   */
-  async #beginMove(place: string, continues: boolean): Promise<void> {
-    const separate = marker(place, "separate");
-    if (continues) return await Deno.remove(separate).catch(() => {});
-    if (exists(separate)) return;
-    await removeTree(`${place}/next`);
-    await Deno.writeTextFile(separate, "");
   }
 
   /** Replaces the current copy with the received data. */
