@@ -1,10 +1,10 @@
 /**
- * Builds `dist/fleet`, one executable with everything in it. `deno compile` builds it if Deno's
- * runtime for executables (denort) can be downloaded. Otherwise, the executable is a file that
- * unpacks itself into a cache at its first start. Both kinds contain the same bundle and behave the
- * same; `fleet --version` names the kind.
+ * Builds `dist/fleet`, one executable with everything in it, which unpacks itself into a cache at
+ * its first start. Tests and releases use this kind. `--official` builds with `deno compile`
+ * instead: that downloads a runtime, lacks the agent's tuning, and crashes on kernels with 16 KB
+ * pages. `fleet --version` names the kind.
  *
- *     deno task compile [--official | --self-extracting] [--force]
+ *     deno task compile [--official] [--force]
  *     deno task compile --output FILE [--arch x86_64|aarch64]
  *     deno task compile --output FILE --as VERSION
  *
@@ -23,32 +23,17 @@ import { packSelfExtracting } from "./self_extracting.ts";
 const DIST = fromRoot("dist");
 const OUTPUT = `${DIST}/fleet`;
 const STAMP = `${DIST}/fleet.stamp`;
-/**
- * A file that records the Deno version for which `deno compile` failed. Later builds with that
- * version skip `deno compile`, unless `--official` is given.
- */
-const NO_RUNTIME = `${DIST}/cache/no-official-runtime`;
 /** Files and folders that the executable depends on. */
 const SOURCES = ["main.ts", "deno.json", "deno.lock", "src", "cli", "ui", "scripts", "install.sh"];
 /** How long to wait for another build in this checkout. */
 const LOCK_TIMEOUT_MS = 120_000;
-/**
- * The time limit for `deno compile`. It is short, because behind a firewall the download of Deno's
- * runtime can hang.
- */
-const OFFICIAL_TIMEOUT_MS = 20_000;
-/**
- * The time limit for `deno compile` if `--official` is given. It is long enough to download the
- * runtime.
- */
-const OFFICIAL_ASKED_TIMEOUT_MS = 300_000;
+/** The time limit for `deno compile`. It is long enough to download the runtime. */
+const OFFICIAL_TIMEOUT_MS = 300_000;
 
 type Kind = "official" | "self-extracting";
 
 interface CompileOptions {
-  /**
-   * Forces one kind of executable. The default is `official`, falling back to `self-extracting`.
-   */
+  /** The default is `self-extracting`. */
   readonly kind?: Kind;
   /** Build even if nothing has changed. */
   readonly force?: boolean;
@@ -94,7 +79,7 @@ export async function compile(options: CompileOptions = {}): Promise<void> {
   await withFileLock(`${DIST}/.lock`, "dist", LOCK_TIMEOUT_MS, async () => {
     const started = performance.now();
     const commit = await currentCommit();
-    const stamp = await sourceStamp(options.kind ?? "any", commit);
+    const stamp = await sourceStamp(options.kind ?? "self-extracting", commit);
     if (!options.force && await isFile(OUTPUT) && await readOr(STAMP, "") === stamp) {
       console.log("dist/fleet is up to date");
       return;
@@ -116,11 +101,10 @@ async function build(options: CompileOptions, commit: string): Promise<Kind> {
     return target;
   };
   try {
-    if (options.kind === "official" || (options.kind === undefined && await mayBeOfficial())) {
-      const failure = await compileOfficially(await make("official"), options.kind === "official");
+    if (options.kind === "official") {
+      const failure = await compileOfficially(await make("official"));
       if (failure === undefined) return "official";
-      if (options.kind === "official") throw new Error(`deno compile failed: ${failure}`);
-      await Deno.writeTextFile(NO_RUNTIME, Deno.version.deno);
+      throw new Error(`deno compile failed: ${failure}`);
     }
     await packSelfExtracting({
       deno: Deno.execPath(),
@@ -137,12 +121,8 @@ async function build(options: CompileOptions, commit: string): Promise<Kind> {
   }
 }
 
-async function mayBeOfficial(): Promise<boolean> {
-  return await readOr(NO_RUNTIME, "") !== Deno.version.deno;
-}
-
 /** Runs `deno compile`. Resolves to the reason if it fails, or to undefined if it succeeds. */
-async function compileOfficially(folder: string, asked: boolean): Promise<string | undefined> {
+async function compileOfficially(folder: string): Promise<string | undefined> {
   const child = new Deno.Command(Deno.execPath(), {
     args: [
       "compile",
@@ -162,7 +142,7 @@ async function compileOfficially(folder: string, asked: boolean): Promise<string
     stdin: "null",
     stdout: "null",
     stderr: "piped",
-    signal: AbortSignal.timeout(asked ? OFFICIAL_ASKED_TIMEOUT_MS : OFFICIAL_TIMEOUT_MS),
+    signal: AbortSignal.timeout(OFFICIAL_TIMEOUT_MS),
   });
   const { success, signal, stderr } = await child.output();
   if (success) return undefined;
