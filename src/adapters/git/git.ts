@@ -11,6 +11,13 @@ const SLOW = { bytesPerSecond: 1_000, seconds: 60 };
 const TIMEOUT_MS = 10 * 60_000;
 /** Environment variables that are passed on to git: proxies, CA certificates and `PATH`. */
 const PASSED = /^((https?|no|all)_proxy|SSL_CERT_(FILE|DIR)|GIT_SSL_CAINFO|PATH)$/i;
+/**
+ * Starts git with the usual umask. Builds copy the modes of a checkout into images, in which
+ * programs may not run as root. The folders above a checkout keep it private.
+ */
+const WITH_UMASK = 'umask 022; exec git "$@"';
+/** The shell's exit code for a program that it does not find. */
+const NOT_FOUND = 127;
 
 /**
  * Returns the newest commit of the branch, and the server's SSH keys if `access` has none yet.
@@ -54,6 +61,13 @@ export async function checkOut(
 ): Promise<string[]> {
   const data = `${folder}.git`;
   const own = [`--git-dir=${data}`, `--work-tree=${folder}`];
+  const empty = async () => {
+    for (const old of [folder, data]) await Deno.remove(old, { recursive: true }).catch(() => {});
+    await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
+  };
+  // Earlier versions ran git with the agent's umask, and git does not correct existing modes.
+  const mode = await Deno.stat(`${data}/HEAD`).then((info) => info.mode!, () => undefined);
+  if (mode !== undefined && (mode & 0o004) === 0) await empty();
   await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
   return await withKeys(access, async (variables) => {
     const run = (...args: string[]) => git([...own, ...args], variables, signal);
@@ -72,10 +86,7 @@ export async function checkOut(
       // incomplete objects. The working tree must go too: otherwise files from earlier commits
       // would look untracked and never be removed.
       if (signal.aborted) throw error;
-      for (const old of [data, folder]) {
-        await Deno.remove(old, { recursive: true }).catch(() => {});
-      }
-      await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
+      await empty();
       await get();
     });
     return (await run("ls-files", "-z")).split("\0").filter((path) => path !== "");
@@ -165,26 +176,23 @@ async function git(
 ): Promise<string> {
   const passed = Object.entries(Deno.env.toObject()).filter(([name]) => PASSED.test(name));
   const limit = AbortSignal.timeout(TIMEOUT_MS);
-  let output: Deno.CommandOutput;
-  try {
-    output = await new Deno.Command("git", {
-      args: [...args],
-      clearEnv: true,
-      env: {
-        ...Object.fromEntries(passed),
-        HOME: "/nonexistent",
-        LC_ALL: "C",
-        GIT_CONFIG_NOSYSTEM: "1",
-        GIT_CONFIG_GLOBAL: "/dev/null",
-        GIT_TERMINAL_PROMPT: "0",
-        GIT_ALLOW_PROTOCOL: "http:https:ssh",
-        ...variables,
-      },
-      stdin: "null",
-      signal: AbortSignal.any([signal, limit]),
-    }).output();
-  } catch (error) {
-    if (!(error instanceof Deno.errors.NotFound)) throw error;
+  const output = await new Deno.Command("/bin/sh", {
+    args: ["-c", WITH_UMASK, "git", ...args],
+    clearEnv: true,
+    env: {
+      ...Object.fromEntries(passed),
+      HOME: "/nonexistent",
+      LC_ALL: "C",
+      GIT_CONFIG_NOSYSTEM: "1",
+      GIT_CONFIG_GLOBAL: "/dev/null",
+      GIT_TERMINAL_PROMPT: "0",
+      GIT_ALLOW_PROTOCOL: "http:https:ssh",
+      ...variables,
+    },
+    stdin: "null",
+    signal: AbortSignal.any([signal, limit]),
+  }).output();
+  if (output.code === NOT_FOUND) {
     throw new FleetError("unavailable", missingSentence("git", machineFamily()));
   }
   signal.throwIfAborted();

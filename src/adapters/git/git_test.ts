@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { GitServer } from "../../../tests/support/git_server.ts";
+import { SERVICE_UMASK } from "../../base/service_settings.ts";
 import type { RepoAccess } from "../../model/repo.ts";
+import { must } from "../lab_hosts/process.ts";
 import { checkOut, newestCommit } from "./git.ts";
 
 const { signal } = new AbortController();
@@ -43,5 +45,29 @@ Deno.test("a repository opens with its token or key only, and the server's key i
     assert.equal(await Deno.readTextFile(`${folder}/files/web/compose.yaml`), "two");
     await server.changeHostKey();
     await assert.rejects(newestCommit(pinned, signal), /is not the one that was pinned/);
+  });
+});
+
+Deno.test("all users can read a checkout, whatever the agent's umask", async () => {
+  await withServer(async (server, folder) => {
+    await Deno.writeTextFile(`${server.folder}/work/run.sh`, "true", { mode: 0o755 });
+    const commit = await server.push({ "web/page": "one" });
+    const access = { id: "r", url: server.http, secrets: { Token: server.token } };
+    const files = `${folder}/files`;
+    const modes = () =>
+      ["run.sh", "web", "web/page"].map((path) => Deno.statSync(`${files}/${path}`).mode! & 0o777);
+    const before = Deno.umask(SERVICE_UMASK);
+    try {
+      await checkOut(access, commit, files, signal);
+      assert.deepEqual(modes(), [0o755, 0o755, 0o644]);
+      assert.equal(Deno.statSync(files).mode! & 0o777, 0o700);
+
+      // This is how earlier versions left a checkout.
+      await must(["chmod", "-R", "go=", files, `${files}.git`]);
+      await checkOut(access, commit, files, signal);
+      assert.deepEqual(modes(), [0o755, 0o755, 0o644]);
+    } finally {
+      Deno.umask(before);
+    }
   });
 });

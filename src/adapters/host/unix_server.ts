@@ -1,5 +1,6 @@
 import { dirname } from "node:path";
 import { FleetError } from "../../base/errors.ts";
+import { makeOpenFolders } from "./open_folders.ts";
 import { PeerUsers } from "./peer_user.ts";
 
 const GROUP = "fleet";
@@ -14,7 +15,7 @@ export async function serveUnixSocket(
   path: string,
   serve: (connection: Deno.UnixConn, user: string) => Promise<void>,
 ): Promise<{ close(): void }> {
-  await Deno.mkdir(dirname(path), { recursive: true, mode: 0o755 });
+  await makeOpenFolders(dirname(path));
   if (await someoneListens(path)) {
     throw new FleetError(
       "conflict",

@@ -1,5 +1,6 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { readLines } from "../../base/lines.ts";
+import { SERVICE_ENVIRONMENT, SERVICE_UMASK_TEXT } from "../../base/service_settings.ts";
 import { BOOT_SCRIPT, bootArgv, engineConfig, hostEnvironment, ownExecutable } from "./boot.ts";
 import { nameFlag } from "./layout.ts";
 import type { HostLayout, LabLayout } from "./layout.ts";
@@ -169,7 +170,8 @@ export class LabHost {
       ? await ownExecutable(this.layout, binary)
       : binary;
     const argv = [...command, "agent", ...flags, ...own];
-    await this.#start("agent", argv, fleetSocket, environment, signal ? { signal } : {});
+    const variables = { ...SERVICE_ENVIRONMENT, ...environment };
+    await this.#start("agent", argv, fleetSocket, variables, signal ? { signal } : {});
   }
 
   /** Signals a daemon and waits for it to exit. @throws FleetError timeout if it does not exit */
@@ -325,7 +327,8 @@ export class LabHost {
     { signal }: { readonly signal?: AbortSignal },
   ): Promise<void> {
     const { folder } = this.layout;
-    const script = 'echo $$ >"$0.pid"; exec "$@" </dev/null >>"$0.log" 2>&1';
+    const umask = daemon === "agent" ? `umask ${SERVICE_UMASK_TEXT}; ` : "";
+    const script = `echo $$ >"$0.pid"; exec </dev/null >>"$0.log" 2>&1; ${umask}exec "$@"`;
     await must(
       this.#enter(["setsid", "-f", "/bin/sh", "-c", script, `${folder}/${daemon}`, ...argv]),
       {

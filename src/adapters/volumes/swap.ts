@@ -4,6 +4,7 @@
  */
 import { basename, dirname } from "node:path";
 import { FleetError } from "../../base/errors.ts";
+import { makeOpenFolders } from "../host/open_folders.ts";
 import { syncDirectory } from "../host/replace_file.ts";
 import {
   copyTree,
@@ -62,7 +63,7 @@ export function checkReplaceable(path: string): void {
 
 /** Returns a path from which a rename puts `data` in place. Copies the data there if necessary. */
 export async function stage(data: string, path: string, id: string): Promise<string> {
-  await Deno.mkdir(dirname(path), { recursive: true });
+  await makeOpenFolders(dirname(path));
   const isMounted = isMountPoint(path);
   if (isMounted && !Deno.lstatSync(data).isDirectory) {
     throw new FleetError("invalid", `${path} is a mount point, but its data is a single file`);
