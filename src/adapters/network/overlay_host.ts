@@ -22,6 +22,7 @@ import {
 } from "./parse.ts";
 import { batchFailures, batchLines, explain, isDoneAlready } from "./render.ts";
 import { answers } from "./answers.ts";
+import { ensureNamesPass } from "./name_firewall.ts";
 import { mtuAt } from "./overlay_support.ts";
 import { runTool } from "./run_tool.ts";
 import { restoreBridge } from "./restore_bridge.ts";
@@ -295,6 +296,11 @@ export class OverlayHost {
       const { success, stderr } = await runTool(added, signal);
       if (!success) throw new FleetError("internal", `${added.join(" ")}: ${stderr.trim()}`);
     }
+  }
+
+  /** Lets the queries of containers pass the machine's firewall, or stops doing so. */
+  openNames(isWanted: boolean, signal: AbortSignal): Promise<void> {
+    return ensureNamesPass(isWanted, signal);
   }
 
   /**

@@ -29,6 +29,8 @@ export interface NetworkHost extends RulesHost {
    * connections to fleet's other bridges stay blocked.
    */
   openMesh(bridge: string | undefined, signal: AbortSignal): Promise<void>;
+  /** Lets containers reach the node's name server through the machine's firewall, if wanted. */
+  openNames?(isWanted: boolean, signal: AbortSignal): Promise<void>;
 }
 
 /** The node's name server; `src/adapters/dns` implements it. */

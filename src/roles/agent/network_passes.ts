@@ -323,6 +323,7 @@ export class NetworkPasses {
     if (!look && ingress?.bridge === this.#mesh) return;
     try {
       await this.#options.host.openMesh(ingress?.bridge, signal);
+      await this.#options.host.openNames?.(networks.length > 0, signal);
       this.#mesh = ingress?.bridge;
     } catch (error) {
       signal.throwIfAborted();
