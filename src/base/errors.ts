@@ -49,7 +49,13 @@ export function kindOf(error: unknown): ErrorKind {
   return "internal";
 }
 
-/** The message of a caught value, without its stack. */
+/** Text that Deno puts before the reason of a failed request. A URL can contain secrets. */
+const REQUEST_PREFIXES = /(error sending request .*?\)|client error \(\w+\)): /g;
+
+/** The message of a caught value, without its stack. For a failed `fetch`, this is the cause. */
 export function messageOf(error: unknown): string {
+  if (error instanceof TypeError && error.message === "fetch failed" && error.cause !== undefined) {
+    return messageOf(error.cause).replace(REQUEST_PREFIXES, "");
+  }
   return error instanceof Error ? error.message : String(error);
 }

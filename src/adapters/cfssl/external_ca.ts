@@ -52,7 +52,7 @@ export async function signExternally(
     try {
       return await post(ca, trustPem, credentials, request);
     } catch (error) {
-      failures.push(`${ca.URL}: ${reasonOf(error)}`);
+      failures.push(`${ca.URL}: ${messageOf(error)}`);
     }
   }
   throw new FleetError(
@@ -78,7 +78,7 @@ export async function probe(
   } catch (error) {
     throw new FleetError(
       "unavailable",
-      `the external CA at ${ca.URL} cannot be reached: ${reasonOf(error)}`,
+      `the external CA at ${ca.URL} cannot be reached: ${messageOf(error)}`,
     );
   }
 }
@@ -146,15 +146,6 @@ async function call<T>(
   } finally {
     client.close();
   }
-}
-
-/**
- * Returns the reason for a failed `fetch`. The error's own message is generic; the reason is in its
- * `cause`.
- */
-function reasonOf(error: unknown): string {
-  const cause = error instanceof Error ? error.cause : undefined;
-  return messageOf(cause ?? error);
 }
 
 interface Answer {

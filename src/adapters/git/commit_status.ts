@@ -1,4 +1,4 @@
-import { FleetError } from "../../base/errors.ts";
+import { FleetError, messageOf } from "../../base/errors.ts";
 import { isOverSsh } from "../../model/repo.ts";
 import type { RepoSpec } from "../../model/repo.ts";
 
@@ -42,6 +42,9 @@ export async function reportCommit(
     // A redirect could send the token to another server.
     redirect: "error",
     signal: AbortSignal.timeout(TIMEOUT_MS),
+  }).catch((error: unknown) => {
+    const { host } = new URL(target);
+    throw new FleetError("unavailable", `${host} cannot be reached: ${messageOf(error)}`);
   });
   await response.body?.cancel();
   if (response.ok) return;
