@@ -186,11 +186,6 @@ machine_trouble() {
   esac
   if ! getconf GNU_LIBC_VERSION >/dev/null 2>&1 && ls /lib/ld-musl-* >/dev/null 2>&1; then
     echo "fleet needs glibc, and this system has musl: use a distribution with glibc, such as Debian, Ubuntu or Fedora"
-    return 0
-  fi
-  page=$(getconf PAGESIZE 2>/dev/null) || page=4096
-  if [ "$page" != 4096 ]; then
-    echo "fleet's runtime crashes on kernels with pages of $((page / 1024)) KB, as this one has: on a Raspberry Pi 5 write kernel=kernel8.img into /boot/firmware/config.txt and restart it, elsewhere install a kernel with 4 KB pages"
   fi
 }
 # <<< machine
@@ -509,6 +504,9 @@ group() {
 
 # ---- the executable and the service --------------------------------------------------------------
 
+# Writes a file to the disk. Without this, the renamed file can be empty after a power cut.
+flush() { sync "$1" 2>/dev/null || true; }
+
 put_executable() {
   if [ -n "$dry_run" ]; then
     say "would install: $BIN ($offered)"
@@ -519,6 +517,7 @@ put_executable() {
   staged=$(mktemp "$(dirname "$BIN")/.fleet.XXXXXX")
   cat "$work/fleet" >"$staged"
   chmod 0755 "$staged"
+  flush "$staged"
   note "$BIN"
   # Keep the previous executable: take_back restores it after a failure, and users can restore it by hand.
   if [ -f "$BIN" ]; then
@@ -542,6 +541,7 @@ put() {
   staged=$(mktemp "$(dirname "$1")/.fleet.XXXXXX")
   cat >"$staged"
   chmod "$2" "$staged"
+  flush "$staged"
   note "$1"
   mv -f "$staged" "$1"
   staged=''
@@ -549,7 +549,8 @@ put() {
 
 systemd_unit() {
   # Add no setting that gives the service a mount namespace of its own: the engine must see the agent's mounts
-  # (secrets on tmpfs). Add no MemoryDenyWriteExecute: V8 needs executable memory.
+  # (secrets on tmpfs). Add no MemoryDenyWriteExecute: V8 needs executable memory. Add no RestrictSUIDSGID: moves and
+  # restores must keep the modes of files. A test compares UMask and Environment with src/base/service_settings.ts.
   cat <<TEXT
 [Unit]
 Description=fleet agent: services on a cluster of Docker hosts
@@ -582,10 +583,11 @@ LimitNOFILE=1048576
 LimitCORE=0
 TasksMax=infinity
 OOMScoreAdjust=-500
+# The agent goes on if the kernel kills one of its children, such as restic.
+OOMPolicy=continue
 NoNewPrivileges=yes
 LockPersonality=yes
 RestrictRealtime=yes
-RestrictSUIDSGID=yes
 SystemCallArchitectures=native
 KeyringMode=private
 
@@ -638,6 +640,10 @@ defaults_file() {
 # systemctl restart fleet (or: rc-service fleet restart). Containers keep running.
 #FLEET_LISTEN_ADDR=0.0.0.0:2377
 #FLEET_LOG_LEVEL=info
+# An HTTP proxy for the agent's requests. Docker Engine has its own setting.
+#HTTP_PROXY=http://proxy.example.com:3128
+#HTTPS_PROXY=http://proxy.example.com:3128
+#NO_PROXY=git.example.com,.internal
 TEXT
   case $RELEASES in
     '' | @*) say "#FLEET_RELEASES=" ;;
@@ -694,7 +700,8 @@ service() {
       run systemctl daemon-reload
       [ -z "$start" ] || run_quietly systemctl enable fleet
       [ -z "$start" ] || systemctl is-active --quiet fleet || stop_agent
-      [ -z "$start" ] || run systemctl restart fleet
+      [ -z "$start" ] || run systemctl restart fleet ||
+        fail "the service does not start: see \"journalctl -u fleet\""
       ;;
     openrc)
       openrc_script | put "$OPENRC" 0755
@@ -710,8 +717,20 @@ service() {
   esac
   keep
   if [ -z "$start" ] || [ -n "$dry_run" ]; then return 0; fi
+  wait_for_agent
+}
+
+# Whether the service's agent answers. The caller's context and FLEET_HOST may name another agent.
+agent_answers() {
+  socket=$(sed -n 's/^FLEET_SOCKET=//p' "$DEFAULTS" 2>/dev/null | tail -n 1 | tr -d "\"'")
+  said=$("$BIN" --host "unix://${socket:-/run/fleet/fleet.sock}" info 2>&1) && return 0
+  # An agent without Docker Engine answers with an error. Only errors of the connection name the agent's socket.
+  case $said in *'agent at unix://'*) return 1 ;; esac
+}
+
+wait_for_agent() {
   tries=0
-  until "$BIN" version >/dev/null 2>&1; do
+  until agent_answers; do
     tries=$((tries + 1))
     [ "$tries" -lt "$START_SECONDS" ] ||
       fail "fleet is installed, but its service does not answer: see \"journalctl -u fleet\" or /var/log/fleet.log"

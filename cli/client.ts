@@ -1,4 +1,5 @@
 import { FleetError } from "../src/base/errors.ts";
+import { trustMachineAuthorities } from "../src/base/outgoing.ts";
 import type { ErrorKind } from "../src/base/errors.ts";
 import { close } from "../src/base/duplex.ts";
 import type { Duplex } from "../src/base/duplex.ts";
@@ -211,7 +212,9 @@ export function connect(
 
 function tlsClient(tls: (() => ClientTls) | undefined): Deno.HttpClient {
   if (!tls) throw new FleetError("invalid", "TCP hosts need FLEET_CERT_PATH");
-  return Deno.createHttpClient(tlsOptions(tls()));
+  const credentials = tls();
+  if (credentials.ca === undefined) trustMachineAuthorities();
+  return Deno.createHttpClient(tlsOptions(credentials));
 }
 
 /** Parses a `--host` value. @throws FleetError invalid */

@@ -7,7 +7,7 @@ import type { CliEnvironment } from "./environment.ts";
  */
 export type ClientTls =
   | { readonly ca: string; readonly cert: string; readonly key: string; readonly token?: undefined }
-  /** Without `ca`, the client trusts only public CAs, not those that are installed on the machine. */
+  /** Without `ca`, the client trusts public CAs and those that are installed on the machine. */
   | { readonly ca?: string; readonly token: string };
 
 export function tlsOptions(tls: ClientTls) {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { capture } from "../src/adapters/lab_hosts/process.ts";
+import { SERVICE_ENVIRONMENT, SERVICE_UMASK_TEXT } from "../src/base/service_settings.ts";
 import { fromRoot } from "./run.ts";
 
 /**
@@ -65,6 +66,33 @@ Deno.test("a purge warns of a failed leave only on a machine that may be in a cl
     assert.match(await warning(), /could not leave its cluster/);
     await Deno.rename(`${folder}/defaults`, `${folder}/node.crt`);
     assert.match(await warning(), /could not leave its cluster/);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});
+
+Deno.test("the unit has the umask and the environment that labs give their agents", async () => {
+  const lines = (await withFunctions("systemd_unit")).stdout.split("\n");
+  const variables = Object.entries(SERVICE_ENVIRONMENT).map((pair) => pair.join("=")).join(" ");
+  assert.deepEqual(lines.filter((line) => /^(UMask|Environment)=/.test(line)), [
+    `Environment=${variables} FLEET_SUPERVISED=1`,
+    `UMask=${SERVICE_UMASK_TEXT}`,
+  ]);
+});
+
+Deno.test("install.sh fails if the service's agent does not answer", async () => {
+  const folder = await Deno.makeTempDir();
+  try {
+    const fleet = `#!/bin/sh\nexec ${Deno.execPath()} run -A --no-check ${
+      fromRoot("main.ts")
+    } "$@"\n`;
+    await Deno.writeTextFile(`${folder}/fleet`, fleet, { mode: 0o755 });
+    await Deno.writeTextFile(`${folder}/defaults`, `FLEET_SOCKET="${folder}/none.sock"\n`);
+    const { code, stderr } = await withFunctions(
+      `BIN=${folder}/fleet DEFAULTS=${folder}/defaults START_SECONDS=1; wait_for_agent`,
+    );
+    assert.equal(code, 1);
+    assert.match(stderr, /^error: fleet is installed, but its service does not answer/);
   } finally {
     await Deno.remove(folder, { recursive: true });
   }

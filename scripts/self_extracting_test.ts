@@ -241,7 +241,6 @@ Deno.test("the first run keeps the user's umask, so that its files stay private"
 const REFUSED: readonly (readonly [string, Readonly<Record<string, string>>, RegExp])[] = [
   ["armv7l", { LONG_BIT: "32" }, /32-bit ARM: .* install the 64-bit Raspberry Pi OS/],
   ["aarch64", { LONG_BIT: "32" }, /32-bit ARM: .* install the 64-bit Raspberry Pi OS/],
-  ["aarch64", { PAGESIZE: "16384" }, /pages of 16 KB.*kernel=kernel8\.img into .*config\.txt/],
   ["x86_64", { GNU_LIBC_VERSION: "" }, /needs glibc, and this system has musl/],
   ["riscv64", {}, /built for x86_64 and aarch64, and this machine is riscv64/],
 ];
@@ -255,7 +254,7 @@ Deno.test("a machine that cannot run the executable is refused before Deno is un
     await program("ls", "exit 0");
     for (const [machine, settings, expected] of REFUSED) {
       await program("uname", `echo ${machine}`);
-      const known = { LONG_BIT: "64", PAGESIZE: "4096", GNU_LIBC_VERSION: "glibc", ...settings };
+      const known = { LONG_BIT: "64", GNU_LIBC_VERSION: "glibc", ...settings };
       const cases = Object.entries(known).filter(([, value]) => value !== "")
         .map(([name, value]) => `${name}) echo ${value} ;;`);
       await program("getconf", `case $1 in ${cases.join(" ")} *) exit 1 ;; esac`);

@@ -284,3 +284,8 @@ Deno.test("a manager with the address 0.0.0.0 is reported with the way to a real
   }
   assert.equal(finding("10.0.0.0:2377").level, "ok");
 });
+
+Deno.test("a firewall that blocks names, and a unit that forbids setgid bits, are errors", () => {
+  assert.match(problems({ NamesBlocked: true }).join(), /^error: .*resolve names.* -> .*port 53/);
+  assert.match(problems({ SetIdForbidden: true }).join(), /^error: .* -> remove RestrictSUIDSGID/);
+});

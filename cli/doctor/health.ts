@@ -40,6 +40,10 @@ export interface Health {
   }[];
   /** Why the node cannot store images; empty when it can, and absent from older agents. */
   readonly Images?: string;
+  /** Whether containers get no answer from the node's name server; absent from older agents. */
+  readonly NamesBlocked?: boolean;
+  /** Whether the agent may not set setuid and setgid bits; absent from older agents. */
+  readonly SetIdForbidden?: boolean;
   readonly Kernel: Readonly<Record<string, boolean>>;
   /** Overlay networks and published ports; absent outside a cluster. */
   readonly Networks?: {
@@ -89,7 +93,9 @@ export function examine(name: string, health: Health, askedMs: number): Finding[
     ...programs(name, health),
     ...overlay(name, health),
     ...networks(name, health),
+    ...names(name, health),
     ...hidden(name, health),
+    ...service(name, health),
     ...images(name, health),
     ...disks(name, health),
     ...address(name, health),
@@ -195,6 +201,28 @@ function networks(name: string, health: Health): Finding[] {
     found.push(ok(name, `its networks are in order${by}`));
   }
   return found;
+}
+
+function names(name: string, { NamesBlocked }: Health): Finding[] {
+  if (!NamesBlocked) return [];
+  return [
+    trouble(
+      name,
+      "its containers cannot resolve names: their queries do not reach the agent",
+      `let the firewall of ${name} accept UDP and TCP port 53 from the interfaces fl-*`,
+    ),
+  ];
+}
+
+function service(name: string, { SetIdForbidden }: Health): Finding[] {
+  if (!SetIdForbidden) return [];
+  return [
+    trouble(
+      name,
+      "its agent may not set setuid and setgid bits, so it cannot restore volumes, and some cannot move to it",
+      `remove RestrictSUIDSGID from the service on ${name} (systemctl cat fleet), and restart it`,
+    ),
+  ];
 }
 
 function address(name: string, { LostAddress: lost }: Health): Finding[] {

@@ -2,6 +2,7 @@ import { dirname } from "node:path";
 import type { Duplex } from "../base/duplex.ts";
 import type { AgentOptions, CliEnvironment } from "../../cli/environment.ts";
 import { messageOf } from "../base/errors.ts";
+import { needsRestartForUnit, prepareRequests } from "./agent_process.ts";
 import { Figures, metricsOf } from "./figures.ts";
 import { apiByUser, startUi } from "./front_ends.ts";
 import { OwnImages } from "./images.ts";
@@ -56,6 +57,12 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     clock: realClock,
     logger,
   });
+  if (await needsRestartForUnit(logger)) {
+    // Without this, systemd would count the start as failed.
+    await serviceManager.ready("starting again with an updated unit");
+    return 0;
+  }
+  prepareRequests(logger);
   ensurePrivateDirectory(options.dataDir, options);
   const lock = lockDirectory(options.dataDir);
   const engine = new Engine(socketPath(options.dockerHost));

@@ -16,6 +16,8 @@ import {
   mtuOf,
 } from "../adapters/health/machine.ts";
 import type { DayRecorder } from "../adapters/health/day_recorder.ts";
+import { areNamesBlocked } from "../adapters/health/names.ts";
+import { isSetIdForbidden } from "../adapters/host/set_id_bits.ts";
 import { echo, probe, reach } from "../adapters/health/paths.ts";
 import type { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { LocalState } from "../api/backend.ts";
@@ -112,6 +114,8 @@ async function answerOf(
         Hidden: hiddenFrom(networks()?.subnets ?? {}, support ?? {}),
         Images: images.support().Problem ?? "",
         Programs: lackingPrograms(localState()),
+        NamesBlocked: await areNamesBlocked(engine, signal),
+        SetIdForbidden: isSetIdForbidden(),
         Kernel: kernelFeatures(),
         KernelVersion: kernelVersion(),
         Networks: networksOf(networks()),

@@ -147,7 +147,8 @@ function refuseOpenKey(path: string): void {
   );
 }
 
-function writeDurably(path: string, text: string): void {
+/** Writes a private file and syncs it to the disk. */
+export function writeDurably(path: string, text: string): void {
   using file = Deno.openSync(path, { write: true, create: true, truncate: true, mode: 0o600 });
   const bytes = new TextEncoder().encode(text);
   for (let done = 0; done < bytes.length;) done += file.writeSync(bytes.subarray(done));

@@ -1,6 +1,7 @@
 import { basename } from "node:path";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { dataTitle, isFolder } from "../../model/task_data.ts";
+import { isSetIdForbidden, SET_ID_FORBIDDEN } from "../host/set_id_bits.ts";
 import { removeTree } from "./folders.ts";
 import type { ReceivedData } from "./received_data.ts";
 import type { Restic } from "./restic.ts";
@@ -28,6 +29,7 @@ export async function fetchSnapshot(
   const lacks = () => new FleetError("not-found", `snapshot ${snapshot} has no ${dataTitle(name)}`);
   const part = parts.find((each) => each.name === name);
   if (!part) throw lacks();
+  if (isSetIdForbidden()) throw new FleetError("unavailable", SET_ID_FORBIDDEN);
   // The first name of a snapshot asks for the space of all names.
   const least = part === parts[0] ? await leastBytes(restic, snapshot, caller) : 0;
   return await received.fill(name, least, async (folder, signal) => {

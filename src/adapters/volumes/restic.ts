@@ -3,6 +3,7 @@ import { readLines } from "../../base/lines.ts";
 import type { LineLimit } from "../../base/lines.ts";
 import { LOCKED_WORDS, shownUrl } from "../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../../model/volume_backup.ts";
+import { exposeToOomKiller } from "../host/oom_score.ts";
 
 /** restic's exit code when some files could not be read. */
 const INCOMPLETE = 3;
@@ -78,6 +79,7 @@ export class Restic {
       stdout: "piped",
       stderr: "piped",
     }).spawn();
+    exposeToOomKiller(child);
     const ended = stopWith(signal, child);
     const wrong = lastText(child.stderr);
     if (onBytes) {

@@ -319,8 +319,11 @@ Deno.test("install.sh installs, upgrades and uninstalls fleet on a base system",
             );
           await shim("uname", "[ $1 = -s ] && echo Linux || echo aarch64");
           await shim("getconf", "[ $1 = PAGESIZE ] && echo 16384 || echo 64");
-          const refused = await machine.run("sh /media/mirror/install.sh --from /nowhere");
-          failed(refused, /^error: .*pages of 16 KB.*kernel=kernel8\.img into \S*config\.txt/);
+          // A Raspberry Pi 5 has pages of 16 KB, and is not refused.
+          assert.equal(
+            succeeded(await machine.run("sh /media/mirror/install.sh --print trouble")),
+            "",
+          );
           await shim("uname", "[ $1 = -s ] && echo Linux || echo armv7l");
           failed(await machine.run(mirror), /^error: .*32-bit ARM: .*64-bit Raspberry Pi OS\n/);
           for (const name of ["uname", "getconf"]) {

@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { maybeUpdateUnit } from "./old_unit.ts";
+
+const OLD = "[Service]\nUMask=0077\nRestrictSUIDSGID=yes\nNice=5\n";
+
+Deno.test("an old unit is updated once, and only by the agent that it runs", async () => {
+  const path = await Deno.makeTempFile();
+  try {
+    await Deno.writeTextFile(path, OLD);
+    await Deno.chmod(path, 0o644);
+    const running = (pid: number) => () =>
+      Promise.resolve(`MainPID=${pid}\nFragmentPath=${path}\n`);
+    assert.equal(await maybeUpdateUnit(running(Deno.pid + 1)), undefined);
+    assert.equal(await maybeUpdateUnit(() => Promise.resolve(undefined)), undefined);
+    assert.equal(await Deno.readTextFile(path), OLD);
+
+    assert.equal(await maybeUpdateUnit(running(Deno.pid)), path);
+    const updated = "[Service]\nUMask=0077\nOOMPolicy=continue\nNice=5\n";
+    assert.equal(await Deno.readTextFile(path), updated);
+    assert.equal((await Deno.stat(path)).mode! & 0o777, 0o644);
+    assert.equal(await maybeUpdateUnit(running(Deno.pid)), undefined);
+  } finally {
+    await Deno.remove(path);
+  }
+});
