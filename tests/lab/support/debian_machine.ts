@@ -22,7 +22,7 @@ export class DebianMachine {
   private constructor(readonly folder: string) {}
 
   static async create(): Promise<DebianMachine> {
-    await debootstrap();
+    await debianBase();
     const folder = await Deno.makeTempDir({ dir: fromRoot("dist"), prefix: "machine-" });
     for (const part of ["upper", "work", "root"]) await Deno.mkdir(`${folder}/${part}`);
     return new DebianMachine(folder);
@@ -92,12 +92,13 @@ export class DebianMachine {
 }
 
 /**
- * Creates the base system if it does not exist. Several test files can run at once, so a lock lets
- * only one of them do the work.
+ * Creates the base system if it does not exist, and returns its folder. Several test files can run
+ * at once, so a lock lets only one of them do the work.
  */
-async function debootstrap(): Promise<void> {
+export async function debianBase(): Promise<string> {
   await Deno.mkdir(fromRoot("dist/cache"), { recursive: true });
   await withFileLock(`${BASE}.lock`, "debootstrap", DEBOOTSTRAP_TIMEOUT_MS, makeBase);
+  return BASE;
 }
 
 async function makeBase(): Promise<void> {

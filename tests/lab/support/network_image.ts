@@ -30,6 +30,11 @@ done
 echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
 tar -C "$root" -cf "$1" .`;
 
+/** Writes the files of {@link NETWORK_IMAGE} into an archive for `docker import`. */
+export async function writeNetworkImage(file: string, more: readonly string[] = []): Promise<void> {
+  await must(["sh", "-c", script([...PROGRAMS, ...more]), "sh", file]);
+}
+
 /**
  * Loads a test image onto the hosts. The image contains an HTTP server and network clients, plus
  * the programs named in `more`, which are copied from this machine.
@@ -40,7 +45,7 @@ export async function loadNetworkImage(
 ): Promise<void> {
   const file = await Deno.makeTempFile({ suffix: ".tar" });
   try {
-    await must(["sh", "-c", script([...PROGRAMS, ...more]), "sh", file]);
+    await writeNetworkImage(file, more);
     await Promise.all(hosts.map(async (host) => {
       const { code, stderr } = await host.docker([
         ...["import", "--change", 'CMD ["sleep","100000"]', file, NETWORK_IMAGE],

@@ -15,12 +15,17 @@ for library in $(ldd "$program" | grep -o '/[^ ]*'); do
 done
 tar -C "$root" -cf "$1" .`;
 
+/** Writes the proxy's files into an archive for `docker import`, and returns the image's name. */
+export async function writeProxyImage(file: string): Promise<string> {
+  await must(["sh", "-c", SCRIPT, "sh", file]);
+  return proxySpec("").TaskTemplate!.ContainerSpec!.Image!;
+}
+
 /** Loads HAProxy on the hosts, under the name of the proxy image that fleet uses. */
 export async function loadProxyImage(hosts: readonly LabHost[]): Promise<void> {
-  const image = proxySpec("").TaskTemplate!.ContainerSpec!.Image!;
   const file = await Deno.makeTempFile({ suffix: ".tar" });
   try {
-    await must(["sh", "-c", SCRIPT, "sh", file]);
+    const image = await writeProxyImage(file);
     await Promise.all(hosts.map(async (host) => {
       const { code, stderr } = await host.docker(["import", file, image]);
       if (code !== 0) throw new Error(`docker import on ${host.name}: ${stderr}`);

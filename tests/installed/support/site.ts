@@ -1,0 +1,66 @@
+import { compileAs } from "../../../scripts/compile.ts";
+import { layOutRelease } from "../../../scripts/release.ts";
+import { fromRoot } from "../../../scripts/run.ts";
+import { BINARY } from "../../lab/support/fleet_lab.ts";
+import { NETWORK_IMAGE, writeNetworkImage } from "../../lab/support/network_image.ts";
+import { writeProxyImage } from "../../lab/support/proxy_image.ts";
+import { releaseKeys } from "../../support/release_keys.ts";
+import { diskImage } from "./disk_image.ts";
+import { Machine } from "./machine.ts";
+import { OUTSIDE, Outside } from "./outside.ts";
+
+export const RELEASES = `https://${OUTSIDE}`;
+/** The version in the channel `next`. The channel `stable` has `dist/fleet`. */
+export const NEXT_VERSION = "0.2.0";
+/** The ports that docs/reference.md and docs/domains.md tell users to open. */
+const PORTS = ["2377/tcp", "4789/udp", "7946/tcp", "80/tcp", "443/tcp"];
+
+export interface Site {
+  readonly outside: Outside;
+  readonly machines: readonly [Machine, Machine];
+}
+
+/**
+ * Runs `use` with two machines as a user has them before fleet: ufw is on, the engine has two
+ * images, and the machines trust the private authority of the release server.
+ */
+export async function withSite(use: (site: Site) => Promise<void>): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir({ dir: fromRoot("dist"), prefix: "installed-" });
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const shared = `${folder}/shared`;
+  await Deno.mkdir(shared);
+  const outside = stack.use(await Outside.start(folder));
+  await Deno.copyFile(`${folder}/ca.crt`, `${shared}/ca.crt`);
+  await writeNetworkImage(`${shared}/tools.tar`);
+  const proxyImage = await writeProxyImage(`${shared}/proxy.tar`);
+  const [image] = await Promise.all([diskImage(), writeReleases(folder)]);
+  const create = async (name: string, number: number) => {
+    const place = { name, number, folder: `${folder}/${name}`, shared, outsidePid: outside.pid };
+    return stack.use(await Machine.create(image, place));
+  };
+  const machines = [await create("m1", 11), await create("m2", 12)] as const;
+  await Promise.all(machines.map(async (machine) => {
+    await machine.powerOn();
+    await machine.must(`for port in ${PORTS.join(" ")}; do ufw allow $port; done
+      ufw --force enable
+      cp /mnt/nas/ca.crt /usr/local/share/ca-certificates/ && update-ca-certificates
+      docker import /mnt/nas/tools.tar ${NETWORK_IMAGE}
+      docker import /mnt/nas/proxy.tar ${proxyImage}`);
+  }));
+  await use({ outside, machines });
+}
+
+async function writeReleases(folder: string): Promise<void> {
+  const common = { output: `${folder}/releases`, releases: RELEASES, ...releaseKeys() };
+  const next = `${folder}/fleet-next`;
+  await compileAs(NEXT_VERSION, next);
+  const executables = (file: string) => ({ [Deno.build.arch]: file });
+  await layOutRelease({
+    ...common,
+    executables: executables(next),
+    version: NEXT_VERSION,
+    channel: "next",
+  });
+  await layOutRelease({ ...common, executables: executables(BINARY) });
+}

@@ -1,0 +1,39 @@
+import { NETWORK_IMAGE } from "../../lab/support/network_image.ts";
+
+/**
+ * The repository of the stack `shop`. No container runs as root, so every wrong mode shows: `web`
+ * is built from the checkout, and `db` serves the files of its volume.
+ */
+export const REPOSITORY: Readonly<Record<string, string>> = {
+  "shop/compose.yaml": `services:
+  web:
+    build: .
+    init: true
+    x-domains: ["shop.lan:8000"]
+    deploy: { placement: { constraints: ["node.hostname==m2"] } }
+  db:
+    image: ${NETWORK_IMAGE}
+    init: true
+    user: "1000"
+    command: httpd -f -p 8000 -h /data
+    volumes: ["data:/data"]
+    labels: { io.fleet.volumes: stay }
+    deploy: { labels: { io.fleet.volumes: stay } }
+volumes: { data: {} }
+`,
+  "shop/Dockerfile":
+    `FROM ${NETWORK_IMAGE}\nCOPY run.sh /\nCOPY site /site\nUSER 1000\nCMD ["/run.sh"]\n`,
+  "shop/run.sh": "#!/bin/sh\nexec httpd -f -p 8000 -h /site\n",
+  "shop/site/pages/hello": "hello\n",
+};
+
+/** The folder of the volume `shop_data` on its node. */
+export const DATA = "/var/lib/docker/volumes/shop_data/_data";
+
+/** Fills the volume with files that have setgid, setuid and sticky bits. */
+export const FILL = `cd ${DATA}
+mkdir -m 2775 shared; mkdir -m 1777 tmp; echo rows >shared/table; echo true >tool
+chown -R 1000:1000 shared; chmod 4755 tool; chmod 2755 .`;
+
+/** Prints the modes, owners and content of the volume. */
+export const LIST = `cd ${DATA}; find . -printf '%m %U:%G %p\\n' | sort; cat shared/table`;
