@@ -1,5 +1,5 @@
 import { FleetError } from "../src/base/errors.ts";
-import { trustMachineAuthorities } from "../src/base/outgoing.ts";
+import { trustMachineAuthorities, unixHttpClient } from "../src/base/outgoing.ts";
 import type { ErrorKind } from "../src/base/errors.ts";
 import { close } from "../src/base/duplex.ts";
 import type { Duplex } from "../src/base/duplex.ts";
@@ -115,9 +115,7 @@ export function connect(
 
   async function request(method: string, path: string, options: RequestOptions = {}) {
     // Creating the client reads the system's certificates, and short requests do not need it.
-    if (socket !== undefined) {
-      http ??= Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
-    }
+    if (socket !== undefined) http ??= unixHttpClient(socket);
     const headers = new Headers(options.headers);
     if (options.body !== undefined) headers.set("Content-Type", "application/json");
     if (token !== undefined) headers.set("Authorization", `Bearer ${token}`);

@@ -42,3 +42,20 @@ export function proxyVariables(
     values.flatMap(([name, value]) => [[name, value], [name.toLowerCase(), value]]),
   );
 }
+
+/**
+ * Creates a client whose requests all go to a unix socket. Deno treats the socket as a proxy, so it
+ * would send requests for a host in `NO_PROXY` over TCP. It reads that variable only here.
+ */
+export function unixHttpClient(
+  path: string,
+  pool: Pick<Deno.CreateHttpClientOptions, "poolIdleTimeout" | "poolMaxIdlePerHost"> = {},
+): Deno.HttpClient {
+  const hidden = ["NO_PROXY", "no_proxy"].map((name) => [name, Deno.env.get(name)] as const);
+  for (const [name, value] of hidden) if (value !== undefined) Deno.env.delete(name);
+  try {
+    return Deno.createHttpClient({ ...pool, proxy: { transport: "unix", path } });
+  } finally {
+    for (const [name, value] of hidden) if (value !== undefined) Deno.env.set(name, value);
+  }
+}

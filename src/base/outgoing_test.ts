@@ -10,6 +10,10 @@ async function fetched(url: string, env: Readonly<Record<string, string>>): Prom
 const { messageOf } = await import(${at("./errors.ts")});
 if (trustMachineAuthorities()) console.log("unreadable");
 console.log(await fetch(${JSON.stringify(url)}).then((answer) => answer.text(), messageOf));`;
+  return await printed(program, env);
+}
+
+async function printed(program: string, env: Readonly<Record<string, string>>): Promise<string> {
   const { stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: ["eval", "--no-config", "--quiet", program],
     env,
@@ -49,4 +53,32 @@ Deno.test("a proxy is set in both spellings, and loopback addresses go past it",
     ...{ NO_PROXY: direct, no_proxy: direct },
   });
   assert.equal(of({ https_proxy: "http://p:1", NO_PROXY: "*" })["no_proxy"], "*");
+});
+
+Deno.test("requests reach a unix socket whatever the proxy variables say", async () => {
+  const folder = await Deno.makeTempDir();
+  const path = `${folder}/socket`;
+  const server = Deno.serve({ path, onListen: () => {} }, () => new Response("socket"));
+  const tcp = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen: () => {} },
+    () => new Response("tcp"),
+  );
+  const url = `http://127.0.0.1:${tcp.addr.port}`;
+  const program = `const { unixHttpClient } = await import(${at("./outgoing.ts")});
+const client = unixHttpClient(${JSON.stringify(path)});
+const answer = await fetch("${url}", { client });
+console.log(await answer.text(), Deno.env.get("NO_PROXY") ?? Deno.env.get("no_proxy"));`;
+  try {
+    for (const name of ["NO_PROXY", "no_proxy"]) {
+      for (const direct of ["127.0.0.1", "*", "other"]) {
+        assert.equal(
+          await printed(program, { HTTP_PROXY: url, [name]: direct }),
+          `socket ${direct}`,
+        );
+      }
+    }
+  } finally {
+    await Promise.all([server.shutdown(), tcp.shutdown()]);
+    await Deno.remove(folder, { recursive: true });
+  }
 });

@@ -1,6 +1,7 @@
 import { abortable } from "../../base/abortable.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { LineSplitter } from "../../base/lines.ts";
+import { unixHttpClient } from "../../base/outgoing.ts";
 import { isPlainPath } from "../../base/plain_path.ts";
 
 /**
@@ -112,8 +113,7 @@ export class Engine implements EngineApi {
 
   constructor(socket: string) {
     this.socket = socket;
-    this.#client = Deno.createHttpClient({
-      proxy: { transport: "unix", path: socket },
+    this.#client = unixHttpClient(socket, {
       poolIdleTimeout: IDLE_TIMEOUT_MS,
       poolMaxIdlePerHost: MAX_IDLE_CONNECTIONS,
     });
