@@ -195,6 +195,7 @@ export const PROGRAMS: readonly Program[] = [
   ...checked("tests", "tests fail", [
     ["ps", "procps"],
     ["sysctl", "procps"],
+    ["losetup", "mount"],
     ["ss", "iproute2"],
     ["perl", "perl-base"],
     ["python3", "python3"],
