@@ -74,8 +74,13 @@ Deno.test("problems of a node with overlay networks are reported or avoided", as
       "the kernel computes the checksums while a peer does not answer",
       async () => {
         // Drop the probes that h1 sends to h2's name server. h1 then suspects that its own network
-        // card corrupts packets, so h1 turns off checksum offloading.
-        await on("h2", "iptables -I INPUT -i fl-+ -p udp --dport 53 -j DROP");
+        // card corrupts packets, so h1 turns off checksum offloading. A rule in iptables' INPUT
+        // would not do, because the agent opens that chain for names.
+        await on(
+          "h2",
+          `nft 'add table inet own; add chain inet own in { type filter hook input priority 0; }'
+          nft 'add rule inet own in iifname "fl-*" udp dport 53 drop'`,
+        );
         const spread = ["--mode", "global", "--network", "wide"];
         const vni = await network("wide");
         await create("spread", ...spread);
@@ -83,7 +88,7 @@ Deno.test("problems of a node with overlay networks are reported or avoided", as
         const checksums = async () =>
           (await on("h1", `ethtool -k flx-${vni} | grep tx-checksumming`)).replace(/.*: /, "");
         await until("the kernel does it", async () => await checksums() === "off", 60_000, 200);
-        await on("h2", "iptables -D INPUT -i fl-+ -p udp --dport 53 -j DROP");
+        await on("h2", "nft delete table inet own");
         await until(
           "the card computes checksums again",
           async () => await checksums() === "on",
