@@ -392,10 +392,11 @@ Deno.test("install.sh installs, upgrades and uninstalls fleet on a base system",
           looked.stdout,
           /would install: \/usr\/local\/bin\/fleet[^]*Nothing was changed\.\nfleet is not installed here\.\n$/,
         );
+        // The fake service manager starts no agent. `tests/installed` has a real one.
         const said = succeeded(
           await machine.run(`set -e
 cd /media/src
-sh install.sh --unsigned --from dist/fleet
+sh install.sh --unsigned --from dist/fleet --no-start
 fleet --help`),
         );
         assert.match(said, /Installed: fleet version 0\.\d+\.\d+, commit/);
