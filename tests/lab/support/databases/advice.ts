@@ -1,10 +1,11 @@
 /** A person who runs `fleet doctor`, and types the commands on its `->` lines. */
+import { COMMANDS } from "../../../../cli/commands.ts";
 import { isServedAfter } from "./settle.ts";
 import { hostOf } from "./site.ts";
 import { pick } from "./step.ts";
 import type { Turn } from "./step.ts";
 
-const COMMAND = /(?<=^|[ (])fleet (?!doctor|on |\))[^,;()]+/g;
+const COMMAND = /(?<=^|[ (])fleet (?!doctor)[^,;()]+/g;
 /** With these commands, a person gives up a node that may still be writing. */
 const GIVES_UP = /^fleet (node rm|volume (use-copy|restore)) /;
 const MAX_ROUNDS = 10;
@@ -13,6 +14,8 @@ const MAX_ROUNDS = 10;
 function advisedCommands(report: string): string[][] {
   return [...report.matchAll(/^ +-> (.*)$/gm)]
     .map(([, line]) => [...line!.matchAll(COMMAND)].map(([command]) => command.trim()))
+    // The word "fleet" also begins plain sentences.
+    .map((texts) => texts.filter((text) => Object.hasOwn(COMMANDS, text.split(" ")[1]!)))
     .filter((commands) => commands.length > 0);
 }
 
