@@ -215,7 +215,7 @@ export class LabHost {
     await killAll(() => [
       ...this.processes().filter((pid) => !spared.has(pid) && !isKeeper(pid)),
       ...processesInCgroup(this.layout.cgroup),
-    ]);
+    ], this.layout.cgroup);
   }
 
   /**
@@ -223,7 +223,7 @@ export class LabHost {
    * back; its data on disk is preserved.
    */
   async crash(): Promise<void> {
-    await killAll(() => this.processes());
+    await killAll(() => this.processes(), this.layout.cgroup);
     removeCgroup(this.layout.cgroup);
     await removeNamespaces([this.layout.namespace]);
     await capture(["ip", "-n", this.#lab.switchNamespace, "link", "del", this.layout.port]);

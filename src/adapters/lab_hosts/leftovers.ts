@@ -83,24 +83,38 @@ export function processesInCgroup(cgroup: string): number[] {
 }
 
 /**
- * Kills the processes that `find` returns, until it returns none.
+ * Kills the processes that `find` returns, until it returns none. Thaws what is frozen in `cgroup`,
+ * because under cgroup v1 a frozen process cannot end.
  * @throws FleetError timeout if a process cannot be killed
  */
-export async function killAll(find: () => number[]): Promise<void> {
+export async function killAll(find: () => number[], cgroup?: string): Promise<void> {
   for (let round = 0; round < MAX_ROUNDS; round++) {
     // Skip zombies: they have already exited, so they need no further signal.
     const found = find().filter(isAlive);
     if (found.length === 0) return;
     for (const pid of found) signalPid(pid, "SIGKILL");
-    await until(`end of processes ${found.join(", ")}`, () => !found.some(isAlive), 10_000, 5);
+    const haveEnded = () => {
+      if (cgroup !== undefined) thaw(`${CGROUPS}/freezer${cgroup}`);
+      return !found.some(isAlive);
+    };
+    await until(`end of processes ${found.join(", ")}`, haveEnded, 10_000, 5);
   }
   throw new FleetError("timeout", `processes keep coming back: ${find().join(", ")}`);
+}
+
+function thaw(path: string): void {
+  try {
+    Deno.writeTextFileSync(`${path}/freezer.state`, "THAWED", { create: false });
+    for (const entry of Deno.readDirSync(path)) {
+      if (entry.isDirectory) thaw(`${path}/${entry.name}`);
+    }
+  } catch { /* The cgroup is gone, or the machine has cgroup v2. */ }
 }
 
 /** Removes everything that a lab can leave behind, even if the lab was only partly created. */
 export async function removeEverything(name: string): Promise<void> {
   const id = labId(name);
-  await killAll(() => processesOf(name));
+  await killAll(() => processesOf(name), labCgroup(id));
   removeCgroup(labCgroup(id));
   await unmountUnder(labFolder(name));
   // Remove the lab's uplink device explicitly, because the kernel removes the devices of a deleted

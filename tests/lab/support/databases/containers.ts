@@ -41,11 +41,3 @@ export function liveContainers(hosts: readonly LabHost[]): Container[] {
     )
   );
 }
-
-/** Under cgroup v1, a frozen process that was killed ends only when it is thawed. */
-export function thaw({ layout: { cgroup } }: LabHost): void {
-  const root = `/sys/fs/cgroup/freezer${cgroup}`;
-  for (const { name } of foldersIn(root)) {
-    unlessGone(() => Deno.writeTextFileSync(`${root}/${name}/freezer.state`, "THAWED"));
-  }
-}

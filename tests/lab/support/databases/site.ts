@@ -10,7 +10,6 @@ import { until } from "../../../support/until.ts";
 import { loadNetworkImage } from "../network_image.ts";
 import { loadPostgresImage } from "../postgres_image.ts";
 import { announcedLosses } from "./announced.ts";
-import { thaw } from "./containers.ts";
 import { COMPOSE_FILE, DATABASES, FOLDER } from "./stack.ts";
 import type { Database } from "./stack.ts";
 import { Writers } from "./writers.ts";
@@ -199,11 +198,7 @@ export class Site {
     if (fault === "cut off") await cuts("cut")();
     else if (fault === "kill the agent of") await host.stop("agent", "SIGKILL");
     else if (fault === "kill dockerd on") await host.stop("dockerd", "SIGKILL");
-    else {
-      const killed = fault === "crash" ? host.crash() : host.killEngine();
-      thaw(host);
-      await killed;
-    }
+    else await (fault === "crash" ? host.crash() : host.killEngine());
   }
 
   async heal(): Promise<void> {
