@@ -46,6 +46,8 @@ export const VolumePlace = obj({
   AnewAt: opt(str),
   /** Set if a person has let tasks start without this data. No task goes to it any more. */
   Dismissed: opt(bool),
+  /** Set if a task without data has started here with data that tasks had left behind. */
+  Revived: opt(bool),
   /** The node's name. Only set after the node was removed from the cluster. */
   NodeName: opt(str),
   /** Set from the decision for a take-over until the node has put its copy in place. */

@@ -209,7 +209,11 @@ Deno.test("a task waits for the data of a removed node, and finds it when the ma
   cluster.join("other", new Map(), "n1");
   cluster.put("other", "data");
   await cluster.run();
-  assert.deepEqual(cluster.places("db"), [reason], "another machine with the same name");
+  assert.deepEqual(
+    cluster.places("db"),
+    [reason.replace("start empty", "start with older data on n1")],
+    "another machine with the same name",
+  );
   cluster.join("new", cluster.disks.get("n1"));
   await cluster.run();
   assert.deepEqual(cluster.places("db"), ["new"]);

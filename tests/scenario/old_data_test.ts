@@ -52,6 +52,18 @@ Deno.test("a task promises no empty start if only nodes with older data are left
   cluster.perform("volume.reset", { name: "data" });
   await cluster.run();
   assert.deepEqual(cluster.places("db"), ["n1"]);
+  assert.match(cluster.note("db")!, /^started with older data of volume data/);
+});
+
+Deno.test("a task promises no empty start if a node has data that fleet does not know", async () => {
+  const cluster = await lostTwice(["n1", "n2", "n3", "n4"]);
+  cluster.put("n4", "data");
+  await cluster.run();
+  await cluster.run();
+  assert.match(cluster.places("db")[0]!, /; start with older data on n4: fleet volume reset data$/);
+  cluster.perform("volume.reset", { name: "data" });
+  await cluster.run();
+  assert.deepEqual(cluster.places("db"), ["n4"]);
 });
 
 Deno.test("a task returns to the original if its copy's node is removed during the take-over", async () => {

@@ -68,7 +68,10 @@ export function resetVolume(
       ? withoutPlace(volume, NodeID)
       : withPlace(withoutOrigin(volume, NodeID), { NodeID, Dismissed: true });
   }
-  const Places = volume.Places.map(({ NewerOn: _, FromCopy: __, AnewAt: ___, ...rest }) => rest);
+  const Places = volume.Places.map((place) => {
+    const { NewerOn: _, FromCopy: __, AnewAt: ___, Revived: ____, ...rest } = place;
+    return rest;
+  });
   saveVolume(tx, withoutOrigin({ ...volume, Places }, ""));
   return null;
 }

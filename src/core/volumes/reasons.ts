@@ -155,8 +155,17 @@ function afterReset(view: View, task: Task, lost: readonly Volume[]): string {
     !obstacle(view, task, node)
   );
   const hasOlder = ({ ID }: Node) => lost.some((volume) => isLeft(volume, ID));
-  if (nodes.length === 0 || !nodes.every(hasOlder)) return "empty";
-  return `with older data on ${nodes.map(nodeName).sort().join(" or ")}`;
+  // A task without data goes to data that no task is known to have used.
+  const hasUnused = ({ ID }: Node) =>
+    lost.some((volume) => {
+      const { Filled, Users = [], Dismissed } = placeOn(volume, ID) ?? {};
+      return Filled && Users.length === 0 && !Dismissed;
+    });
+  const older = nodes.some(hasUnused) ? nodes.filter(hasUnused) : nodes;
+  if (older.length === 0 || !older.every((node) => hasUnused(node) || hasOlder(node))) {
+    return "empty";
+  }
+  return `with older data on ${older.map(nodeName).sort().join(" or ")}`;
 }
 
 function withoutCopy(view: View, names: readonly string[], from: string): string[] {
@@ -240,6 +249,7 @@ function placeNote(view: View, volume: Volume, place: VolumePlace): string | und
     if (state !== "ready") return `${started} (${state})${restore}`;
     return `${started}: fleet volume move --from ${shellWord(from)} ${word} ${shellWord(here)}`;
   }
+  if (place.Revived) return `started with older data of ${title}, which was left on this node`;
   if (place.GoneAt) return `${title} is missing since ${secondText(place.GoneAt)}${restore}`;
   if (place.AnewAt) {
     const anew = `${title} was made anew before ${secondText(place.AnewAt)}`;

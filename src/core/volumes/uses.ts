@@ -3,7 +3,7 @@ import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "../../model/volume.ts";
-import { homeOf, placeOn, timeOfUse } from "./home.ts";
+import { homeOf, isLeft, placeOn, timeOfUse } from "./home.ts";
 import { obstacle } from "./obstacles.ts";
 import { STACK_LABEL } from "./task_data.ts";
 import type { TaskData } from "./task_data.ts";
@@ -48,6 +48,7 @@ export function withUse(
     ...place,
     UsedAt: At,
     Users: Users.slice(-MAX_USERS),
+    ...(!home && data.counts && place.Filled && isLeft(volume, nodeId) ? { Revived: true } : {}),
     ...(left === undefined || left === nodeId ? {} : { NewerOn: left }),
   });
 }
