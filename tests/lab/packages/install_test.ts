@@ -392,11 +392,12 @@ Deno.test("install.sh installs, upgrades and uninstalls fleet on a base system",
           looked.stdout,
           /would install: \/usr\/local\/bin\/fleet[^]*Nothing was changed\.\nfleet is not installed here\.\n$/,
         );
-        // The fake service manager starts no agent. `tests/installed` has a real one.
+        // The fake service managers would start no agent. `tests/installed` has a real one.
+        succeeded(await machine.run("cd /usr/local/bin && rm systemctl rc-service rc-update"));
         const said = succeeded(
           await machine.run(`set -e
 cd /media/src
-sh install.sh --unsigned --from dist/fleet --no-start
+sh install.sh --unsigned --from dist/fleet
 fleet --help`),
         );
         assert.match(said, /Installed: fleet version 0\.\d+\.\d+, commit/);
