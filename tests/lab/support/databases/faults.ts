@@ -13,6 +13,7 @@ import { ensureCopy, TAKE_OVER } from "./volume_commands.ts";
 
 const MAX_BRIEF_MS = 3_000;
 const BEYOND_TAKE_OVER_MS = 38_000;
+const LONGEST_TAKE_OVER_MS = 60_000;
 
 async function breakBriefly(turn: Turn, host: string, fault: Fault): Promise<void> {
   await turn.site.break(host, fault);
@@ -44,7 +45,16 @@ const takeOver = (fault: Fault): Step => ({
     await ensureCopy(turn, TAKE_OVER);
     await loseHome(turn, fault);
     const sinceMs = Date.now();
-    await site.until("the copy takes over", () => isServedAfter(site, writers, sinceMs));
+    // A host that is lost seconds after the plan was made may have no lease yet. A person decides.
+    const hasNoLease = async () =>
+      (await site.lab.tasks(turn.service, site.desk)).some(({ DesiredState, Status }) =>
+        DesiredState === "running" && Status.Err?.includes("has no lease")
+      );
+    await site.until("the copy takes over", async () => {
+      if (isServedAfter(site, writers, sinceMs)) return true;
+      return Date.now() - sinceMs > LONGEST_TAKE_OVER_MS && await hasNoLease();
+    });
+    if (!isServedAfter(site, writers, sinceMs)) await followDoctorUntilServed(turn);
     await followDoctor(turn);
   },
 });
