@@ -54,8 +54,11 @@ async function typoInData(turn: Turn): Promise<void> {
 
 async function scale(turn: Turn): Promise<void> {
   const { site, random, service, writers } = turn;
-  await site.type(`fleet service scale ${service}=2`);
-  if (chance(random, 0.5)) await site.type(`fleet restart -q ${service}`);
+  await site.makeFolders();
+  const { code, stderr } = await site.try(`fleet service scale ${service}=2`);
+  // Earlier take-overs may have left the first replica's old data on all other hosts.
+  assert(code === 0 || stderr.includes("waits for a node of its own"), stderr);
+  if (chance(random, 0.5) && code === 0) await site.type(`fleet restart -q ${service}`);
   await site.type(`fleet service scale ${service}=1`);
   await site.until("the second replica ends", () => writers.containers().length === 1);
   if (chance(random, 0.5)) return;

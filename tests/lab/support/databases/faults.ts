@@ -101,8 +101,7 @@ async function startEmpty(turn: Turn): Promise<void> {
   const { site, writers, home } = turn;
   const { data } = writers.database;
   await site.type(`fleet volume update --copies 1 ${data.join(" ")}`);
-  // A move takes the folder away, and a task cannot start on a host without it.
-  await Promise.all(site.hosts.map((host) => site.lab.host(host).exec(["mkdir", "-p", FOLDER])));
+  await site.makeFolders();
   await loseHome(turn, "crash");
   const sinceMs = Date.now();
   await site.until("the task waits", () => waitsLong(turn));

@@ -78,6 +78,11 @@ export class Site {
     }
   }
 
+  /** A move takes the folder away, and a task without data cannot start on a host that lacks it. */
+  async makeFolders(): Promise<void> {
+    await Promise.all(this.lab.lab.hosts.map((host) => host.exec(["mkdir", "-p", FOLDER])));
+  }
+
   writersOf(database: Database): Writers {
     return this.writers.find((writers) => writers.database === database)!;
   }
