@@ -32,7 +32,9 @@ export const verb: Verb<Flags> = {
       );
     }
     if (!detach) {
-      for (const { service } of planned) await waitForService(context, service.ID, { quiet: true });
+      for (const { service } of planned) {
+        await waitForService(context, service.ID, { quiet: true, stop: true });
+      }
     }
     return EXIT.ok;
   },

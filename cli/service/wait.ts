@@ -22,6 +22,8 @@ export interface WaitOptions {
   readonly quiet?: boolean;
   /** True if the user requested the rollback. A completed rollback then counts as a success. */
   readonly rollback?: boolean;
+  /** True if the service is being stopped. The state of its last update then does not matter. */
+  readonly stop?: boolean;
 }
 
 /**
@@ -44,7 +46,8 @@ export async function waitForService(
   try {
     while (state.outcome === undefined) {
       const seen = await lookPatiently(context, id, controller.signal);
-      state = stepProgress(state, seen, env.now());
+      const { UpdateStatus: _, ...service } = seen.service;
+      state = stepProgress(state, options.stop ? { ...seen, service } : seen, env.now());
       const reasons = state.outcome === undefined ? data.look(seen, env.now()) : [];
       for (const text of reasons) context.warn(text);
       // The display redraws its last lines, so it begins anew below the warnings.
