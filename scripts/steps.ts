@@ -69,7 +69,7 @@ export const OK_STEPS: readonly Step[] = [
   {
     name: "types",
     args: ["check", "--quiet", "main.ts", "client", "cli", "src", "ui", "tests", "scripts"],
-    deadlineSeconds: 120,
+    deadlineSeconds: 300,
   },
   {
     name: "unit, scenario and architecture tests",
