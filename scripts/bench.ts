@@ -8,6 +8,7 @@
  */
 import { compile } from "./compile.ts";
 import { setup } from "./setup.ts";
+import { testEngines } from "./fetch_engine.ts";
 
 const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>> = {
   deploy: () => import("../tests/bench/deploy.ts"),
@@ -47,5 +48,7 @@ if (!load) {
   Deno.exit(2);
 }
 await setup("tests", "benchmarks");
+// The figures in docs/performance.md are from Engine 20.10.
+Deno.env.set("FLEET_LAB_ENGINE", (await testEngines(["bookworm"])).join(":"));
 await compile();
 await (await load()).run();

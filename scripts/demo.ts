@@ -4,6 +4,7 @@
  *     deno task demo [--keep]
  */
 import assert from "node:assert/strict";
+import { defaultEngines } from "../src/adapters/lab_hosts/layout.ts";
 import { until } from "../src/adapters/lab_hosts/process.ts";
 import { BINARY, FleetLab } from "../tests/lab/support/fleet_lab.ts";
 import { compile } from "./compile.ts";
@@ -37,7 +38,7 @@ console.log(
 );
 
 const keep = Deno.args.includes("--keep");
-const lab = await FleetLab.up(NAME, 3);
+const lab = await FleetLab.up(NAME, 3, { engines: defaultEngines() });
 const [h1] = lab.lab.hosts;
 try {
   await step(`fleet init --advertise-addr ${h1!.address}`, async () => {

@@ -8,6 +8,7 @@
  * folder cannot be moved afterwards, because the programs are patched to find their dynamic loader
  * and libraries at its absolute path.
  */
+import { defaultEngines } from "../src/adapters/lab_hosts/layout.ts";
 import { withFileLock } from "../src/adapters/lab_hosts/lock.ts";
 import { must } from "../src/adapters/lab_hosts/process.ts";
 import { fromRoot } from "./run.ts";
@@ -43,6 +44,16 @@ const TOOL_TIMEOUT_MS = 60_000;
 const LOCK_TIMEOUT_MS = 6 * 60_000;
 
 export const engineFolder = (suite: Suite): string => fromRoot(`dist/engines/${suite}`);
+
+/**
+ * The engine folders for a test's lab: those in `FLEET_LAB_ENGINE`, or else those of `suites`,
+ * which are fetched if necessary.
+ */
+export async function testEngines(suites: readonly Suite[] = ["sid"]): Promise<readonly string[]> {
+  if (defaultEngines().length > 0) return defaultEngines();
+  for (const suite of suites) await fetchEngine(suite);
+  return suites.map(engineFolder);
+}
 
 /**
  * Fetches the engine unless the folder already contains it. Returns the engine's version, such as

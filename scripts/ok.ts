@@ -1,9 +1,10 @@
 /**
- * Runs the checks that every commit must pass: format, lint, types, all tests that need only Deno,
- * and a short benchmark. With an argument, such as `types`, runs only the steps whose names begin
+ * Runs the checks that every commit must pass: format, lint, types, all tests that need no engine,
+ * and a short benchmark. With an argument, such as `types`, runs only the jobs whose names begin
  * with that argument.
  */
-import { close, OK_STEPS, runSteps } from "./steps.ts";
+import { okJobs } from "./testing/plain_jobs.ts";
+import { finish, runJobs } from "./testing/session.ts";
 
 const [word = ""] = Deno.args;
-close(await runSteps(OK_STEPS.filter(({ name }) => name.startsWith(word))));
+finish(await runJobs(okJobs().filter(({ name }) => name.startsWith(word))));

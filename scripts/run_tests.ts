@@ -1,84 +1,42 @@
 /**
- * Runs all tests: the steps of `deno task ok`, the simulations, the demo, tests of the kernel's
- * configuration in emulated machines, and tests on real Docker Engines.
+ *     deno task test            the checks of `deno task ok`, short simulations, the main job
+ *     deno task test AREA…      areas on real components, such as `volumes` or `volumes/leases`
+ *     deno task test all        everything
+ *     deno task test rest       everything that the first line leaves out
+ *
+ * `--lanes N` runs N jobs at a time. `--record` stores the jobs' durations for later runs.
  */
-import { Lab } from "../src/adapters/lab_hosts/lab.ts";
-import { stateFolder } from "../src/adapters/lab_hosts/layout.ts";
-import { setup } from "./setup.ts";
-import { close, OK_STEPS, runSteps } from "./steps.ts";
-import type { Step } from "./steps.ts";
+import { parseArgs } from "node:util";
+import { messageOf } from "../src/base/errors.ts";
+import { recordDurations } from "./testing/durations.ts";
+import { skip } from "./testing/job.ts";
+import type { Job } from "./testing/job.ts";
+import { prepare } from "./testing/prepare.ts";
+import type { RealJob } from "./testing/real_jobs.ts";
+import { select } from "./testing/selection.ts";
+import { finish, runJobs } from "./testing/session.ts";
 
-/**
- * State folders for the labs that the tests create, one per parallel lane. They keep test labs
- * apart from the user's own, so that this script can remove all test labs at the end.
- */
-const LABS = [1, 2].map((lane) => `${stateFolder()}-test-${Deno.pid}-${lane}`);
-/** The name of a step to leave out, because it has been run separately. */
-const WITHOUT = Deno.env.get("FLEET_TEST_WITHOUT");
-const TEST = ["test", "-A", "--quiet", "--no-check", "--unstable-http", "--unstable-net"];
-const STEPS: readonly Step[] = [
-  ...OK_STEPS,
-  {
-    name: "simulation of consensus under faults",
-    args: ["run", "-A", "--no-check", "tests/sim/main.ts", "--seeds", "500", "--jobs", "2"],
-    deadlineSeconds: 240,
-    tests: true,
-  },
-  {
-    name: "simulation of the control plane under faults",
-    args: ["run", "-A", "--no-check", "tests/sim/control/main.ts", "--seeds", "200", "--jobs", "2"],
-    deadlineSeconds: 600,
-    tests: true,
-  },
-  {
-    name: "compile",
-    args: ["run", "-A", "scripts/compile.ts"],
-    deadlineSeconds: 240,
-    live: true,
-  },
-  {
-    name: "demo",
-    args: ["run", "-A", "scripts/demo.ts"],
-    deadlineSeconds: 300,
-  },
-  {
-    name: "the mesh and encryption on Debian's kernel, in emulated machines",
-    args: [...TEST, "tests/vm/mesh_kernel_test.ts"],
-    deadlineSeconds: 600,
-    tests: true,
-    secondChance: true,
-  },
-  {
-    name: "the same between agents and engines, in emulated machines",
-    args: [...TEST, "tests/vm/engines_test.ts"],
-    deadlineSeconds: 1_200,
-    tests: true,
-    secondChance: true,
-    live: true,
-  },
-  ...["tests/lab", "tests/browser"].map((folder) => ({
-    name: `${folder}, on real engines`,
-    args: [...TEST, folder],
-    deadlineSeconds: 3_600,
-    fileDeadlineSeconds: 600,
-    tests: true,
-    secondChance: true,
-    live: true,
-    // Run one lane of tests per lab state folder, in parallel. There are only two lanes, because a
-    // third would saturate a machine with two CPUs and make some tests time out.
-    lanes: LABS.map((folder) => ({ FLEET_LAB_DIR: folder })),
-  })),
-];
+const isReal = (job: Job): job is RealJob => "area" in job;
 
-await setup("tests", "machines");
-const totals = await runSteps(STEPS.filter(({ name }) => name !== WITHOUT), {
-  FLEET_LAB_DIR: LABS[0]!,
-});
-for (const folder of LABS) {
-  Deno.env.set("FLEET_LAB_DIR", folder);
-  for (const name of Lab.list()) {
-    console.log(`lab ${name} was left by a test that was cut short: removing it`);
-    await Lab.remove(name);
+try {
+  const { values, positionals } = parseArgs({
+    args: Deno.args,
+    allowPositionals: true,
+    options: { lanes: { type: "string" }, record: { type: "boolean" } },
+  });
+  if (values.lanes !== undefined && !/^[1-9]$/.test(values.lanes)) {
+    throw new Error(`--lanes takes a number from 1 to 9, not ${values.lanes}`);
   }
+  const jobs = select(positionals);
+  const obstacle = await prepare(jobs.filter(isReal));
+  const skipped = obstacle ? jobs.filter(isReal).map((job) => skip(job, obstacle)) : [];
+  const results = await runJobs(
+    obstacle ? jobs.filter((job) => !isReal(job)) : jobs,
+    values.lanes === undefined ? undefined : Number(values.lanes),
+  );
+  if (values.record) recordDurations(results);
+  finish([...results, ...skipped]);
+} catch (error) {
+  console.error(messageOf(error));
+  Deno.exit(1);
 }
-close(totals);

@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
 import { packSelfExtracting } from "./self_extracting.ts";
+import { needing } from "../tests/support/needs.ts";
+
+const withMounts = needing("mount rights");
 
 const optionsOf = (folder: string) => ({
   deno: `${folder}/deno`,
@@ -183,13 +186,12 @@ Deno.test("an agent also repairs damage that left size and time unchanged", asyn
   });
 });
 
-Deno.test("if programs cannot run in the cache, the error shows how to choose another folder", async () => {
+withMounts.test("if programs cannot run in the cache, the error shows how to choose another folder", async () => {
   await withPackage(async (folder) => {
     const script = `mount -t tmpfs -o noexec tmpfs "$1" && exec "$2" version`;
     await Deno.mkdir(`${folder}/noexec`);
     const { code, stderr } = await new Deno.Command("unshare", {
       args: [
-        ...(Deno.uid() === 0 ? [] : ["--map-root-user"]),
         ...["--mount", "sh", "-c", script, "sh"],
         ...[`${folder}/noexec`, `${folder}/fleet`],
       ],

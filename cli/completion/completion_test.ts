@@ -3,6 +3,7 @@ import { COMMANDS } from "../commands.ts";
 import { everyPage } from "../man/man.ts";
 import { FakeAgent } from "../testing/fake_agent.ts";
 import { FakeEnvironment, runFleet } from "../testing/fake_environment.ts";
+import { needing } from "../../tests/support/needs.ts";
 
 const NAMES: Readonly<Record<string, unknown>> = {
   "/services": [
@@ -111,32 +112,19 @@ Deno.test("without an agent completion prints nothing and succeeds", async () =>
   assert.deepEqual([code, out, err], [0, "", ""]);
 });
 
-const shellThere = (shell: string) =>
-  ["/bin", "/usr/bin", "/usr/local/bin"].some((folder) => {
-    try {
-      return Deno.statSync(`${folder}/${shell}`).isFile;
-    } catch {
-      return false;
-    }
-  });
-
 for (const shell of ["bash", "zsh", "fish"]) {
-  Deno.test({
-    name: `${shell} accepts the completion script`,
-    ignore: !shellThere(shell),
-    async fn() {
-      const { out } = await runFleet(["completion", shell]);
-      const folder = await Deno.makeTempDir();
-      try {
-        await Deno.writeTextFile(`${folder}/script`, out);
-        const { success, stderr } = await new Deno.Command(shell, {
-          args: ["-n", `${folder}/script`],
-        }).output();
-        assert(success, new TextDecoder().decode(stderr));
-      } finally {
-        await Deno.remove(folder, { recursive: true });
-      }
-    },
+  needing(shell).test(`${shell} accepts the completion script`, async () => {
+    const { out } = await runFleet(["completion", shell]);
+    const folder = await Deno.makeTempDir();
+    try {
+      await Deno.writeTextFile(`${folder}/script`, out);
+      const { success, stderr } = await new Deno.Command(shell, {
+        args: ["-n", `${folder}/script`],
+      }).output();
+      assert(success, new TextDecoder().decode(stderr));
+    } finally {
+      await Deno.remove(folder, { recursive: true });
+    }
   });
 }
 

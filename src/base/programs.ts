@@ -3,10 +3,17 @@ export type Family = "debian" | "fedora" | "suse" | "arch" | "alpine";
 
 /**
  * The part of fleet that starts a program. Three parts are in fleet itself: the agent, the command
- * line and labs. The others belong to the project's development: tests, emulated machines and
- * benchmarks.
+ * line and labs. The others belong to the project's development: unit tests, tests on real
+ * components, emulated machines and benchmarks.
  */
-export type ProgramUser = "agent" | "cli" | "lab" | "tests" | "machines" | "benchmarks";
+export type ProgramUser =
+  | "agent"
+  | "cli"
+  | "lab"
+  | "unit tests"
+  | "tests"
+  | "machines"
+  | "benchmarks";
 
 /** A program that fleet starts and that a machine may lack. */
 export interface Program {
@@ -42,14 +49,14 @@ const LABS = "there are no labs";
  * start. Tests and benchmarks run on Debian, so the entries list only Debian's packages.
  */
 const checked = (
-  user: ProgramUser,
+  users: readonly ProgramUser[],
   without: string,
   programs: readonly (readonly [name: string, ...packages: string[]])[],
 ): readonly Program[] =>
   programs.map(([name, ...packages]) => ({
     name,
     packages: { debian: packages },
-    users: [user],
+    users,
     without,
   }));
 
@@ -192,17 +199,24 @@ export const PROGRAMS: readonly Program[] = [
     without: "fleet lab net --delay does not work",
     optional: true,
   },
-  ...checked("tests", "tests fail", [
+  ...checked(["unit tests", "tests"], "tests are skipped", [
     ["ps", "procps"],
+    ["python3", "python3"],
+    ["openssl", "openssl"],
+    ["tar", "tar"],
+    ["gzip", "gzip"],
+    ["curl", "curl"],
+    ["sshd", "openssh-server"],
+    ["zsh", "zsh"],
+    ["fish", "fish"],
+    ["ssh-keygen", "openssh-client"],
+  ]),
+  ...checked(["tests"], "tests fail", [
     ["sysctl", "procps"],
     ["losetup", "mount"],
     ["ss", "iproute2"],
     ["perl", "perl-base"],
-    ["python3", "python3"],
-    ["openssl", "openssl"],
     ["script", "bsdutils"],
-    ["tar", "tar"],
-    ["gzip", "gzip"],
     ["shellcheck", "shellcheck"],
     ["debootstrap", "debootstrap"],
     ["chromium", "chromium"],
@@ -213,29 +227,24 @@ export const PROGRAMS: readonly Program[] = [
     ["haproxy", "haproxy"],
     ["pebble", "pebble"],
     ["htpasswd", "apache2-utils"],
-    ["curl", "curl"],
     ["sqlite3", "sqlite3"],
-    ["ssh-keygen", "openssh-client"],
-    ["sshd", "openssh-server"],
     // The tests need the docker-py library, which has no executable to look for. The docker-compose
     // package installs that library.
     ["docker-compose", "docker-compose"],
-    ["zsh", "zsh"],
-    ["fish", "fish"],
     ["cfssl", "golang-cfssl"],
     ["nginx", "nginx-light"],
     ["patchelf", "patchelf"],
     // Runs the arm64 build. The last package provides the C library that the build needs.
     ["qemu-aarch64-static", "qemu-user-static", "libgcc-s1-arm64-cross"],
   ]),
-  ...checked("machines", "there are no emulated machines", [
+  ...checked(["machines"], "there are no emulated machines", [
     ["qemu-system-x86_64", "qemu-system-x86"],
     ["depmod", "kmod"],
     ["mkfs.ext4", "e2fsprogs"],
     ["cpio", "cpio"],
     ["tcpdump", "tcpdump"],
   ]),
-  ...checked("benchmarks", "benchmarks fail", [
+  ...checked(["benchmarks"], "benchmarks fail", [
     ["caddy", "caddy"],
     ["etcd", "etcd-server"],
     ["dnsmasq", "dnsmasq-base"],

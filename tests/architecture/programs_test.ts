@@ -15,7 +15,7 @@ const FAMILIES: readonly Family[] = ["debian", "fedora", "suse", "arch", "alpine
  * Programs that need no installation, because Debian's minimal variant or BusyBox contains them.
  */
 const EVERYWHERE = new Set(
-  ("awk base64 basename cat chmod chroot cksum cp cut date dd dirname du env find getconf getent grep head hostname id install ln " +
+  ("awk base64 basename cat chmod chown chroot cksum cp cut date dd dirname du env find getconf getent grep head hostname id install ln " +
     "ls md5sum mkdir mkfifo mktemp mount mv paste readlink rm rmdir sed seq setpriv sha256sum sleep sort stat sync " +
     "tail tee timeout touch tr true umount uname wc xargs addgroup delgroup groupadd groupdel useradd test")
     .split(" "),
@@ -45,7 +45,6 @@ const BY_NAME = new Map([
   ["scripts/compile.ts", "Deno.execPath()"],
   ["scripts/demo.ts", "BINARY"],
   ["scripts/run.ts", "command!"],
-  ["scripts/steps.ts", "Deno.execPath()"],
   ["src/adapters/docker/task_files.ts", "command"],
   // The user's own DNS program.
   ["src/adapters/acme/dns_hook.ts", "program"],
@@ -80,7 +79,7 @@ Deno.test("the table has every program that the code starts", async () => {
   for (const file of await sourceFiles(["src", "cli", "scripts", "client"])) {
     if (!file.endsWith("_test.ts")) look(file, startedPrograms(file, await read(file)));
   }
-  for (const file of ["install.sh", ".ci/run", "scripts/pristine.sh"]) {
+  for (const file of ["install.sh", ".ci/run", ".ci/release_steps", "scripts/pristine.sh"]) {
     look(file, shellCommands(await read(file)));
   }
   assert.deepEqual(lacking, []);

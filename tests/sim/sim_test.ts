@@ -11,7 +11,7 @@ import { simulate } from "./simulation.ts";
 /** The simulator must detect each deliberately broken Raft core within this many seeds. */
 const MUTATION_SEEDS = 600;
 /**
- * Number of seeds for the quick test in `deno task ok`. `deno task test` runs 500 seeds through
+ * Number of seeds for the quick test in `deno task ok`. `deno task test all` runs 500 through
  * `main.ts`.
  */
 const QUICK_SEEDS = 40;

@@ -10,6 +10,9 @@ import type { TestCa } from "../rpc/test_support.ts";
 import { serveTls } from "./server.ts";
 import type { TlsClient, TlsServer } from "./server.ts";
 import type { TlsDuplex } from "./tls_duplex.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const { test } = needing("openssl");
 
 interface World extends AsyncDisposable {
   readonly ca: TestCa;
@@ -92,7 +95,7 @@ async function readAll(connection: TlsDuplex): Promise<number> {
   }
 }
 
-Deno.test("a client with a certificate is served, even after it has finished sending", async () => {
+test("a client with a certificate is served, even after it has finished sending", async () => {
   await using here = await world(async (connection) => {
     const total = await readAll(connection);
     await connection.write(new TextEncoder().encode(`${total} bytes`));
@@ -104,7 +107,7 @@ Deno.test("a client with a certificate is served, even after it has finished sen
   assert.equal(await answer, "300000 bytes");
 });
 
-Deno.test("a client without a valid user certificate is refused in one sentence, and its request is not read", async () => {
+test("a client without a valid user certificate is refused in one sentence, and its request is not read", async () => {
   let served = 0;
   await using here = await world(() => Promise.resolve(void served++));
   const foreign = await makeCa();
@@ -127,7 +130,7 @@ Deno.test("a client without a valid user certificate is refused in one sentence,
   assert.equal(here.log.filter((line) => line.includes("an API client was refused")).length, 6);
 });
 
-Deno.test("once an access token exists, a client without a certificate is served, but has no name", async () => {
+test("once an access token exists, a client without a certificate is served, but has no name", async () => {
   let isTaken = false;
   const names: (string | undefined)[] = [];
   const serve = async (connection: TlsDuplex, { name, proven }: TlsClient) => {
@@ -146,7 +149,7 @@ Deno.test("once an access token exists, a client without a certificate is served
   assert.deepEqual(names, [undefined, "ann"]);
 });
 
-Deno.test("clients without a certificate are limited in number even before the check for access tokens ends", async () => {
+test("clients without a certificate are limited in number even before the check for access tokens ends", async () => {
   await using here = await world(() => Promise.resolve(), () => new Promise(() => {}));
   const sockets: tls.TLSSocket[] = [];
   for (let i = 0; i < 70; i++) sockets.push(await here.connect());
@@ -155,7 +158,7 @@ Deno.test("clients without a certificate are limited in number even before the c
   for (const socket of sockets) socket.destroy();
 });
 
-Deno.test("the API requires TLS 1.3", async () => {
+test("the API requires TLS 1.3", async () => {
   let served = 0;
   await using here = await world(() => Promise.resolve(void served++));
   const port = Number(here.server.address.split(":")[1]);
@@ -177,7 +180,7 @@ Deno.test("the API requires TLS 1.3", async () => {
   assert.equal(served, 0);
 });
 
-Deno.test("a reader that pauses makes the sender wait", async () => {
+test("a reader that pauses makes the sender wait", async () => {
   const here = await world(() => new Promise(() => {}));
   await using _ = here;
   const socket = await here.connect(here.user);
@@ -189,7 +192,7 @@ Deno.test("a reader that pauses makes the sender wait", async () => {
   socket.destroy();
 });
 
-Deno.test("a client that does not read makes the writer wait", async () => {
+test("a client that does not read makes the writer wait", async () => {
   let written = 0;
   await using here = await world(async (connection) => {
     const piece = new Uint8Array(64 * 1024);
@@ -227,7 +230,7 @@ async function steady(figure: () => number): Promise<void> {
   });
 }
 
-Deno.test("half-open connections beyond the limit replace only each other", async () => {
+test("half-open connections beyond the limit replace only each other", async () => {
   await using here = await world(async (connection) => {
     await connection.write(new TextEncoder().encode("ok"));
     await connection.closeWrite();
@@ -254,7 +257,7 @@ Deno.test("half-open connections beyond the limit replace only each other", asyn
   for (const socket of sockets) socket.destroy();
 });
 
-Deno.test("the error names an unusable certificate file, and a failed reload keeps the old certificates", async () => {
+test("the error names an unusable certificate file, and a failed reload keeps the old certificates", async () => {
   await using here = await world(async (connection) => {
     await connection.write(new TextEncoder().encode("ok"));
     await connection.closeWrite();

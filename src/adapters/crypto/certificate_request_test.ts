@@ -5,20 +5,23 @@ import fc from "fast-check";
 import { createKeyAndCsr, parseCsr } from "./certificate_request.ts";
 import { pem } from "./pem.ts";
 import { openssl, withFiles } from "./test_support.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const withOpenssl = needing("openssl");
 
 const REFUSED = { kind: "invalid", message: /^invalid certificate request: / } as const;
 const wrap = (der: Uint8Array) => pem("CERTIFICATE REQUEST", der);
 const der = (csrPem: string) =>
   Uint8Array.from(Buffer.from(csrPem.split(/-----.*-----/)[1]!, "base64"));
 
-Deno.test("openssl accepts our request, and its key can be read back", async () => {
+withOpenssl.test("openssl accepts our request, and its key can be read back", async () => {
   const { csrPem, keyPem } = createKeyAndCsr();
   assert.match(await openssl(["req", "-noout", "-verify", "-text"], csrPem), /256 bit/);
   const key = createPublicKey(keyPem).export({ type: "spki", format: "der" });
   assert.deepEqual(parseCsr(csrPem), new Uint8Array(key));
 });
 
-Deno.test("a request made by openssl is accepted, whatever subject it contains", () =>
+withOpenssl.test("a request made by openssl is accepted, whatever subject it contains", () =>
   withFiles({}, async (path) => {
     const key = ["ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", path("key")];
     await openssl(key);
@@ -31,7 +34,7 @@ Deno.test("a request made by openssl is accepted, whatever subject it contains",
     assert.equal(pem("PUBLIC KEY", spki), theirs);
   }));
 
-Deno.test("keys of other kinds are refused by name", () =>
+withOpenssl.test("keys of other kinds are refused by name", () =>
   withFiles({}, async (path) => {
     const make = async (...args: string[]) => {
       await openssl(["genpkey", ...args, "-out", path("key")]);

@@ -4,8 +4,11 @@ import { createKeyAndCsr } from "./certificate_request.ts";
 import { inspect, issue, verifyCertificate } from "./node_certificate.ts";
 import { createRootCa, crossSign } from "./root_ca.ts";
 import { CLUSTER, DAY_MS, issueFor, NODE, NOW, openssl, withFiles } from "./test_support.ts";
+import { needing } from "../../../tests/support/needs.ts";
 
-Deno.test("openssl can read and verify our certificates", async () => {
+const withOpenssl = needing("openssl");
+
+withOpenssl.test("openssl can read and verify our certificates", async () => {
   const { root, certPem } = issueFor("manager");
   await withFiles({ ca: root.certPem, node: certPem }, async (path) => {
     const at = String(NOW / 1000);
@@ -85,7 +88,7 @@ Deno.test("a node's certificate cannot sign another certificate", () => {
   );
 });
 
-Deno.test("during a rotation, both roots accept a certificate with the cross-signed CA", async () => {
+withOpenssl.test("during a rotation, both roots accept a certificate with the cross-signed CA", async () => {
   const [old, fresh] = [createRootCa(NOW), createRootCa(NOW)];
   const chainPem = crossSign({
     newRootPem: fresh.certPem,

@@ -3,8 +3,11 @@ import { verifyCertificate } from "./node_certificate.ts";
 import { caDigest, checkRootCa, createRootCa, crossSign } from "./root_ca.ts";
 import { issueFor, NODE, NOW, openssl, withFiles } from "./test_support.ts";
 import { equalTexts } from "./constant_time.ts";
+import { needing } from "../../../tests/support/needs.ts";
 
-Deno.test("a new root equals Docker Swarm's: swarm-ca, P-256, 20 years", async () => {
+const withOpenssl = needing("openssl");
+
+withOpenssl.test("a new root equals Docker Swarm's: swarm-ca, P-256, 20 years", async () => {
   const { certPem, keyPem } = createRootCa(NOW);
   const text = await openssl(["x509", "-noout", "-text"], certPem);
   for (
@@ -20,12 +23,12 @@ Deno.test("a new root equals Docker Swarm's: swarm-ca, P-256, 20 years", async (
   assert.equal(checkRootCa(certPem, keyPem, NOW).notBeforeMs, NOW - 3_600_000);
 });
 
-Deno.test("dates after 2049 have four-digit years", async () => {
+withOpenssl.test("dates after 2049 have four-digit years", async () => {
   const { certPem } = createRootCa(Date.UTC(2045, 0, 1));
   assert.match(await openssl(["x509", "-noout", "-enddate"], certPem), /2064/);
 });
 
-Deno.test("the digest covers the exact bytes, as sha256sum computes it", async () => {
+withOpenssl.test("the digest covers the exact bytes, as sha256sum computes it", async () => {
   const { certPem } = createRootCa(NOW);
   const hex = await openssl(["dgst", "-sha256", "-r"], certPem);
   const expected = BigInt("0x" + hex.slice(0, 64)).toString(36).padStart(50, "0");
@@ -33,7 +36,7 @@ Deno.test("the digest covers the exact bytes, as sha256sum computes it", async (
   assert.notEqual(caDigest(certPem), caDigest(certPem + "\n"));
 });
 
-Deno.test("a root that the user provides is checked rule by rule", () =>
+withOpenssl.test("a root that the user provides is checked rule by rule", () =>
   withFiles({}, async (path) => {
     const self = async (name: string, ...args: string[]) => {
       await openssl([
@@ -77,7 +80,7 @@ Deno.test("a root that the user provides is checked rule by rule", () =>
     );
   }));
 
-Deno.test("a root with a P-384 key can sign, too", () =>
+withOpenssl.test("a root with a P-384 key can sign, too", () =>
   withFiles({}, async (path) => {
     await openssl([
       ...["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:secp384r1", "-nodes"],

@@ -9,6 +9,9 @@ import type { TaskFacts } from "../../core/task/controller.ts";
 import { EngineError } from "./engine.ts";
 import { DockerExecutor } from "./executor.ts";
 import { TaskFiles } from "./task_files.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const withRoot = needing("root");
 
 const task = makeTask("t1", {
   Spec: { ContainerSpec: { Image: "busybox" } },
@@ -196,7 +199,7 @@ Deno.test("tasks with a long grace period do not keep others from being stopped"
   await stopping;
 });
 
-Deno.test("a task that was prepared before the machine restarted gets its secrets again", async () => {
+withRoot.test("a task that was prepared before the machine restarted gets its secrets again", async () => {
   const folder = await Deno.makeTempDir({ dir: "/dev/shm", prefix: "fleet-files-" });
   const { signal } = new AbortController();
   const engine = new FakeEngine();
@@ -217,7 +220,7 @@ Deno.test("a task that was prepared before the machine restarted gets its secret
   }
 });
 
-Deno.test("secrets are relabelled only when the engine uses SELinux", async () => {
+withRoot.test("secrets are relabelled only when the engine uses SELinux", async () => {
   const folder = await Deno.makeTempDir({ dir: "/dev/shm", prefix: "fleet-files-" });
   const { signal } = new AbortController();
   const mounts = async (SecurityOptions: string[]) => {

@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { makeTask } from "../../../tests/support/make_task.ts";
 import { TaskFiles } from "./task_files.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const withMounts = needing("mount rights");
+const withRoot = needing("root");
 
 const MEMORY = "/dev/shm";
 const NODE = { id: "n1", hostname: "h1", architecture: "x86_64", os: "linux" };
-const isRoot = Deno.uid() === 0;
 
 const TEMPLATES: Readonly<Record<string, string>> = {
   good: 'host={{.Node.Hostname}} slot={{.Task.Slot}} pw={{ secret "pw" }} ' +
@@ -42,7 +45,7 @@ const task = makeTask("t1", {
   },
 });
 
-Deno.test("secrets and configs are written, and can be written again", async () => {
+withRoot.test("secrets and configs are written, and can be written again", async () => {
   await withFiles(async (files, folder) => {
     for (let round = 0; round < 2; round++) {
       const mounted = await files.prepare(task, NODE);
@@ -85,25 +88,21 @@ Deno.test("a task without files needs no folder", async () => {
   assert.deepEqual(await files.taskIds(), []);
 });
 
-Deno.test({
-  name: "a folder on a disk gets a tmpfs, and both are removed at the end (needs root to mount)",
-  ignore: !isRoot,
-  fn: async () => {
-    const folder = await Deno.makeTempDir({ dir: "/var/tmp", prefix: "fleet-files-" });
-    const files = new TaskFiles(folder, {
-      secret: () => ({ name: "pw", data: btoa("x") }),
-      config: () => ({ name: "c", data: "" }),
-    });
-    const mounts = async () => (await Deno.readTextFile("/proc/mounts")).includes(folder);
-    await files.prepare(task, NODE);
-    assert.ok(await mounts());
-    await files.dispose();
-    assert.ok(!await mounts());
-    await assert.rejects(Deno.stat(folder), Deno.errors.NotFound);
-  },
+withMounts.test("a folder on a disk gets a tmpfs, and both are removed at the end", async () => {
+  const folder = await Deno.makeTempDir({ dir: "/var/tmp", prefix: "fleet-files-" });
+  const files = new TaskFiles(folder, {
+    secret: () => ({ name: "pw", data: btoa("x") }),
+    config: () => ({ name: "c", data: "" }),
+  });
+  const mounts = async () => (await Deno.readTextFile("/proc/mounts")).includes(folder);
+  await files.prepare(task, NODE);
+  assert.ok(await mounts());
+  await files.dispose();
+  assert.ok(!await mounts());
+  await assert.rejects(Deno.stat(folder), Deno.errors.NotFound);
 });
 
-Deno.test("templates are expanded for the task, with its own files and variables", async () => {
+withRoot.test("templates are expanded for the task, with its own files and variables", async () => {
   await withFiles(async (files) => {
     const use = (id: string) =>
       makeTask("t5", {
@@ -129,24 +128,20 @@ Deno.test("templates are expanded for the task, with its own files and variables
   });
 });
 
-Deno.test({
-  name: "file owners are right inside a container with remapped users (needs root)",
-  ignore: !isRoot,
-  fn: () =>
-    withFiles(async (files, folder) => {
-      const container = {
-        Secrets: [{ SecretID: "s1", File: { Name: "pw", UID: "33", GID: "34" } }],
-      };
-      const [file] = await files.prepare(makeTask("t6", { container }), NODE, {
-        uid: 100_000,
-        gid: 200_000,
-      });
-      const owner = async (path: string) => {
-        const { uid, gid, mode } = await Deno.stat(path);
-        return [uid, gid, mode! & 0o777];
-      };
-      assert.deepEqual(await owner(file!.source), [100_033, 200_034, 0o444]);
-      assert.deepEqual(await owner(`${folder}/t6`), [100_000, 200_000, 0o700]);
-      assert.deepEqual(await owner(folder), [0, 0, 0o711]);
-    }),
-});
+withRoot.test("file owners are right inside a container with remapped users", () =>
+  withFiles(async (files, folder) => {
+    const container = {
+      Secrets: [{ SecretID: "s1", File: { Name: "pw", UID: "33", GID: "34" } }],
+    };
+    const [file] = await files.prepare(makeTask("t6", { container }), NODE, {
+      uid: 100_000,
+      gid: 200_000,
+    });
+    const owner = async (path: string) => {
+      const { uid, gid, mode } = await Deno.stat(path);
+      return [uid, gid, mode! & 0o777];
+    };
+    assert.deepEqual(await owner(file!.source), [100_033, 200_034, 0o444]);
+    assert.deepEqual(await owner(`${folder}/t6`), [100_000, 200_000, 0o700]);
+    assert.deepEqual(await owner(folder), [0, 0, 0o711]);
+  }));

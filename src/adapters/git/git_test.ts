@@ -4,6 +4,9 @@ import { SERVICE_UMASK } from "../../base/service_settings.ts";
 import type { RepoAccess } from "../../model/repo.ts";
 import { must } from "../lab_hosts/process.ts";
 import { checkOut, newestCommit } from "./git.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const { test } = needing("root", "git", "sshd");
 
 const { signal } = new AbortController();
 
@@ -19,7 +22,7 @@ async function withServer(run: (server: GitServer, folder: string) => Promise<vo
   }
 }
 
-Deno.test("a repository opens with its token or key only, and the server's key is pinned", async () => {
+test("a repository opens with its token or key only, and the server's key is pinned", async () => {
   await withServer(async (server, folder) => {
     const first = await server.push({ "web/compose.yaml": "one" });
     const http = { id: "r", url: server.http, secrets: { Token: `${server.token}\n` } };
@@ -48,7 +51,7 @@ Deno.test("a repository opens with its token or key only, and the server's key i
   });
 });
 
-Deno.test("all users can read a checkout, whatever the agent's umask", async () => {
+test("all users can read a checkout, whatever the agent's umask", async () => {
   await withServer(async (server, folder) => {
     await Deno.writeTextFile(`${server.folder}/work/run.sh`, "true", { mode: 0o755 });
     const commit = await server.push({ "web/page": "one" });

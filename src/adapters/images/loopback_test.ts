@@ -3,12 +3,13 @@ import { randomBytes } from "node:crypto";
 import { writeAll } from "../../base/duplex.ts";
 import { silentLogger } from "../../base/log.ts";
 import { serveLoopback } from "./loopback.ts";
+import { needing } from "../../../tests/support/needs.ts";
 
 const encoder = new TextEncoder();
 const MIB = 1024 * 1024;
 const HEAD = "PATCH /v2/ HTTP/1.1\r\nHost: r\r\nTransfer-Encoding: chunked\r\n\r\n";
 /** These tests need root, because the registry refuses all other users. */
-const ignore = Deno.uid() !== 0;
+const { test } = needing("root");
 
 async function served(answer: (request: Request) => Response | Promise<Response>) {
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
@@ -22,7 +23,7 @@ async function served(answer: (request: Request) => Response | Promise<Response>
 const chunks = (bytes: number) =>
   encoder.encode(`4000\r\n${"x".repeat(0x4000)}\r\n`.repeat(bytes / 0x4000));
 
-Deno.test("an upload in chunks is not read faster than it is stored", { ignore }, async () => {
+test("an upload in chunks is not read faster than it is stored", async () => {
   let [sent, stored] = [0, 0];
   const enough = Promise.withResolvers<number>();
   await using given = await served(async ({ body }) => {
@@ -46,7 +47,7 @@ Deno.test("an upload in chunks is not read faster than it is stored", { ignore }
   assert.ok(waiting < 48 * MIB, `${waiting} bytes wait in buffers`);
 });
 
-Deno.test("a refusal in the middle of an upload reaches the client", { ignore }, async () => {
+test("a refusal in the middle of an upload reaches the client", async () => {
   await using given = await served(async ({ body }) => {
     for await (const _piece of body!) break;
     return new Response("the disk is full", { status: 409 });
@@ -56,7 +57,7 @@ Deno.test("a refusal in the middle of an upload reaches the client", { ignore },
   assert.deepEqual([response.status, await response.text()], [409, "the disk is full"]);
 });
 
-Deno.test("an upload that breaks off fails, and aborts its request", { ignore }, async () => {
+test("an upload that breaks off fails, and aborts its request", async () => {
   const begun = Promise.withResolvers<Request>();
   await using given = await served((request) => {
     begun.resolve(request);
@@ -71,7 +72,7 @@ Deno.test("an upload that breaks off fails, and aborts its request", { ignore },
   await aborted;
 });
 
-Deno.test("a download that the client gives up is cancelled", { ignore }, async () => {
+test("a download that the client gives up is cancelled", async () => {
   for (const ofBytes of [false, true]) {
     const cancelled = Promise.withResolvers<void>();
     const source = {
@@ -88,9 +89,8 @@ Deno.test("a download that the client gives up is cancelled", { ignore }, async 
   }
 });
 
-Deno.test(
+test(
   "a download that is larger than the server's buffer arrives unchanged",
-  { ignore },
   async () => {
     const sent = randomBytes(9 * MIB + 1);
     const body = new ReadableStream({
@@ -105,7 +105,7 @@ Deno.test(
   },
 );
 
-Deno.test("a port that is in use is reported as the registry's problem", async () => {
+test("a port that is in use is reported as the registry's problem", async () => {
   await using given = await served(() => new Response());
   const second = await serveLoopback(given.port, () => new Response(), silentLogger);
   await second.close();

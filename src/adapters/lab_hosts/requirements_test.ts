@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { programsOf } from "../../base/programs.ts";
 import { requireRoot, requireTools } from "./requirements.ts";
+import { needing } from "../../../tests/support/needs.ts";
 
 Deno.test("a lab without root is refused with this reason", () => {
   requireRoot(0);
@@ -10,8 +11,7 @@ Deno.test("a lab without root is refused with this reason", () => {
   });
 });
 
-Deno.test("a lab names all missing programs with their packages", () => {
-  if (Deno.uid() !== 0) return;
+needing("root").test("a lab names all missing programs with their packages", () => {
   requireTools([]);
   const lacking = programsOf("agent", "lab").filter(({ name }) => /^(nft|docker)$/.test(name));
   assert.throws(() => requireTools(lacking), {

@@ -13,6 +13,9 @@ import * as bound from "./limits.ts";
 import { parseAddress } from "./address.ts";
 import { Routes } from "./routes.ts";
 import { eventually, fixtures, issue, makeCa, startLab } from "./test_support.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const { test } = needing("openssl");
 
 function failure(kind: string, sentence: RegExp) {
   return (error: unknown) => {
@@ -52,7 +55,7 @@ async function rawTls(address: string, own?: Partial<TlsCredentials>): Promise<t
   return socket;
 }
 
-Deno.test("roles: each role can only call the routes that are listed for it", async () => {
+test("roles: each role can only call the routes that are listed for it", async () => {
   const { manager, worker } = await fixtures();
   await using lab = await startLab(table());
   const asWorker = await lab.dialer(worker).connect(lab.address);
@@ -71,7 +74,7 @@ Deno.test("roles: each role can only call the routes that are listed for it", as
   for (const client of [asWorker, asManager, anonymous]) client.close();
 });
 
-Deno.test("certificates: foreign, self-signed, expired and malformed ones are refused", async () => {
+test("certificates: foreign, self-signed, expired and malformed ones are refused", async () => {
   const { ca, worker } = await fixtures();
   const foreign = await makeCa();
   const odd = async (o: string, ou: string, cn: string) => await issue(ca, { cn, ou, o });
@@ -94,7 +97,7 @@ Deno.test("certificates: foreign, self-signed, expired and malformed ones are re
   client.close();
 });
 
-Deno.test("callers only trust a manager of their own cluster", async () => {
+test("callers only trust a manager of their own cluster", async () => {
   const { ca, worker } = await fixtures();
   const foreign = await makeCa();
   await using lab = await startLab(table());
@@ -125,7 +128,7 @@ Deno.test("callers only trust a manager of their own cluster", async () => {
   unverified.close();
 });
 
-Deno.test("a removed node loses its streams within a second and cannot come back", async () => {
+test("a removed node loses its streams within a second and cannot come back", async () => {
   const { worker } = await fixtures();
   const removed = new Set<string>();
   await using lab = await startLab(table(), {
@@ -144,7 +147,7 @@ Deno.test("a removed node loses its streams within a second and cannot come back
   await assert.rejects(lab.dialer(worker).connect(lab.address), failure("forbidden", /removed/));
 });
 
-Deno.test("new credentials apply to new handshakes and leave open connections alone", async () => {
+test("new credentials apply to new handshakes and leave open connections alone", async () => {
   const { ca, worker } = await fixtures();
   await using lab = await startLab(table());
   const old = await lab.dialer(worker).connect(lab.address);
@@ -175,7 +178,7 @@ function frameBytes(kind: FrameKind, id: number, payload: Uint8Array): Uint8Arra
   return out.take();
 }
 
-Deno.test("oversized, unknown and misplaced frames end the connection with a logged reason", async () => {
+test("oversized, unknown and misplaced frames end the connection with a logged reason", async () => {
   const { worker } = await fixtures();
   await using lab = await startLab(table());
   const oversized = new Uint8Array(9);
@@ -204,7 +207,7 @@ Deno.test("oversized, unknown and misplaced frames end the connection with a log
   }
 });
 
-Deno.test("random bytes inside and outside TLS do no harm", async () => {
+test("random bytes inside and outside TLS do no harm", async () => {
   const { worker } = await fixtures();
   await using lab = await startLab(table());
   const good = await lab.dialer(worker).connect(lab.address);
@@ -226,7 +229,7 @@ Deno.test("random bytes inside and outside TLS do no harm", async () => {
   good.close();
 });
 
-Deno.test("silent, very slow and overstaying callers are disconnected in time", async () => {
+test("silent, very slow and overstaying callers are disconnected in time", async () => {
   const clock = new ManualClock(Date.now());
   await using lab = await startLab(table(), { clock });
   const { worker } = await fixtures();
@@ -275,7 +278,7 @@ Deno.test("silent, very slow and overstaying callers are disconnected in time", 
   assert(lab.log.some((line) => line.includes("the time for a caller without certificate")));
 });
 
-Deno.test("a certificate without its key proves nothing", async () => {
+test("a certificate without its key proves nothing", async () => {
   const { manager, worker } = await fixtures();
   await using lab = await startLab(table());
   // Forge a key file that combines the manager's public key with the worker's private key. openssl
@@ -315,7 +318,7 @@ function der(pem: string): Buffer {
   return Buffer.from(pem.replace(/-----[A-Z ]+-----|\s/g, ""), "base64");
 }
 
-Deno.test("4,000 half-open connections: their number is bounded, and a node can still connect", async () => {
+test("4,000 half-open connections: their number is bounded, and a node can still connect", async () => {
   const { worker } = await fixtures();
   await using lab = await startLab(table());
   const { host, port } = parseAddress(lab.address);
@@ -351,7 +354,7 @@ Deno.test("4,000 half-open connections: their number is bounded, and a node can 
   for (const socket of sockets) socket.destroy();
 });
 
-Deno.test("errors of failed connections contain the address", async () => {
+test("errors of failed connections contain the address", async () => {
   const { worker } = await fixtures();
   const accepted: net.Socket[] = [];
   const silent = net.createServer((socket) => {

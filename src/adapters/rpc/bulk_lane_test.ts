@@ -5,6 +5,9 @@ import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { MAX_CONNECTIONS_PER_NODE } from "./limits.ts";
 import { Routes } from "./routes.ts";
 import { eventually, fixtures, startLab } from "./test_support.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const { test } = needing("openssl");
 
 /**
  * Routes with a stream that answers once and then stays open until the caller closes it, as when
@@ -20,7 +23,7 @@ function followable(): Routes {
   return routes;
 }
 
-Deno.test("beyond the limit, a new connection of the bulk lane replaces only an older one of this lane", async () => {
+test("beyond the limit, a new connection of the bulk lane replaces only an older one of this lane", async () => {
   const { worker } = await fixtures();
   await using lab = await startLab(followable());
   const dialer = lab.dialer(worker);
@@ -36,7 +39,7 @@ Deno.test("beyond the limit, a new connection of the bulk lane replaces only an 
   for (const caller of [raft, ...bulk]) caller.close();
 });
 
-Deno.test("a thousand followers on one node share a few connections, and each gets its lines", async () => {
+test("a thousand followers on one node share a few connections, and each gets its lines", async () => {
   const { worker } = await fixtures();
   await using lab = await startLab(followable());
   const dialer = lab.dialer(worker);
@@ -75,7 +78,7 @@ Deno.test("a thousand followers on one node share a few connections, and each ge
   streams.close();
 });
 
-Deno.test("a manager without lanes serves their connections like any other", async () => {
+test("a manager without lanes serves their connections like any other", async () => {
   const { worker } = await fixtures();
   await using lab = await startLab(followable(), { lanes: false });
   const caller = await lab.dialer(worker).connect(lab.address, { lane: "bulk" });
@@ -83,7 +86,7 @@ Deno.test("a manager without lanes serves their connections like any other", asy
   caller.close();
 });
 
-Deno.test("messages of the bulk lane stay intact while later reads reuse the socket's buffer", async () => {
+test("messages of the bulk lane stay intact while later reads reuse the socket's buffer", async () => {
   const sent = [1, 65_536, 7, 300_000, 65_536, 0, 4_000].map((size, at) =>
     new Uint8Array(size).fill(at + 1)
   );
@@ -97,7 +100,7 @@ Deno.test("messages of the bulk lane stay intact while later reads reuse the soc
   caller.close();
 });
 
-Deno.test("after a new certificate, open streams go on and new streams get a new connection", async () => {
+test("after a new certificate, open streams go on and new streams get a new connection", async () => {
   const { worker } = await fixtures();
   await using lab = await startLab(followable());
   const dialer = lab.dialer(worker);

@@ -21,6 +21,9 @@ import {
 } from "./test_support.ts";
 import type { Run } from "../../model/raft_link.ts";
 import { helloOf } from "./raft_hello.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const withOpenssl = needing("openssl");
 
 class Member implements AsyncDisposable {
   readonly received: Message[] = [];
@@ -139,7 +142,7 @@ function snapshot(from: string, to: string, bytes: number): InstallSnapshot {
   return { type: "snapshot", from, to, term: 3, snapshot: { meta, data } };
 }
 
-Deno.test("raft messages arrive in order, including those sent before the connection was open", async () => {
+withOpenssl.test("raft messages arrive in order, including those sent before the connection was open", async () => {
   const [a, b] = await pair();
   await using _a = a, _b = b;
   const sent: Message[] = [];
@@ -156,7 +159,7 @@ Deno.test("raft messages arrive in order, including those sent before the connec
   assert(a.transport.connected("mgrb"));
 });
 
-Deno.test("members learn from the hello whether the other's version understands pauses", async () => {
+withOpenssl.test("members learn from the hello whether the other's version understands pauses", async () => {
   const [a, b] = await members("mgra", "mgrb") as [Member, Member];
   await using _a = a, _b = b;
   a.knows(b);
@@ -165,7 +168,7 @@ Deno.test("members learn from the hello whether the other's version understands 
   assert.deepEqual(readAbilities(oldHello), { understandsPauses: false });
 });
 
-Deno.test("an unknown sender gets answers on its own connection", async () => {
+withOpenssl.test("an unknown sender gets answers on its own connection", async () => {
   const [a, b] = await members("mgra", "mgrb") as [Member, Member];
   await using _a = a, _b = b;
   a.knows(b);
@@ -177,7 +180,7 @@ Deno.test("an unknown sender gets answers on its own connection", async () => {
   await eventually("answer", () => a.received.length === 1);
 });
 
-Deno.test("a manager cannot send messages in another one's name", async () => {
+withOpenssl.test("a manager cannot send messages in another one's name", async () => {
   const [a, b] = await pair();
   await using _a = a, _b = b;
   a.transport.send([{ ...heartbeat("mgra", "mgrb", 1) }]);
@@ -206,7 +209,7 @@ Deno.test("a manager cannot send messages in another one's name", async () => {
   assert.equal(b.received.length, 1);
 });
 
-Deno.test("an unreachable peer is reported at once, then tried until it is back", async () => {
+withOpenssl.test("an unreachable peer is reported at once, then tried until it is back", async () => {
   const [a, b] = await pair();
   await using _a = a, _b = b;
   a.transport.send([heartbeat("mgra", "mgrb", 1)]);
@@ -229,7 +232,7 @@ Deno.test("an unreachable peer is reported at once, then tried until it is back"
   });
 });
 
-Deno.test("a peer that does not read fills a bounded queue, and raft is told of the loss", async () => {
+withOpenssl.test("a peer that does not read fills a bounded queue, and raft is told of the loss", async () => {
   const [a, b] = await pair();
   await using _a = a, _b = b;
   a.transport.send([heartbeat("mgra", "mgrb", 1)]);
@@ -248,7 +251,7 @@ Deno.test("a peer that does not read fills a bounded queue, and raft is told of 
   assert(arrived >= 16 && arrived < 40, `${arrived} of 40 appends arrived`);
 });
 
-Deno.test("a snapshot of 50 MB arrives complete, and heartbeats overtake it", async () => {
+withOpenssl.test("a snapshot of 50 MB arrives complete, and heartbeats overtake it", async () => {
   const [a, b] = await pair();
   await using _a = a, _b = b;
   const message = snapshot("mgra", "mgrb", 50 * 1024 * 1024);
@@ -269,7 +272,7 @@ Deno.test("a snapshot of 50 MB arrives complete, and heartbeats overtake it", as
   assert(Buffer.from(got.snapshot.data).equals(message.snapshot.data));
 });
 
-Deno.test("a snapshot to an unreachable member fails", async () => {
+withOpenssl.test("a snapshot to an unreachable member fails", async () => {
   const [a, b] = await pair();
   await using _a = a, _b = b;
   await eventually("connected", () => a.transport.connected("mgrb"));
@@ -281,7 +284,7 @@ Deno.test("a snapshot to an unreachable member fails", async () => {
   assert.deepEqual(new Map(a.snapshots), new Map([["mgrb", false], ["mgrz", false]]));
 });
 
-Deno.test("a member that leaves before its hello does not count as connected", async () => {
+withOpenssl.test("a member that leaves before its hello does not count as connected", async () => {
   const [a] = await members("mgra") as [Member];
   await using _a = a;
   let serve: ((stream: RpcStream, context: RpcContext) => Promise<void>) | undefined;
@@ -308,7 +311,7 @@ Deno.test("a member that leaves before its hello does not count as connected", a
   assert.equal(a.transport.connected("mgrb"), false);
 });
 
-Deno.test("a snapshot transfer fails with its connection", async () => {
+withOpenssl.test("a snapshot transfer fails with its connection", async () => {
   const [a, b] = await pair();
   await using _a = a, _b = b;
   await eventually("connected", () => a.transport.connected("mgrb"));
@@ -318,7 +321,7 @@ Deno.test("a snapshot transfer fails with its connection", async () => {
   assert.deepEqual(a.snapshots, [["mgrb", false]]);
 });
 
-Deno.test("a removed member is disconnected within a second and stays out", async () => {
+withOpenssl.test("a removed member is disconnected within a second and stays out", async () => {
   const [a, b] = await pair();
   await using _a = a, _b = b;
   a.transport.send([heartbeat("mgra", "mgrb", 1)]);
@@ -334,7 +337,7 @@ Deno.test("a removed member is disconnected within a second and stays out", asyn
   assert.deepEqual(b.closed, [], "a removal is no hint that a leader died");
 });
 
-Deno.test("an outdated copy of a member is told that it is outdated, and its messages are ignored", async () => {
+withOpenssl.test("an outdated copy of a member is told that it is outdated, and its messages are ignored", async () => {
   for (const copyDials of [true, false]) {
     const [a, b] = await members("mgra", "mgrb") as [Member, Member];
     await using _a = a, _b = b;
@@ -347,7 +350,7 @@ Deno.test("an outdated copy of a member is told that it is outdated, and its mes
   }
 });
 
-Deno.test("while a member is running, another process with its id is refused", async () => {
+withOpenssl.test("while a member is running, another process with its id is refused", async () => {
   const [a, b] = await pair();
   await using _a = a, _b = b;
   a.transport.send([heartbeat("mgra", "mgrb", 1)]);
@@ -413,7 +416,7 @@ Deno.test("while a member is running, two processes with its id that connect tog
   await Promise.all(ends);
 });
 
-Deno.test("a caller that does not identify its run is refused", async () => {
+withOpenssl.test("a caller that does not identify its run is refused", async () => {
   const [a, b] = await pair();
   await using _a = a, _b = b;
   const dialer = rpcDialer({
@@ -431,7 +434,7 @@ Deno.test("a caller that does not identify its run is refused", async () => {
   caller.close();
 });
 
-Deno.test("a removed member still gets the messages that were sent with its removal", async () => {
+withOpenssl.test("a removed member still gets the messages that were sent with its removal", async () => {
   const [a, b] = await pair();
   await using _a = a, _b = b;
   a.transport.send([heartbeat("mgra", "mgrb", 1)]);

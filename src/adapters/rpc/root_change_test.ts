@@ -2,8 +2,11 @@
 import assert from "node:assert/strict";
 import { Routes } from "./routes.ts";
 import { fixtures, issue, makeCa, startLab } from "./test_support.ts";
+import { needing } from "../../../tests/support/needs.ts";
 
-Deno.test("a listener uses new roots for the next handshakes, and keeps open connections", async () => {
+const { test } = needing("openssl");
+
+test("a listener uses new roots for the next handshakes, and keeps open connections", async () => {
   const { ca: old, manager: oldManager, worker: oldWorker } = await fixtures();
   const fresh = await makeCa();
   const [newManager, newWorker] = await Promise.all([

@@ -2,6 +2,9 @@ import assert from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
 import { Routes } from "./routes.ts";
 import { eventually, fixtures, startLab } from "./test_support.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const { test } = needing("openssl");
 
 function failure(kind: string, sentence: RegExp) {
   return (error: unknown) => {
@@ -12,7 +15,7 @@ function failure(kind: string, sentence: RegExp) {
   };
 }
 
-Deno.test("a call carries JSON both ways and identifies its caller", async () => {
+test("a call carries JSON both ways and identifies its caller", async () => {
   const { worker } = await fixtures();
   const routes = new Routes();
   routes.route("echo", { roles: ["worker"] }, (body, context) => {
@@ -36,7 +39,7 @@ Deno.test("a call carries JSON both ways and identifies its caller", async () =>
   client.close();
 });
 
-Deno.test("errors arrive with kind and sentence, and bugs without details", async () => {
+test("errors arrive with kind and sentence, and bugs without details", async () => {
   const { worker } = await fixtures();
   const routes = new Routes();
   routes.route("missing", { roles: ["worker"] }, () => {
@@ -52,7 +55,7 @@ Deno.test("errors arrive with kind and sentence, and bugs without details", asyn
   client.close();
 });
 
-Deno.test("a message larger than the window arrives complete", async () => {
+test("a message larger than the window arrives complete", async () => {
   const { manager } = await fixtures();
   const routes = new Routes();
   routes.route("size", { roles: ["manager"] }, (body) => Promise.resolve(body));
@@ -66,7 +69,7 @@ Deno.test("a message larger than the window arrives complete", async () => {
   client.close();
 });
 
-Deno.test("streams: binary and JSON messages arrive in order, and each side can end its half", async () => {
+test("streams: binary and JSON messages arrive in order, and each side can end its half", async () => {
   const { worker } = await fixtures();
   const routes = new Routes();
   routes.streamRoute("echo", { roles: ["worker"] }, async (stream) => {
@@ -94,7 +97,7 @@ Deno.test("streams: binary and JSON messages arrive in order, and each side can 
   client.close();
 });
 
-Deno.test("a handler that returns ends the stream, even if the caller is still sending", async () => {
+test("a handler that returns ends the stream, even if the caller is still sending", async () => {
   const { worker } = await fixtures();
   const routes = new Routes();
   routes.streamRoute("one", { roles: ["worker"] }, async (stream) => {
@@ -113,7 +116,7 @@ Deno.test("a handler that returns ends the stream, even if the caller is still s
   client.close();
 });
 
-Deno.test("a cancelled call aborts its handler, and a failed handler ends the call", async () => {
+test("a cancelled call aborts its handler, and a failed handler ends the call", async () => {
   const { worker } = await fixtures();
   const routes = new Routes();
   let cancelled: unknown;
@@ -175,7 +178,7 @@ Deno.test("a cancelled call aborts its handler, and a failed handler ends the ca
   client.close();
 });
 
-Deno.test("a slow reader makes the writer wait, so memory is bounded", async () => {
+test("a slow reader makes the writer wait, so memory is bounded", async () => {
   const { worker } = await fixtures();
   const routes = new Routes();
   const go = Promise.withResolvers<void>();
@@ -206,7 +209,7 @@ Deno.test("a slow reader makes the writer wait, so memory is bounded", async () 
   client.close();
 });
 
-Deno.test("when a connection ends, its open streams and calls fail with the reason", async () => {
+test("when a connection ends, its open streams and calls fail with the reason", async () => {
   const { worker } = await fixtures();
   const routes = new Routes();
   let handlerEnded = false;

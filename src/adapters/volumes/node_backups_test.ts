@@ -6,6 +6,9 @@ import { EngineError } from "../docker/engine.ts";
 import type { EngineApi, EngineCall } from "../docker/engine.ts";
 import { NodeBackups } from "./node_backups.ts";
 import { NodeVolumes } from "./node_volumes.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const { test } = needing("mount rights", "restic", "python3");
 
 const signal = new AbortController().signal;
 
@@ -69,7 +72,9 @@ class OneContainer implements EngineApi {
  * The path of an empty restic repository. Tests copy this repository, because creating a new
  * repository is slow.
  */
-const EMPTY = (async () => {
+let empty: Promise<string> | undefined;
+
+async function createEmpty(): Promise<string> {
   const folder = await Deno.makeTempDir({ prefix: "fleet-restic-" });
   addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));
   const engine = new OneContainer(folder);
@@ -78,7 +83,7 @@ const EMPTY = (async () => {
   await backups.start();
   assert.equal(await backups.open(access, true, signal), true);
   return access.url;
-})();
+}
 
 /**
  * Counts the locks of a repository. Ignores the temporary files that restic creates while it is
@@ -109,14 +114,15 @@ async function withBackups(
     const access = { url: `${folder}/repository`, password: PASSWORD, env: {} };
     const backup = { access, name: "db_data", labels: { services: {} } };
     await backups.start();
-    await new Deno.Command("cp", { args: ["-r", await EMPTY, access.url] }).output();
+    await new Deno.Command("cp", { args: ["-r", await (empty ??= createEmpty()), access.url] })
+      .output();
     await test({ engine, volumes, backups, backup, data, folder });
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
 }
 
-Deno.test("a volume is restored as it was at the moment of the backup", () =>
+test("a volume is restored as it was at the moment of the backup", () =>
   withBackups(async ({ engine, volumes, backups, backup, data }) => {
     await Deno.writeTextFile(`${data}/word`, "one");
     await Deno.chmod(data, 0o750);
@@ -158,7 +164,7 @@ Deno.test("a volume is restored as it was at the moment of the backup", () =>
     assert.equal((await volumes.received.aside(signal)).length, 1);
   }));
 
-Deno.test("nodes with different data each keep the configured number of snapshots", () =>
+test("nodes with different data each keep the configured number of snapshots", () =>
   withBackups(async ({ backups, backup, data, folder }) => {
     const { access, name } = backup;
     const env = { RESTIC_REPOSITORY: access.url, RESTIC_PASSWORD: access.password, HOME: folder };
@@ -178,7 +184,7 @@ Deno.test("nodes with different data each keep the configured number of snapshot
     assert.equal(found[0]!.ID, last.slice(0, 8));
   }));
 
-Deno.test("a backup succeeds while another cluster tidies the same repository", () =>
+test("a backup succeeds while another cluster tidies the same repository", () =>
   withBackups(async ({ backups, backup, data }) => {
     const of = (cluster: string) => ({ ...backup, access: { ...backup.access, cluster } });
     await Deno.writeTextFile(`${data}/word`, "one");
@@ -190,7 +196,7 @@ Deno.test("a backup succeeds while another cluster tidies the same repository", 
     assert.deepEqual(left.map(({ name }) => name.slice(0, 8)), [snapshot]);
   }));
 
-Deno.test("a file that changes during the first pass of a backup is marked to be read again", () =>
+test("a file that changes during the first pass of a backup is marked to be read again", () =>
   withBackups(async ({ backups, backup, data, folder }) => {
     const own = `${folder}/backups`;
     await Deno.writeTextFile(`${data}/old`, "one");
@@ -220,7 +226,7 @@ Deno.test("a file that changes during the first pass of a backup is marked to be
     assert.deepEqual([await isChanged("old"), await isChanged("new")], [false, true]);
   }));
 
-Deno.test("commands in labels run before and after a backup, and a failure is reported", () =>
+test("commands in labels run before and after a backup, and a failure is reported", () =>
   withBackups(async ({ engine, backups, backup, data }) => {
     const ran: string[][] = [];
     engine.onExec = (command) => {
@@ -254,7 +260,7 @@ Deno.test("commands in labels run before and after a backup, and a failure is re
     );
   }));
 
-Deno.test("locks of killed runs are removed, and those of living ones stay", () =>
+test("locks of killed runs are removed, and those of living ones stay", () =>
   withBackups(async ({ backups, backup, data, folder }) => {
     const { access } = backup;
     const env = { RESTIC_REPOSITORY: access.url, RESTIC_PASSWORD: access.password, HOME: folder };
@@ -291,7 +297,7 @@ Deno.test("locks of killed runs are removed, and those of living ones stay", () 
     assert.equal(locks(), 0);
   }));
 
-Deno.test("the lock of a killed run on this machine does not prevent a backup", () =>
+test("the lock of a killed run on this machine does not prevent a backup", () =>
   withBackups(async ({ backups, backup, folder }) => {
     const { access } = backup;
     const env = { RESTIC_REPOSITORY: access.url, RESTIC_PASSWORD: access.password, HOME: folder };
@@ -311,7 +317,7 @@ Deno.test("the lock of a killed run on this machine does not prevent a backup", 
     await backups.save(backup, "freeze", "", signal);
   }));
 
-Deno.test("processes that a killed agent left behind are ended by the next agent", () =>
+test("processes that a killed agent left behind are ended by the next agent", () =>
   withBackups(async ({ engine, volumes, backups, backup, folder }) => {
     const freeze = Promise.withResolvers<void>();
     const frozen = Promise.withResolvers<void>();
@@ -330,7 +336,7 @@ Deno.test("processes that a killed agent left behind are ended by the next agent
     assert.deepEqual([...Deno.readDirSync(`${folder}/backups`)].map(({ name }) => name), ["cache"]);
   }));
 
-Deno.test("a repository can be on a server", () =>
+test("a repository can be on a server", () =>
   withBackups(async ({ backups, backup, data }) => {
     const server = serveBackups("ann", "secret");
     try {
@@ -348,7 +354,7 @@ Deno.test("a repository can be on a server", () =>
     }
   }));
 
-Deno.test("a repository that cannot be opened is named, without its password", () =>
+test("a repository that cannot be opened is named, without its password", () =>
   withBackups(async ({ backups, backup: { access }, folder }) => {
     const open = (change: object) => backups.open({ ...access, ...change }, false, signal);
     assert.equal(await open({}), false);
@@ -363,7 +369,7 @@ Deno.test("a repository that cannot be opened is named, without its password", (
     });
   }));
 
-Deno.test("a new leader's step of a backup cancels the step that the old leader began", () =>
+test("a new leader's step of a backup cancels the step that the old leader began", () =>
   withBackups(async ({ engine, backups, backup, data }) => {
     await Deno.writeTextFile(`${data}/rows`, "1");
     engine.labels = { "io.fleet.backup.before": "dump" };
@@ -375,7 +381,7 @@ Deno.test("a new leader's step of a backup cancels the step that the old leader 
     assert.equal(dumps, 0);
   }));
 
-Deno.test("a new leader's backup cancels the old leader's removal of snapshots", () =>
+test("a new leader's backup cancels the old leader's removal of snapshots", () =>
   withBackups(async ({ backups, backup, data }) => {
     await Deno.writeTextFile(`${data}/rows`, "1");
     const tidying = backups.tidy(backup, { keep: {}, prune: true, hosts: [] }, signal);
@@ -384,7 +390,7 @@ Deno.test("a new leader's backup cancels the old leader's removal of snapshots",
     await old;
   }));
 
-Deno.test("volumes, folders and files of a task are saved in one freeze, and each comes back", () =>
+test("volumes, folders and files of a task are saved in one freeze, and each comes back", () =>
   withBackups(async ({ engine, volumes, backups, backup, data }) => {
     const outside = await Deno.makeTempDir({ prefix: "fleet-data-" });
     // restic gives these characters a meaning in patterns and tags.
@@ -429,7 +435,7 @@ Deno.test("volumes, folders and files of a task are saved in one freeze, and eac
     }
   }));
 
-Deno.test("keep rules follow a replica through snapshots with and without its companions", () =>
+test("keep rules follow a replica through snapshots with and without its companions", () =>
   withBackups(async ({ backups, backup, folder }) => {
     await Deno.mkdir(`${folder}/volumes/wal/_data`, { recursive: true });
     const of = (slot: string, ...others: string[]) => (
@@ -450,7 +456,7 @@ Deno.test("keep rules follow a replica through snapshots with and without its co
     assert.deepEqual(await left(of("db.1")), [alone, both, sibling], "wal has no newer snapshot");
   }));
 
-Deno.test("a snapshot is removed if a container started while it was taken", () =>
+test("a snapshot is removed if a container started while it was taken", () =>
   withBackups(async ({ engine, backups, backup }) => {
     engine.running = false;
     const request = engine.request.bind(engine);
@@ -484,7 +490,7 @@ function mapped(path: string): { page: Uint8Array } & Disposable {
   };
 }
 
-Deno.test("a backup has the writes to a memory-mapped file, although they leave its time as it is", () =>
+test("a backup has the writes to a memory-mapped file, although they leave its time as it is", () =>
   withBackups(async ({ engine, backups, backup, data, folder }) => {
     await Deno.writeFile(`${data}/pages`, new Uint8Array(4096));
     using file = mapped(`${data}/pages`);

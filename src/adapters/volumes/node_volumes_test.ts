@@ -3,6 +3,10 @@ import type { EngineApi } from "../docker/engine.ts";
 import { EngineError } from "../docker/engine.ts";
 import type { Logger } from "../../base/log.ts";
 import { NodeVolumes } from "./node_volumes.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const withMounts = needing("mount rights", "rsync");
+const withRsync = needing("rsync");
 
 const never = () => new AbortController().signal;
 const quiet: Logger = { log: () => {}, with: () => quiet } as unknown as Logger;
@@ -268,14 +272,19 @@ Deno.test("a restore keeps the copy on its node, which may be the newest data of
   });
 });
 
-Deno.test("a move keeps the copy of other data on its target, and uses up one of the same data", async () => {
+withRsync.test("a move keeps the copy of other data on its target, and uses up one of the same data", async () => {
   await withNode((source, from) =>
     withNode(async (target, to) => {
       await fill(`${from}/volumes/data/_data`, "moved");
       const move = async (continues: boolean) => {
         await fill(`${to}/fleet-volumes/copies/data/current`, continues ? "older" : "other");
         const { bytes, holes, ...ticket } = await source.offer("data", "use", never());
-        const request = { name: "data", store: "incoming", address: "127.0.0.1", ticket } as const;
+        const request = {
+          name: "data",
+          store: "incoming",
+          address: "127.0.0.1",
+          ticket,
+        } as const;
         const more = { bytes, holes, continues, first: true, compare: false };
         await target.received.fetch({ ...request, ...more }, () => {}, never());
         await target.received.adopt("data", "incoming", {}, never());
@@ -288,7 +297,7 @@ Deno.test("a move keeps the copy of other data on its target, and uses up one of
   );
 });
 
-Deno.test("a copy of another replica's data is only set aside if it may be the last one", async () => {
+withRsync.test("a copy of another replica's data is only set aside if it may be the last one", async () => {
   await withNode((source, from) =>
     withNode(async (target, to) => {
       await fill(`${from}/volumes/data/_data`, "second replica");
@@ -305,7 +314,7 @@ Deno.test("a copy of another replica's data is only set aside if it may be the l
   );
 });
 
-Deno.test("data that fills its new node's disk is removed there, and the move ends at once", async () => {
+withMounts.test("data that fills its new node's disk is removed there, and the move ends at once", async () => {
   await withNode((source, from) =>
     withNode(async (target, to) => {
       const small = `${to}/fleet-volumes`;
@@ -315,7 +324,12 @@ Deno.test("data that fills its new node's disk is removed there, and the move en
       try {
         await fill(`${from}/volumes/data/_data`, "x".repeat(20_000_000));
         const { bytes: _, holes, ...ticket } = await source.offer("data", "unused", never());
-        const request = { name: "data", store: "incoming", address: "127.0.0.1", ticket } as const;
+        const request = {
+          name: "data",
+          store: "incoming",
+          address: "127.0.0.1",
+          ticket,
+        } as const;
         // Pass 0 for `bytes`, as in a real move: the tasks are stopped during a move, so the
         // sending node does not take the time to measure the volume.
         const more = { bytes: 0, holes, continues: false, first: false, compare: false };

@@ -5,6 +5,9 @@ import type { Logger } from "../../base/log.ts";
 import { connectWithTicket, VolumeDoor } from "./door.ts";
 import { relay } from "./relay.ts";
 import { receiveFolder, sendFolder } from "./rsync.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const withRsync = needing("rsync");
 
 const quiet: Logger = { log: () => {}, with: () => quiet } as unknown as Logger;
 const signal = new AbortController().signal;
@@ -15,7 +18,7 @@ const broken: Duplex = {
   close: () => {},
 };
 
-Deno.test("a folder is copied unchanged, a link to the outside stays a link, and a comparison finds differences", async () => {
+withRsync.test("a folder is copied unchanged, a link to the outside stays a link, and a comparison finds differences", async () => {
   const root = await Deno.makeTempDir({ prefix: "rsync-" });
   const door = new VolumeDoor(quiet);
   const [from, to] = [`${root}/from`, `${root}/to`];
@@ -49,7 +52,7 @@ Deno.test("a folder is copied unchanged, a link to the outside stays a link, and
   }
 });
 
-Deno.test("a receiver gets no file outside the sender's folder, by a link or by a path", async () => {
+withRsync.test("a receiver gets no file outside the sender's folder, by a link or by a path", async () => {
   const root = await Deno.makeTempDir({ prefix: "rsync-" });
   const door = new VolumeDoor(quiet);
   /** Requests one file, following symlinks. Returns its text, or undefined if no file arrives. */
@@ -61,7 +64,10 @@ Deno.test("a receiver gets no file outside the sender's folder, by a link or by 
       args: ["--copy-links", `rsync://127.0.0.1:${port}/data/${path}`, `${root}/got`],
       stderr: "null",
     }).spawn();
-    const [rsync, sender] = [await listener.accept(), await connectWithTicket("127.0.0.1", ticket)];
+    const [rsync, sender] = [
+      await listener.accept(),
+      await connectWithTicket("127.0.0.1", ticket),
+    ];
     const upwards = relay(rsync, (bytes) => writeAll(sender, bytes)).catch(() => {});
     await relay(sender, (bytes) => writeAll(rsync, bytes)).catch(() => {});
     close(rsync);
@@ -89,7 +95,7 @@ Deno.test("a receiver gets no file outside the sender's folder, by a link or by 
   }
 });
 
-Deno.test("a sender ends when its connection fails", async () => {
+withRsync.test("a sender ends when its connection fails", async () => {
   const folder = await Deno.makeTempDir({ prefix: "rsync-" });
   try {
     await assert.rejects(
@@ -101,7 +107,7 @@ Deno.test("a sender ends when its connection fails", async () => {
   }
 });
 
-Deno.test("a receiver reports a failed connection as a failed copy", async () => {
+withRsync.test("a receiver reports a failed connection as a failed copy", async () => {
   const folder = await Deno.makeTempDir({ prefix: "rsync-" });
   try {
     await assert.rejects(

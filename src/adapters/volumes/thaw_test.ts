@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { until } from "../../../tests/support/until.ts";
 import { freezersOf, stirProcesses, thawProcesses } from "./thaw.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const withMounts = needing("mount rights");
 
 Deno.test("a container's freezer is found with both versions of cgroups", () => {
   const old = "6:freezer:/docker/abc\n5:cpu,cpuacct:/docker/abc\n";
@@ -12,7 +15,7 @@ Deno.test("a container's freezer is found with both versions of cgroups", () => 
   assert.deepEqual(freezersOf("def", old + unified), []);
 });
 
-Deno.test("frozen processes can run for a moment, and then be thawed for good", async () => {
+withMounts.test("frozen processes can run for a moment, and then be thawed for good", async () => {
   const id = `fleet-test-${crypto.randomUUID()}`;
   const own = await Deno.readTextFile("/proc/self/cgroup");
   const isOld = /^\d+:freezer:/m.test(own);

@@ -7,6 +7,9 @@ import { exists, namesIn } from "./folders.ts";
 import { NodeVolumes } from "./node_volumes.ts";
 import type { Quiet } from "./node_volumes.ts";
 import { keyOf, writeNote } from "./own_folder.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const withMounts = needing("mount rights", "rsync", "python3");
 
 const { signal } = new AbortController();
 const sh = (line: string) => must(["sh", "-ec", line]);
@@ -63,7 +66,7 @@ for line in sys.stdin:
     print(flush=True)`;
 
 for (const [type, work] of ["the disk", "tmpfs"].flatMap((t) => [[t, "copy"], [t, "move"]])) {
-  Deno.test(`a ${work} from ${type} has mapped writes, and changes that keep size and mtime`, () =>
+  withMounts.test(`a ${work} from ${type} has mapped writes, and changes that keep size and mtime`, () =>
     withNodes(async ({ data, own, pass, copy, place }) => {
       if (type === "tmpfs") await sh(`mount -t tmpfs none ${data}`);
       await sh(`cd ${data}; mkdir x y; for f in mapped '#same' still mode; do printf old >$f; done
@@ -102,7 +105,7 @@ request = struct.pack("QQIIII", 0, 4096, 0, 0, 1, 0) + bytes(56)
 answer = fcntl.ioctl(open(sys.argv[1]), 0xC020660B, request)
 assert not struct.unpack_from("I", answer, 72)[0] & 4, "the data is only in memory"`;
 
-Deno.test("moved data is on the disk when the target confirms it, and so is a copy", () =>
+withMounts.test("moved data is on the disk when the target confirms it, and so is a copy", () =>
   withNodes(async ({ data, target, pass, place }) => {
     const checkOnDisk = (path: string) => must(["python3", "-c", IS_ON_DISK, path]);
     await pass([data], "use");
@@ -116,7 +119,7 @@ Deno.test("moved data is on the disk when the target confirms it, and so is a co
     await checkOnDisk(`${data}/moved`);
   }));
 
-Deno.test("the previous copy is kept, and can be put back", () =>
+withMounts.test("the previous copy is kept, and can be put back", () =>
   withNodes(async ({ data, target, copy }) => {
     for (const text of ["1st", "2nd", "3rd"]) {
       await sh(`printf ${text} >${data}/f`);
@@ -138,7 +141,7 @@ for (
     ["cut to a small part", "echo >db/1; echo >db/2"],
   ]
 ) {
-  Deno.test(`the good copy of data that was ${title} outlasts later copies and a prune`, () =>
+  withMounts.test(`the good copy of data that was ${title} outlasts later copies and a prune`, () =>
     withNodes(async ({ data, target, copy }) => {
       const name = `${data}/db`;
       await sh(`mkdir ${name}; printf good >${name}/1; seq 9000 >${name}/2`);
@@ -154,7 +157,7 @@ for (
     }));
 }
 
-Deno.test("a deleted folder is not copied, and its copy stays", () =>
+withMounts.test("a deleted folder is not copied, and its copy stays", () =>
   withNodes(async ({ data, copy, place }) => {
     const name = `${data}/db`;
     await sh(`mkdir ${name}; printf good >${name}/f`);
@@ -164,7 +167,7 @@ Deno.test("a deleted folder is not copied, and its copy stays", () =>
     assert.equal(read(`${place(name)}/current/f`), "good");
   }));
 
-Deno.test("if one folder is emptied and filled anew, the old copies of all are set aside", () =>
+withMounts.test("if one folder is emptied and filled anew, the old copies of all are set aside", () =>
   withNodes(async ({ data, target, copy }) => {
     const names = [`${data}/db`, `${data}/wal`];
     const fill = (text: string) => `for f in 1 2 3 4 5; do printf ${text} >db/$f; done`;
@@ -199,12 +202,14 @@ for (
     ["a single file", "acme [1].json", true],
   ] as const
 ) {
-  Deno.test(`${title} moves, and the source's data is kept for a week`, () =>
+  withMounts.test(`${title} moves, and the source's data is kept for a week`, () =>
     withNodes(async ({ data, source, target, pass }) => {
       if (isMounted) await sh(`mount -t tmpfs none ${data}`);
       const file = `${data}/${path}`;
       const name = file.replace(/\/f$/, "");
-      await sh(`mkdir -p "$(dirname '${file}')"; printf rows >'${file}'; printf x >${data}/other`);
+      await sh(
+        `mkdir -p "$(dirname '${file}')"; printf rows >'${file}'; printf x >${data}/other`,
+      );
       await pass([name], "use", "incoming");
       await pass([name], "unused", "incoming");
       await source.sent([name], { move: "m", at: new Date(0).toISOString() }, signal);

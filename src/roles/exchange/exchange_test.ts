@@ -8,6 +8,9 @@ import type { EngineRequest } from "../../../tests/support/exchange_world.ts";
 import { eventually } from "../../adapters/rpc/test_support.ts";
 import { WINDOW_BYTES } from "./resumable_duplex.ts";
 import { openThroughLeader } from "./routes.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const { test } = needing("openssl");
 
 const MIB = 1024 * 1024;
 /** How much memory a transfer may hold, with the flow-control windows of all its parties. */
@@ -42,7 +45,7 @@ const hello = async ({ connection }: Pick<EngineRequest, "connection">) => {
   await connection.closeWrite();
 };
 
-Deno.test("a request reaches the engine of the task's node from any manager", async () => {
+test("a request reaches the engine of the task's node from any manager", async () => {
   await using world = await ExchangeWorld.start(hello);
   for (const from of [world.leader, world.follower]) {
     const answer = await readAnswer(await world.open({ path: "logs?stdout=1" }, { from }), never());
@@ -67,7 +70,7 @@ async function readPattern(connection: Duplex, look: (read: number) => void): Pr
   return read;
 }
 
-Deno.test("a gibibyte passes with little memory, because the engine waits for the reader", async () => {
+test("a gibibyte passes with little memory, because the engine waits for the reader", async () => {
   const size = 1024 * MIB;
   let sent = 0;
   await using world = await ExchangeWorld.start(({ connection }) =>
@@ -88,7 +91,7 @@ Deno.test("a gibibyte passes with little memory, because the engine waits for th
   assert(memory < MAX_MEMORY_BYTES, `${memory / MIB} MiB of memory`);
 });
 
-Deno.test("a reader that stops reading stops the engine", async () => {
+test("a reader that stops reading stops the engine", async () => {
   let sent = 0;
   await using world = await ExchangeWorld.start(({ connection }) =>
     sendPattern(connection, 64 * MIB, (count) => sent = count)
@@ -105,7 +108,7 @@ Deno.test("a reader that stops reading stops the engine", async () => {
   assert.equal(await readPattern(connection, () => {}), 64 * MIB);
 });
 
-Deno.test("a transfer goes on after its connections broke half-way, in both directions", async () => {
+test("a transfer goes on after its connections broke half-way, in both directions", async () => {
   const size = 48 * MIB;
   const cuts = [size / 4, size / 2, size / 2 + 1];
   let received = 0;
@@ -142,7 +145,7 @@ Deno.test("a transfer goes on after its connections broke half-way, in both dire
   assert(world.told.some(({ path }) => path === "resume"));
 });
 
-Deno.test("a manager that leaves ends a silent request at the engine", async () => {
+test("a manager that leaves ends a silent request at the engine", async () => {
   const ended = Promise.withResolvers<void>();
   await using world = await ExchangeWorld.start(async ({ connection }) => {
     await writeAll(connection, encode("HTTP/1.1 200 OK\r\n\r\n"));
@@ -156,7 +159,7 @@ Deno.test("a manager that leaves ends a silent request at the engine", async () 
   await ended.promise;
 });
 
-Deno.test("a node refuses everything that is not on the list, and commands of other containers", async () => {
+test("a node refuses everything that is not on the list, and commands of other containers", async () => {
   const exec = "e".repeat(64);
   await using world = await ExchangeWorld.start(async ({ connection }) => {
     const json = JSON.stringify({ ContainerID: "d".repeat(64) });
@@ -188,7 +191,7 @@ Deno.test("a node refuses everything that is not on the list, and commands of ot
   await assert.rejects(world.open({ taskId: "t2", path: "json" }), /task t2 not found/);
 });
 
-Deno.test("an exchange can only be continued with its id and its task", async () => {
+test("an exchange can only be continued with its id and its task", async () => {
   await using world = await ExchangeWorld.start(({ connection }) =>
     sendPattern(connection, MIB, () => {})
   );

@@ -8,6 +8,9 @@ import { readAnswer } from "../../base/http/answer.ts";
 import { resultLines, resultOf } from "../../base/http/result_lines.ts";
 import { silentLogger } from "../../base/log.ts";
 import { NodeExchanges } from "./node.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const { test } = needing("openssl");
 
 /**
  * Starts a request about a node. The node's work runs until `finish` is called or it is aborted.
@@ -76,7 +79,7 @@ async function startWork() {
   };
 }
 
-Deno.test("a node's work goes on when its exchange is resumed", async () => {
+test("a node's work goes on when its exchange is resumed", async () => {
   await using work = await startWork();
   await work.cutAndResume();
   await work.clock.advance(60_000);
@@ -84,7 +87,7 @@ Deno.test("a node's work goes on when its exchange is resumed", async () => {
   assert.equal(await work.result, "done");
 });
 
-Deno.test("a node's work is aborted when the asker cancels", async () => {
+test("a node's work is aborted when the asker cancels", async () => {
   for (const isResumed of [false, true]) {
     await using work = await startWork();
     if (isResumed) await work.cutAndResume();
@@ -94,7 +97,7 @@ Deno.test("a node's work is aborted when the asker cancels", async () => {
   }
 });
 
-Deno.test("a node's work is aborted when its exchange is not resumed within 30 s", async () => {
+test("a node's work is aborted when its exchange is not resumed within 30 s", async () => {
   await using work = await startWork();
   await work.cutForGood();
   await work.clock.advance(29_000);
@@ -103,7 +106,7 @@ Deno.test("a node's work is aborted when its exchange is not resumed within 30 s
   assert(work.signal.aborted);
 });
 
-Deno.test("a node's work is aborted when the node stops", async () => {
+test("a node's work is aborted when the node stops", async () => {
   await using work = await startWork();
   await work.cutForGood();
   work.node.close();
@@ -112,7 +115,7 @@ Deno.test("a node's work is aborted when the node stops", async () => {
   assert.equal(work.clock.timers, 0);
 });
 
-Deno.test("a node's work is aborted when the asker cancels before the answer begins", async () => {
+test("a node's work is aborted when the asker cancels before the answer begins", async () => {
   await using world = await ExchangeWorld.start(() => Promise.resolve());
   const began = Promise.withResolvers<AbortSignal>();
   world.node = new NodeExchanges({

@@ -9,6 +9,9 @@ import type { BulkStream } from "../bulk_streams.ts";
 import type { RpcStream } from "../../model/rpc.ts";
 import { CONTAINER, ExchangeWorld } from "../../../tests/support/exchange_world.ts";
 import { terminalEngine } from "../../../tests/support/terminal_engine.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const { test } = needing("openssl");
 
 const never = () => new AbortController().signal;
 const encode = (text: string) => new TextEncoder().encode(text);
@@ -37,7 +40,7 @@ async function oldNode(
   release();
 }
 
-Deno.test("managers work with a node of 0.1: reads, requests about the node, connections", async () => {
+test("managers work with a node of 0.1: reads, requests about the node, connections", async () => {
   await using world = await ExchangeWorld.start(terminalEngine);
   world.node = { serve: oldNode };
   for (const from of [world.leader, world.follower]) {
@@ -56,7 +59,7 @@ Deno.test("managers work with a node of 0.1: reads, requests about the node, con
   }
 });
 
-Deno.test("managers of 0.1 work with this version's nodes and leader", async () => {
+test("managers of 0.1 work with this version's nodes and leader", async () => {
   await using world = await ExchangeWorld.start(terminalEngine);
   const ask = async (question: object) => {
     const target = { addr: world.address, nodeId: "mgr1" };
@@ -106,7 +109,7 @@ async function shown(stream: RpcStream, textOfPiece: (piece: unknown) => string)
   return text;
 }
 
-Deno.test("the dashboard's terminal passes output, typed input and the window's size", async () => {
+test("the dashboard's terminal passes output, typed input and the window's size", async () => {
   await using world = await ExchangeWorld.start(terminalEngine);
   const input = async function* (): AsyncGenerator<TerminalInput> {
     yield { columns: 99, rows: 33 };

@@ -10,6 +10,9 @@ import { MAX_VOUCHED, MemberDoor } from "./member_door.ts";
 import type { MemberDoorOptions } from "./member_door.ts";
 import { RealManagers } from "../../../tests/support/real_managers.ts";
 import type { RealManager } from "../../../tests/support/real_managers.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const withOpenssl = needing("openssl");
 
 const FORGED_TERM = 99;
 /**
@@ -81,7 +84,7 @@ async function attack(managers: RealManagers, victim: RealManager, as: string): 
   caller.close();
 }
 
-Deno.test("a demoted manager with its old certificate is refused by every member", async () => {
+withOpenssl.test("a demoted manager with its old certificate is refused by every member", async () => {
   await using managers = await RealManagers.prepare(["m1"], { workers: ["old"] });
   const one = await managers.start("m1");
   await eventually("it leads", () => one.manager.runner.leading);
@@ -91,7 +94,7 @@ Deno.test("a demoted manager with its old certificate is refused by every member
   assert.ok(one.manager.runner.leading);
 });
 
-Deno.test("leaders and followers of a larger group refuse a demoted manager, also under an unknown id", async () => {
+withOpenssl.test("leaders and followers of a larger group refuse a demoted manager, also under an unknown id", async () => {
   const ids = ["m1", "m2", "m3"];
   await using managers = await RealManagers.prepare(ids, { workers: ["old"] });
   const all = await Promise.all(ids.map((id) => managers.start(id)));
@@ -102,7 +105,7 @@ Deno.test("leaders and followers of a larger group refuse a demoted manager, als
   }
 });
 
-Deno.test("a member that was away accepts a leader that was added in the meantime, and so does a new member", async () => {
+withOpenssl.test("a member that was away accepts a leader that was added in the meantime, and so does a new member", async () => {
   await using managers = await RealManagers.prepare(["m1", "m2", "m3"]);
   const running = [await managers.start("m1"), await managers.start("m2")];
   const leader = () => running.find(({ manager }) => manager.runner.leading)?.manager;
@@ -143,7 +146,7 @@ Deno.test("a member that was away accepts a leader that was added in the meantim
   await eventually("it catches up", () => fifth.manager.confState().voters.includes("m5"), 60_000);
 });
 
-Deno.test("a new member accepts only the members that the leader named", async () => {
+withOpenssl.test("a new member accepts only the members that the leader named", async () => {
   await using managers = await RealManagers.prepare(["m1"], { workers: ["old"] });
   await managers.listen("m2");
   const knownManagers = [{ nodeId: "m1", addr: managers.address("m1") }];

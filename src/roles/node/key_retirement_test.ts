@@ -25,10 +25,13 @@ import { KeyRetirement, registerRetirement, retiredKey } from "./key_retirement.
 import type { FleetNodeOptions } from "./node_options.ts";
 import type { Trust } from "./ports.ts";
 import type { Running } from "./running.ts";
+import { needing } from "../../../tests/support/needs.ts";
+
+const withOpenssl = needing("openssl");
 
 const DAY = 24 * 3_600_000;
 
-Deno.test("a retired key opens no connection; the newest key does, and cannot be retired", async () => {
+withOpenssl.test("a retired key opens no connection; the newest key does, and cannot be retired", async () => {
   const { ca } = await fixtures();
   const [old, next] = await Promise.all(
     [1, 2].map(() => issue(ca, { cn: "mgr2", ou: "swarm-manager" })),
@@ -66,7 +69,7 @@ Deno.test("a retired key opens no connection; the newest key does, and cannot be
   assert.deepEqual(tx.get("node", "mgr2")?.CertificateKeys, [keyId(next!)]);
 });
 
-Deno.test("retiring a key also retires all earlier keys, even from before a promotion, and closes their connections", async () => {
+withOpenssl.test("retiring a key also retires all earlier keys, even from before a promotion, and closes their connections", async () => {
   const { ca } = await fixtures();
   const context = controlContext();
   const { tx } = context;
@@ -176,7 +179,7 @@ async function leader() {
   };
 }
 
-Deno.test("an exposed key whose certificate expired before it was retired gets no new certificate", async () => {
+withOpenssl.test("an exposed key whose certificate expired before it was retired gets no new certificate", async () => {
   await using cluster = await leader();
   const { tx, trust, renew, retire } = cluster;
   const [open, next] = [renew(40), renew(0)];
@@ -189,7 +192,7 @@ Deno.test("an exposed key whose certificate expired before it was retired gets n
   assert.throws(copy, { kind: "unauthorized" });
 });
 
-Deno.test("a key that was renewed with a copy of the exposed key is refused with it", async () => {
+withOpenssl.test("a key that was renewed with a copy of the exposed key is refused with it", async () => {
   await using cluster = await leader();
   const { renew, retire, connect } = cluster;
   const [open, copys, next] = [renew(2), renew(1), renew(0)];
@@ -199,7 +202,7 @@ Deno.test("a key that was renewed with a copy of the exposed key is refused with
   (await connect(next)).close();
 });
 
-Deno.test("a renewal during the retirement keeps its new key", async () => {
+withOpenssl.test("a renewal during the retirement keeps its new key", async () => {
   await using cluster = await leader();
   const { renew, retire, connect } = cluster;
   const [open, own, onItsWay] = [renew(2), renew(0), renew(0)];
@@ -207,7 +210,7 @@ Deno.test("a renewal during the retirement keeps its new key", async () => {
   for (const good of [own, onItsWay]) (await connect(good)).close();
 });
 
-Deno.test("a manager that answers with a retired key is not called", async () => {
+withOpenssl.test("a manager that answers with a retired key is not called", async () => {
   const { ca, manager } = await fixtures();
   await using lab = await startLab(new Routes());
   const own = new FixedCredentials(await issue(ca, { cn: "mgr2", ou: "swarm-manager" }));

@@ -4,6 +4,7 @@ import { expectationOf, parseCases, renderCases, UNEXPLAINED } from "../../compa
 import type { CaseFile, ExpectedLine, Step } from "../../comparison/case_file.ts";
 import { diffLines } from "../../comparison/line_diff.ts";
 import { Target } from "../../comparison/target.ts";
+import { engineFolder, fetchEngine } from "../../../scripts/fetch_engine.ts";
 
 const FOLDER = new URL("../../comparison/cases/", import.meta.url);
 /** Minimum number of compared steps across all case files; the test fails below it. */
@@ -27,7 +28,9 @@ const ONLY = Deno.env.get("COMPARISON_ONLY");
  * difference no longer occurs.
  */
 Deno.test("the stock client and plain requests get the same from fleet as from Docker Swarm", async (t) => {
-  const lab = await FleetLab.up("compare", 2);
+  // The case files record the answers of Swarm 20.10.
+  await fetchEngine("bookworm");
+  const lab = await FleetLab.up("compare", 2, { engines: [engineFolder("bookworm")] });
   const folder = await Deno.makeTempDir();
   try {
     const [fleetHost, dockerHost] = lab.lab.hosts;

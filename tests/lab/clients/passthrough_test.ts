@@ -143,6 +143,7 @@ Deno.test("the stock client works through fleet's socket as on the engine", asyn
     await t.step(
       "the client shows its cluster commands, because the ping reports a manager",
       async () => {
+        const engine = await host.docker(["version", "-f", "{{.Server.APIVersion}}"]);
         const client = Deno.createHttpClient({
           proxy: { transport: "unix", path: host.layout.fleetSocket },
         });
@@ -151,7 +152,7 @@ Deno.test("the stock client works through fleet's socket as on the engine", asyn
             const response = await fetch("http://fleet/_ping", { method, client } as RequestInit);
             await response.text();
             assert.equal(response.headers.get("swarm"), "active/manager");
-            assert.equal(response.headers.get("api-version"), "1.41");
+            assert.equal(response.headers.get("api-version"), engine.stdout.trim());
           }
         } finally {
           client.close();

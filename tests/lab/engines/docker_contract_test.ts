@@ -16,6 +16,7 @@ import { Worker } from "../../../src/roles/agent/worker.ts";
 import { ExecutorContract } from "../../contract/executor_contract.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { until } from "../../support/until.ts";
+import { testEngines } from "../../../scripts/fetch_engine.ts";
 
 const LAB = "dockercontract";
 /** A folder on tmpfs that the lab's hosts and this process see under the same path. */
@@ -96,7 +97,7 @@ async function withHost(
   t: Deno.TestContext,
 ) {
   await Lab.remove(LAB);
-  const lab = await Lab.up({ name: LAB, hosts: 1 });
+  const lab = await Lab.up({ name: LAB, hosts: 1, engines: await testEngines() });
   try {
     await body(lab.host("h1"), t);
   } finally {

@@ -4,7 +4,7 @@
  * `deno task engines` tests every version and writes the results into docs/engines.md.
  */
 import assert from "node:assert/strict";
-import { engineFolder, fetchEngine } from "../../../scripts/fetch_engine.ts";
+import { testEngines } from "../../../scripts/fetch_engine.ts";
 import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
 import { withoutLength } from "../../../src/model/network.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
@@ -45,13 +45,7 @@ const RESTART = "Restart of engine and agent";
 const RESULTS = Deno.env.get("FLEET_ENGINE_RESULTS");
 
 Deno.test("the main capabilities work on Docker Engines of different versions", async (t) => {
-  const engines: string[] = [];
-  if (!Deno.env.get("FLEET_LAB_ENGINE")) {
-    for (const suite of ["sid", "bookworm"] as const) {
-      await fetchEngine(suite);
-      engines.push(engineFolder(suite));
-    }
-  }
+  const engines = await testEngines(["sid", "bookworm"]);
   const results: Record<string, Record<string, boolean>> = {};
   await withFleetLab("engines", HOSTS, async (lab) => {
     await lab.form();
@@ -89,7 +83,7 @@ Deno.test("the main capabilities work on Docker Engines of different versions", 
       const { code, stdout } = await lab.try("h1", "doctor");
       assert.equal(code, 0, stdout);
     });
-  }, engines.length > 0 ? { engines } : {});
+  }, { engines });
   if (RESULTS) await Deno.writeTextFile(RESULTS, JSON.stringify(results));
 });
 

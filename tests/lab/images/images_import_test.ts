@@ -1,6 +1,6 @@
 /** Tests that `fleet image push` reads layers directly from the files of both image stores. */
 import assert from "node:assert/strict";
-import { engineFolder, fetchEngine } from "../../../scripts/fetch_engine.ts";
+import { testEngines } from "../../../scripts/fetch_engine.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { ownClient } from "../support/own_client.ts";
@@ -18,14 +18,15 @@ RUN rm -r /d/gone /d/emptied && mkdir /d/emptied && chmod 600 /d/noise && chown 
 const LISTING =
   "cd /d && find . -type f | sort | xargs md5sum && find . | sort | xargs stat -c '%n %a %u %F'";
 
+const hasOtherEngines = Boolean(Deno.env.get("FLEET_LAB_ENGINE"));
+
 Deno.test("images are imported without a push by the engine", async (t) => {
   // Enable the containerd image store. The setting takes effect only on the second host: the first
   // host runs Engine 20.10, which ignores it.
-  const mixed = Deno.env.get("FLEET_LAB_ENGINE") ? {} : {
-    engines: [engineFolder("bookworm"), engineFolder("sid")],
-    engineSettings: { features: { "containerd-snapshotter": true } },
+  const mixed = {
+    engines: await testEngines(["bookworm", "sid"]),
+    ...!hasOtherEngines && { engineSettings: { features: { "containerd-snapshotter": true } } },
   };
-  if (mixed.engines) { for (const suite of ["bookworm", "sid"] as const) await fetchEngine(suite); }
   const folder = await Deno.makeTempDir({ prefix: "import" });
   await withFleetLab("import", 2, async (lab) => {
     await lab.form({ managers: 2 });
@@ -49,6 +50,15 @@ Deno.test("images are imported without a push by the engine", async (t) => {
       const listing = (host: string) => docker(host, "run", "--rm", image, "sh", "-c", LISTING);
       assert.equal(await listing("h2"), await listing("h1"));
     };
+    const containerdStep = (name: string, run: () => Promise<void>) =>
+      t.step({
+        name: hasOtherEngines ? `${name} [needs containerd's store]` : name,
+        ignore: hasOtherEngines,
+        fn: async () => {
+          assert.match(await docker("h2", "info", "-f", "{{.DriverStatus}}"), /containerd/);
+          await run();
+        },
+      });
 
     await t.step("another engine gets the same files", async () => {
       const image = await build("app:1", DOCKERFILE);
@@ -92,10 +102,9 @@ Deno.test("images are imported without a push by the engine", async (t) => {
       );
     });
 
-    await t.step(
+    await containerdStep(
       "layers of containerd's store are linked, and outlive the engine's image",
       async () => {
-        if (!(await docker("h2", "info", "-f", "{{.DriverStatus}}")).includes("containerd")) return;
         const image = "127.0.0.1:2378/packed:1";
         await Deno.writeTextFile(`${folder}/Dockerfile`, DOCKERFILE);
         await docker("h2", "build", "-t", image, ".");
@@ -117,8 +126,7 @@ Deno.test("images are imported without a push by the engine", async (t) => {
       },
     );
 
-    await t.step("containerd pulls the layers of its own node as hard links", async () => {
-      if (!(await docker("h2", "info", "-f", "{{.DriverStatus}}")).includes("containerd")) return;
+    await containerdStep("containerd pulls the layers of its own node as hard links", async () => {
       const image = await build("lent:1", DOCKERFILE.replace("9000000", "21000000"));
       await push(image);
       const stored = async (links: string) => {

@@ -1,7 +1,7 @@
 /** Images that the cluster itself stores, on the newest and the oldest supported engine. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
-import { engineFolder, fetchEngine } from "../../../scripts/fetch_engine.ts";
+import { testEngines } from "../../../scripts/fetch_engine.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
@@ -43,13 +43,7 @@ const stored = async (lab: FleetLab, name: string) =>
     .find(({ Name, Tags }) => Name === `${REGISTRY}/${name}` && Tags.length > 0);
 
 Deno.test("images are built, deployed and removed without a registry", async (t) => {
-  const engines: string[] = [];
-  if (!Deno.env.get("FLEET_LAB_ENGINE")) {
-    for (const suite of ["sid", "bookworm"] as const) {
-      await fetchEngine(suite);
-      engines.push(engineFolder(suite));
-    }
-  }
+  const engines = await testEngines(["sid", "bookworm"]);
   const folder = await Deno.makeTempDir({ prefix: "shop" });
   await Deno.writeTextFile(`${folder}/compose.yaml`, COMPOSE);
   await Deno.writeTextFile(`${folder}/Dockerfile`, DOCKERFILE);
@@ -302,6 +296,6 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
       assert.equal(await stored(lab, "lost"), undefined);
       assert.ok(await stored(lab, "shop/web"));
     });
-  }, { ...engines.length > 0 && { engines }, engineSettings: SETTINGS });
+  }, { engines, engineSettings: SETTINGS });
   await Deno.remove(folder, { recursive: true });
 });

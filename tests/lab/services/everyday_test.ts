@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 
 interface ServiceJson {
   readonly Spec: { readonly UpdateConfig?: { readonly Order?: string } };
@@ -8,9 +8,7 @@ interface ServiceJson {
 }
 
 Deno.test("run, restart and stop on real engines", async (t) => {
-  await withFleetLab("everyday", 2, async (lab) => {
-    await lab.form();
-
+  await withSharedCluster({ hosts: 2, managers: 1 }, async (lab) => {
     await t.step(
       "run starts one task on the given node, publishes its port, and accepts flags after the image",
       async () => {

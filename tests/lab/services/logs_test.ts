@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
-import { withFleetLab } from "../support/fleet_lab.ts";
 import { BINARY } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 
 const TALK = "i=0; while [ $i -lt 20 ]; do i=$((i+1)); echo line $i; echo wrong $i >&2; done; " +
   "while true; do sleep 1; echo tick; done";
 
 Deno.test("one manager shows the logs of tasks on all nodes", async (t) => {
-  await withFleetLab("logs", 3, async (lab) => {
-    await lab.form({ managers: 2 });
+  await withSharedCluster({ hosts: 3, managers: 2 }, async (lab) => {
     const create = ["service", "create", "--detach", "--no-resolve-image"];
     await lab.docker(
       "h1",

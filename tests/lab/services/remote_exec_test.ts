@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
+import { BINARY } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 
 const MEGABYTES = 8;
 
 Deno.test("exec, attach and cp reach containers of other nodes", async (t) => {
-  await withFleetLab("exec", 3, async (lab) => {
-    await lab.form({ managers: 2 });
+  await withSharedCluster({ hosts: 3, managers: 2 }, async (lab) => {
     await lab.docker(
       "h1",
       ...["service", "create", "--detach", "--no-resolve-image", "--name", "far"],

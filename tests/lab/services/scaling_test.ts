@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import type { ApiService } from "../../../cli/api_types.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { startLoad } from "../support/http_load.ts";
 import { until } from "../../support/until.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../support/network_image.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 
 const COOLDOWN_MS = 10_000;
 
@@ -71,8 +71,7 @@ async function askMeanwhile(
 }
 
 Deno.test("replicas follow a load that rises and falls, without a failed request", async () => {
-  await withFleetLab("scaling", 2, async (lab) => {
-    await lab.form();
+  await withSharedCluster({ hosts: 2, managers: 1 }, async (lab) => {
     await loadNetworkImage(lab.lab.hosts);
     const deploy = async () => {
       const flags = ["stack", "deploy", "--resolve-image", "never", "-c", "-", "shop"];

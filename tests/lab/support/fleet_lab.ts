@@ -2,6 +2,7 @@ import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
 import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
 import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { testEngines } from "../../../scripts/fetch_engine.ts";
 import { fromRoot } from "../../../scripts/run.ts";
 import { until } from "../../support/until.ts";
 
@@ -52,11 +53,13 @@ export class FleetLab {
     options: {
       agentArgs?: string[];
       engineSettings?: Record<string, unknown>;
-      engines?: string[];
+      /** Default: Engine 28. An empty list means the engine that the machine has installed. */
+      engines?: readonly string[];
     } = {},
   ): Promise<FleetLab> {
     await Lab.remove(name);
-    return new FleetLab(await Lab.up({ name, hosts, binary: [BINARY], ...options }));
+    const engines = options.engines ?? await testEngines();
+    return new FleetLab(await Lab.up({ name, hosts, binary: [BINARY], ...options, engines }));
   }
 
   host(name: string): LabHost {
@@ -247,14 +250,18 @@ export async function withFleetLab(
   try {
     await body(lab);
   } catch (error) {
-    for (const host of lab.lab.hosts) {
-      console.log(`--- ${host.name}: end of the agent's log`);
-      console.log((await host.log("agent")).split("\n").slice(-40).join("\n"));
-    }
+    await showLogs(lab);
     throw error;
   } finally {
     await keepLogs(lab);
     await lab.down();
+  }
+}
+
+export async function showLogs(lab: FleetLab): Promise<void> {
+  for (const host of lab.lab.hosts) {
+    console.log(`--- ${host.name}: end of the agent's log`);
+    console.log((await host.log("agent")).split("\n").slice(-40).join("\n"));
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Simulates the control plane with a few seeds. `deno task test` also runs 200 seeds, through
+ * Simulates the control plane with a few seeds. `deno task test all` runs 200 seeds, through
  * `main.ts`.
  */
 import assert from "node:assert/strict";

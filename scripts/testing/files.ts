@@ -1,0 +1,20 @@
+import { fromRoot } from "../run.ts";
+
+/** The test files below a folder of the checkout, sorted. */
+export function testFilesBelow(folder: string): string[] {
+  return [...Deno.readDirSync(fromRoot(folder))].flatMap(({ name, isDirectory }) => {
+    const path = `${folder}/${name}`;
+    return isDirectory ? testFilesBelow(path) : name.endsWith("_test.ts") ? [path] : [];
+  }).sort();
+}
+
+/** True for a test file that needs root and starts engines, a browser or machines. */
+export function usesRealComponents(file: string): boolean {
+  return /^tests\/(lab|browser|vm|installed)\/(?!support\/)/.test(file);
+}
+
+/** The test files that THREATS.md names. */
+export function attackFiles(): string[] {
+  const page = Deno.readTextFileSync(fromRoot("THREATS.md"));
+  return [...new Set([...page.matchAll(/`([\w/]+_test\.ts)`/g)].map(([, file]) => file!))];
+}

@@ -1,0 +1,51 @@
+/** A test run in a terminal: its lanes, its interrupts, its output and its exit code. */
+import { fromRoot, run } from "../run.ts";
+import { stateFolder } from "../../src/adapters/lab_hosts/layout.ts";
+import { longestFirst } from "./durations.ts";
+import type { Job, Result } from "./job.ts";
+import { runInLanes } from "./lanes.ts";
+import type { Lane } from "./lanes.ts";
+import { progressOf, summaryOf } from "./report.ts";
+
+const LOGS = "dist/test-logs";
+const LANES = 2;
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+/** Runs the jobs and prints a line for each. An interrupt ends them, and then this process. */
+export async function runJobs(jobs: readonly Job[], lanes = LANES): Promise<Result[]> {
+  await Deno.mkdir(fromRoot(LOGS), { recursive: true });
+  console.log(`Running ${jobs.length} jobs, the longest first. Their output is in ${LOGS}.`);
+  const interrupt = new AbortController();
+  const abort = () => interrupt.abort();
+  for (const signal of SIGNALS) Deno.addSignalListener(signal, abort);
+  const results = await runInLanes(longestFirst(jobs), {
+    lanes: Array.from({ length: lanes }, (_, i) => labLane(i + 1)),
+    logs: fromRoot(LOGS),
+    signal: interrupt.signal,
+    onResult: (result, output) => console.log(progressOf(result, output)),
+  });
+  for (const signal of SIGNALS) Deno.removeSignalListener(signal, abort);
+  if (interrupt.signal.aborted) Deno.exit(130);
+  return results;
+}
+
+/** A lane has its own folder of labs, apart from the user's and from those of other lanes. */
+function labLane(number: number): Lane {
+  const env = { FLEET_LAB_DIR: `${stateFolder()}-test-${Deno.pid}-${number}` };
+  const clean = async () => {
+    const left = await Array.fromAsync(Deno.readDir(env.FLEET_LAB_DIR)).catch(() => []);
+    for (const { name } of left.filter(({ isDirectory }) => isDirectory)) {
+      await run([fromRoot("dist/fleet"), "lab", "down", "--name", name], { env })
+        .catch((error) => console.error(`cannot remove the lab that a test has left: ${error}`));
+    }
+  };
+  return { env, clean };
+}
+
+/** Prints the summary and exits. With `FLEET_TEST_NO_SKIP=1`, a skipped test is a failure. */
+export function finish(results: readonly Result[]): never {
+  const skipsFail = Deno.env.get("FLEET_TEST_NO_SKIP") === "1";
+  const { text, success } = summaryOf(results, { skipsFail });
+  console.log(`\nDone after ${(performance.now() / 60_000).toFixed(1)} minutes.\n${text}`);
+  Deno.exit(success ? 0 : 1);
+}
