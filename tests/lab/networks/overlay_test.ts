@@ -412,9 +412,10 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
 
     /**
      * Replaces the veth pair of the host's `client` container, without telling fleet. Returns the
-     * container's address.
+     * container's address. Engine 28 gives the new pair a random MAC address, which only a running
+     * agent corrects; `keepMac` does that instead.
      */
-    const replug = async (host: string): Promise<string> => {
+    const replug = async (host: string, { keepMac = false } = {}): Promise<string> => {
       const { id } = (await lab.containers("client")).find((found) => found.host === host)!;
       const docker = async (...args: string[]) => {
         const { code, stdout, stderr } = await lab.host(host).docker(args);
@@ -423,8 +424,18 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
       };
       const format = "{{.NetworkSettings.Networks.back.IPAddress}}";
       const address = await docker("inspect", "--format", format, id);
+      const inContainer = async (script: string) => {
+        const pid = await docker("inspect", "--format", "{{.State.Pid}}", id);
+        const device = `device=$(ip -o address show to ${address} | cut -d' ' -f2)`;
+        const { code, stdout, stderr } = await lab.host(host)
+          .exec(["nsenter", "-t", pid, "-n", "sh", "-ec", `${device}; ${script}`]);
+        assert.equal(code, 0, stderr);
+        return stdout.trim();
+      };
+      const mac = keepMac && await inContainer("ip -br link show $device | awk '{ print $3 }'");
       await docker("network", "disconnect", "back", id);
       await docker("network", "connect", "--ip", address, "back", id);
+      if (mac) await inContainer(`ip link set $device address ${mac}`);
       return address;
     };
     const ping = async (address: string) =>
@@ -453,7 +464,7 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
         // flushing the nftables set `lease`.
         const expire = "nft list set netdev fleet lease && nft flush set netdev fleet lease";
         assert.equal((await lab.host("h3").exec(["sh", "-c", expire])).code, 0);
-        const address = await replug("h3");
+        const address = await replug("h3", { keepMac: true });
         await until("the task with another cable is reached", () => ping(address), 60_000, 50);
         await lab.host("h3").startAgent();
         await until("ready again", async () =>
