@@ -126,7 +126,7 @@ export function createRoutes(
   registryRoutes(app, backend, engine);
   domainRoutes(app, backend);
   repoRoutes(app, backend);
-  volumeRoutes(app, backend);
+  volumeRoutes(app, backend, own);
   volumeBackupRoutes(app, backend);
   backupRoutes(app, backend);
   auditRoutes(app, backend);

@@ -39,6 +39,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...set(["secret", "config", "network"], "fleet.stacks"),
   ...set(["node"], "fleet.ssh"),
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
+  ...written(["service"], "io.fleet.plain-volumes"),
   ...written(["secret", "config"], "io.fleet.superseded-by"),
   ...written(["config"], "io.fleet.stack-version", "io.fleet.stack-author"),
   ...written([], "io.fleet.node", "io.fleet.network", `io.fleet.attachment.ID`),

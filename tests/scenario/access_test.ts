@@ -115,7 +115,10 @@ Deno.test("a deployer can change the stacks of the pattern, and cannot move a se
     assert.equal(status, 403, text);
     assert.match(text, why);
   };
-  assert.equal((await deployer("POST", "/services/create", specOf("a", "shop-eu"))).status, 201);
+  assert.equal(
+    (await deployer("POST", "/services/create", specOf("shop-eu_a", "shop-eu"))).status,
+    201,
+  );
   await refused(
     deployer("POST", "/services/create", specOf("b", "blog")),
     /only change the stacks shop\*/,
@@ -126,7 +129,7 @@ Deno.test("a deployer can change the stacks of the pattern, and cannot move a se
   // another stack.
   const into = (stack: string) => (spec: object) => ({ ...spec, Labels: { [STACK_LABEL]: stack } });
   await refused(update("deployer", "blog_web", into("shop")), /in the stack blog/);
-  await refused(update("deployer", "a", into("blog")), /in the stack blog/);
+  await refused(update("deployer", "shop-eu_a", into("blog")), /in the stack blog/);
   await refused(deployer("DELETE", "/services/blog_web"), /in the stack blog/);
   // A rollback restores the previous spec, which can belong to another stack.
   await root("POST", "/services/create", specOf("moved", "blog"));
@@ -136,7 +139,7 @@ Deno.test("a deployer can change the stacks of the pattern, and cannot move a se
     update("deployer", "moved", (spec) => spec, "&rollback=previous"),
     /in the stack blog/,
   );
-  assert.equal((await deployer("DELETE", "/services/a")).status, 200);
+  assert.equal((await deployer("DELETE", "/services/shop-eu_a")).status, 200);
   assert.ok(service("blog_web"));
   const file = "services: {web: {image: 'nginx:1'}}";
   assert.equal((await deployer("POST", "/fleet/stacks/shop/deploy", { File: file })).status, 200);
@@ -224,7 +227,7 @@ Deno.test("a deployer's services get no secrets, networks and volumes of other s
   };
   const deployer = as("deployer");
   const using = (id: string) =>
-    specOf(`shop_${id}`, "shop-eu", {
+    specOf(`shop-eu_${id}`, "shop-eu", {
       Secrets: [{
         SecretID: id,
         SecretName: "s",
@@ -242,7 +245,9 @@ Deno.test("a deployer's services get no secrets, networks and volumes of other s
   const env = (spec: ServiceSpec) => withContainer(spec, { Env: ["B=1"] });
   assert.equal((await update("deployer", "given", env)).status, 200);
   const mounting = (name: string, source: string) =>
-    specOf(name, "shop-eu", { Mounts: [{ Type: "volume", Source: source, Target: "/data" }] });
+    specOf(`shop-eu_${name}`, "shop-eu", {
+      Mounts: [{ Type: "volume", Source: source, Target: "/data" }],
+    });
   assert.equal(await status(mounting("v1", "blog_data")), 403);
   assert.equal(await status(mounting("v2", "shop-eu_data")), 201);
   assert.equal(await status(mounting("v3", "shop-eu_{{.Service.Name}}")), 403);
@@ -254,7 +259,7 @@ Deno.test("a deployer's services get no secrets, networks and volumes of other s
     const Name = `net${stack}`;
     const Labels = stack === "" ? {} : { [STACK_LABEL]: stack };
     await root("POST", "/networks/create", { Name, Labels, Driver: "overlay" });
-    const spec = specOf(`on_${Name}`, "shop-eu");
+    const spec = specOf(`shop-eu_${Name}`, "shop-eu");
     const TaskTemplate = { ...spec.TaskTemplate, Networks: [{ Target: Name }] };
     assert.equal(await status({ ...spec, TaskTemplate }), expected, Name);
   }
@@ -464,7 +469,11 @@ Deno.test("a removed service's volumes stay with its stack, whatever the names f
   await leave("shop_db_web", "shop", "shop_db_data");
   await leave("shop_db_api", "shop_db", "shop_db_files");
   const status = async (volume: string) =>
-    (await as("deployer")("POST", "/services/create", mounting(`on_${volume}`, "shop_db", volume)))
+    (await as("deployer")(
+      "POST",
+      "/services/create",
+      mounting(`${volume}_user`, "shop_db", volume),
+    ))
       .status;
   assert.equal(await status("shop_db_data"), 403);
   assert.equal(await status("shop_db_files"), 201);

@@ -44,13 +44,21 @@ Deno.test("host access is refused under both spellings, and reaches nodes in the
   await assert.rejects(root("POST", "/services/create", spec), /not allowed on this cluster/);
   await root("POST", "/fleet/policy", { Privileged: true, Devices: true });
   for (const Labels of [OTHER, { "io.fleet.devices": "/dev/fuse" }]) {
-    const made = await as("deployer")("POST", "/services/create", specOf("b", "shop", { Labels }));
+    const made = await as("deployer")(
+      "POST",
+      "/services/create",
+      specOf("shop_b", "shop", { Labels }),
+    );
     assert.match(made.text, /amounts to root/);
   }
   const Labels = { ...OTHER, "fleet.privileged": "false" };
-  const both = await as("deployer")("POST", "/services/create", specOf("b", "shop", { Labels }));
+  const both = await as("deployer")(
+    "POST",
+    "/services/create",
+    specOf("shop_b", "shop", { Labels }),
+  );
   assert.match(both.text, /only fleet.privileged counts/);
-  assert.equal(runsPrivileged("b"), false);
+  assert.equal(runsPrivileged("shop_b"), false);
   await root("POST", "/services/create", spec);
   assert.equal(runsPrivileged("a"), true);
   assert.equal(sent("a").ServiceAnnotations?.Labels?.["fleet.drain"], "1s");

@@ -1,3 +1,4 @@
+import { PLAIN_VOLUMES_LABEL, plainVolumes } from "../../model/plain_volumes.ts";
 import type { Task } from "../../model/task.ts";
 import { EngineError, engineJson } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
@@ -27,7 +28,8 @@ const STACK_LABEL = "com.docker.stack.namespace";
 /**
  * Rejects an existing volume whose options differ from those of the task's mount. The engine
  * applies a mount's options only when it creates the volume. Without this check, an NFS volume
- * whose address has changed would silently keep using the old server.
+ * whose address has changed would silently keep using the old server. Also rejects a volume with a
+ * driver or options if a person without host access has added it to the service.
  * @throws Error naming the volume, the node, the difference and the fix
  */
 export async function checkVolumes(
@@ -37,19 +39,30 @@ export async function checkVolumes(
   hostname: string,
   signal: AbortSignal,
 ): Promise<void> {
+  const service = task.ServiceAnnotations?.Name ?? "the service";
+  const plain = plainVolumes(task.ServiceAnnotations?.Labels);
   for (const mount of mounts) {
     const name = mount.Source;
     if (mount.Type !== "volume" || typeof name !== "string" || name === "") continue;
-    if (!mount.VolumeOptions?.DriverConfig && !stackOf(mount.VolumeOptions)) continue;
+    const wanted = mount.VolumeOptions?.DriverConfig;
+    const mustBePlain = plain.includes(name) && isPlain(wanted?.Name, wanted?.Options);
+    if (!mustBePlain && !wanted && !stackOf(mount.VolumeOptions)) continue;
     const volume = await findVolume(engine, name, signal);
+    if (volume && mustBePlain && !isPlain(volume.Driver, volume.Options)) {
+      throw new Error(
+        `volume ${name} on node ${hostname} has a driver or options, which only administrators may use: give the volume a new name, or ask for "fleet service update --label-rm ${PLAIN_VOLUMES_LABEL} ${service}"`,
+      );
+    }
     const difference = volume && differenceOf(mount, volume);
     if (!difference) continue;
-    const service = task.ServiceAnnotations?.Name ?? "the service";
     throw new Error(
       `volume ${name} on node ${hostname} was made with other options (${difference}): give the volume a new name, or scale ${service} to 0, run "docker volume rm ${name}" on ${hostname} and deploy again`,
     );
   }
 }
+
+const isPlain = (driver: string | undefined, options: Volume["Options"]): boolean =>
+  (driver || LOCAL) === LOCAL && Object.keys(options ?? {}).length === 0;
 
 async function findVolume(
   engine: EngineApi,

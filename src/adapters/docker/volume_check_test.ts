@@ -7,10 +7,10 @@ import type { WantedMount } from "./volume_check.ts";
 const STACK = { "com.docker.stack.namespace": "shop" };
 
 /** Checks one mount against the volume that the engine has. */
-const check = (VolumeOptions: WantedMount["VolumeOptions"], volume: object) =>
+const check = (VolumeOptions: WantedMount["VolumeOptions"], volume: object, Labels = {}) =>
   checkVolumes(
     { request: () => Promise.resolve(Response.json(volume)), socket: "" } as unknown as EngineApi,
-    { ServiceAnnotations: { Name: "web" } } as unknown as Task,
+    { ServiceAnnotations: { Name: "web", Labels } } as unknown as Task,
     [{ Type: "volume", Source: "data", ...(VolumeOptions ? { VolumeOptions } : {}) }],
     "h1",
     AbortSignal.timeout(5_000),
@@ -28,4 +28,15 @@ Deno.test("a stack that names no volume driver can use a user's volume with anot
     check({ Labels: STACK, DriverConfig: { Name: "local" } }, { Driver: "rclone", Labels: {} }),
     /driver rclone, not local/,
   );
+});
+
+Deno.test("a volume that a deployer added is refused if it has a driver or options", async () => {
+  const bound = { Driver: "local", Options: { o: "bind", device: "/etc" } };
+  const mark = { "io.fleet.plain-volumes": "a,data" };
+  await rejects(check(undefined, bound, mark), /only administrators/);
+  await rejects(check({ Labels: STACK }, { Driver: "rclone" }, mark), /only administrators/);
+  await check(undefined, { Driver: "local", Options: null }, mark);
+  await check({ DriverConfig: { Options: bound.Options } }, bound, mark);
+  // Services of administrators and of older versions have no mark.
+  await check(undefined, bound);
 });

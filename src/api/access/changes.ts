@@ -1,17 +1,15 @@
 import { FleetError } from "../../base/errors.ts";
+import { findVersion } from "../../core/control/lookup.ts";
 import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
-import type { ServiceSpec } from "../../model/service_spec.ts";
-import { isSameSpec } from "../../model/significant_spec.ts";
-import { STOPPED } from "../../model/stopped.ts";
+import { fileIds } from "../../model/file_versions.ts";
 import { coversStack } from "../../model/user.ts";
 import type { Person } from "../../model/user.ts";
-import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import { serviceSpecJson } from "../projection/service.ts";
-import { checkDomains, checkTakeOver } from "./domains.ts";
-import { hostAccessOf } from "./host_access.ts";
+import { deployersReachHosts } from "./host_access.ts";
 import { checkAuthor, checkName, checkNotKept, checkReaders } from "./own_files.ts";
-import { checkNotRepos, checkUses, stackOf } from "./uses.ts";
+import { checkEdit, checkFallback, checkRollback, withMarkedVolumes } from "./service_change.ts";
+import { isUpkeep } from "./upkeep.ts";
+import { checkNotRepos, stackOf } from "./uses.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 type Check<M extends ControlMethod> = (view: View, person: Person, args: ControlArgs<M>) => void;
@@ -21,29 +19,40 @@ type Check<M extends ControlMethod> = (view: View, person: Person, args: Control
  * listed here are refused.
  */
 const CHECKS: { readonly [M in ControlMethod]?: Check<M> } = {
-  "service.create": (view, person, { spec }) => checkSpec(view, person, spec),
+  "service.create": (view, person, { spec }) => {
+    isDeployers(person, spec, "service");
+    checkName(view, person, spec, "service");
+    checkEdit(view, person, spec);
+  },
   "service.update": checkUpdate,
   "service.remove": (view, person, { id }) =>
     isDeployers(person, view.get("service", id)?.Spec, "service"),
-  "network.create": (_view, person, { spec }) => {
+  "network.create": (view, person, { spec }) => {
     isDeployers(person, spec, "network");
-    checkName(person, spec, "network");
+    checkName(view, person, spec, "network");
     if (spec.Ingress) throw refusal(person, "replace the routing mesh's network");
+    const driver = spec.Driver?.Name || "overlay";
+    if (driver !== "overlay" && !deployersReachHosts(view)) {
+      throw refusal(
+        person,
+        `create a ${driver} network, which reaches the hosts: use the driver overlay`,
+      );
+    }
   },
   "network.remove": (view, person, { id }) =>
     isDeployers(person, view.get("network", id)?.Spec, "network"),
-  "secret.create": (_view, person, { spec }) => {
+  "secret.create": (view, person, { spec }) => {
     isDeployers(person, spec, "secret");
     checkNotRepos(person, spec.Name ?? "");
-    checkName(person, spec, "secret");
+    checkName(view, person, spec, "secret");
   },
   "secret.update": (view, person, args) => checkFile(view, person, "secret", args),
   "secret.remove": (view, person, args) => checkFile(view, person, "secret", args),
   "secret.rotate": (view, person, { id, labels }) =>
     checkRotation(view, person, "secret", id, labels),
-  "config.create": (_view, person, { spec }) => {
+  "config.create": (view, person, { spec }) => {
     isDeployers(person, spec, "config");
-    checkName(person, spec, "config");
+    checkName(view, person, spec, "config");
     checkAuthor(person, spec);
   },
   "config.update": (view, person, args) => checkFile(view, person, "config", args),
@@ -71,6 +80,22 @@ export function checkChange<M extends ControlMethod>(
   const check = CHECKS[method] as Check<M> | undefined;
   if (!check) throw refusal(person, `ask for ${method}`);
   check(view, person, args);
+}
+
+/**
+ * Checks a change, and returns the arguments for the leader. They tell nodes what is left to check.
+ * @throws FleetError forbidden
+ */
+export function authorised<M extends ControlMethod>(
+  view: View,
+  person: Person,
+  method: M,
+  args: ControlArgs<M>,
+): ControlArgs<M> {
+  checkChange(view, person, method, args);
+  if (method !== "service.create" && method !== "service.update") return args;
+  const { id = "", spec } = args as ControlArgs<"service.create"> & { readonly id?: string };
+  return { ...args, spec: withMarkedVolumes(view, person, spec, view.get("service", id)?.Spec) };
 }
 
 export function refusal({ name, role }: Person, what: string): FleetError {
@@ -114,64 +139,23 @@ function checkUpdate(view: View, person: Person, args: ControlArgs<"service.upda
   const service = view.get("service", args.id);
   if (!service) return;
   checkLabels(person, service.Spec, "service");
+  // The leader must apply the change to the very version that is checked here.
+  findVersion(view, "service", args.id, args.version);
   if (args.rollback === "previous") {
-    // A rollback may move the service to another stack, so check the spec that it restores.
-    const previous = service.PreviousSpec ?? service.Spec;
-    checkLabels(person, previous, "service");
-    checkDomains(view, person, previous, service.Spec);
-    checkTakeOver(view, person, previous, service.Spec);
-    return;
+    checkLabels(person, service.PreviousSpec ?? service.Spec, "service");
+    return checkRollback(view, person, service);
   }
-  if (isUpkeep(service.Spec, args.spec)) return;
-  if (person.role !== "deployer") {
-    throw new FleetError(
-      "forbidden",
-      `${person.name} is a ${person.role} and may only restart, scale and roll back ${args.spec.Name}`,
-    );
-  }
-  checkSpec(view, person, args.spec, service.Spec);
-}
-
-function checkSpec(view: View, person: Person, spec: ServiceSpec, before?: ServiceSpec): void {
-  isDeployers(person, spec, "service");
-  if (clusterOf(view)?.Policy?.HostAccess !== "deployers") {
-    const access = hostAccessOf(view, spec);
-    if (access !== undefined) {
+  if (!isUpkeep(service.Spec, args.spec)) {
+    if (person.role !== "deployer") {
       throw new FleetError(
         "forbidden",
-        `${
-          spec.Name ?? "the service"
-        } has ${access}, which amounts to root: only administrators may ` +
-          `deploy it, unless they run fleet policy set --host-access deployers`,
+        `${person.name} is a ${person.role} and may only restart, scale and roll back ${args.spec.Name}`,
       );
     }
+    checkLabels(person, args.spec, "service");
+    checkEdit(view, person, args.spec, service);
   }
-  checkUses(view, person, spec, before);
-  checkDomains(view, person, spec, before);
-  checkTakeOver(view, person, spec, before);
-}
-
-/** Whether an update only restarts or scales a service. */
-function isUpkeep(before: ServiceSpec, after: ServiceSpec): boolean {
-  return isSameSpec(withoutUpkeep(before), withoutUpkeep(after));
-}
-
-/**
- * Returns a service's spec without the fields that change when the service is restarted or scaled.
- * Also fills in default values, so that a stored spec compares equal to one that a client has read
- * (with defaults) and sent back.
- */
-function withoutUpkeep(given: ServiceSpec): ServiceSpec {
-  const { Backoff: _, Mode, ...spec } = serviceSpecJson(given) as ServiceSpec;
-  const { [STOPPED]: __, ...Labels } = spec.Labels ?? {};
-  const { ForceUpdate: ___, Placement, ...task } = spec.TaskTemplate ?? {};
-  const { Platforms: ____, ...placement } = Placement ?? {};
-  return {
-    ...spec,
-    Labels,
-    TaskTemplate: { ...task, Placement: placement },
-    ...(Mode?.Replicated ? {} : Mode ? { Mode } : {}),
-  };
+  checkFallback(view, person, service, args.spec);
 }
 
 function checkFile(
@@ -198,6 +182,11 @@ function checkRotation(
   const Labels = labels ?? view.get(kind, id)?.Spec.Labels;
   checkFile(view, person, kind, { id, spec: { Labels } });
   checkReaders(view, person, kind, id);
+  // A new version updates the services that use the old one.
+  for (const service of view.all("service")) {
+    if (!fileIds(service.Spec.TaskTemplate?.ContainerSpec, kind).includes(id)) continue;
+    checkFallback(view, person, service, service.Spec);
+  }
 }
 
 function checkSelf(_view: View, person: Person, { id }: { readonly id: string }): void {

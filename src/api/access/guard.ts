@@ -8,7 +8,7 @@ import type { EngineFetch } from "../engine_fetch.ts";
 import { apiPath } from "../front/route_choice.ts";
 import { lookUp } from "../routes/lookup.ts";
 import { actionOf } from "./actions.ts";
-import { checkChange, checkStack, refusal } from "./changes.ts";
+import { authorised, checkStack, refusal } from "./changes.ts";
 import { noteRefusedChange, noteRefusedRequest } from "./refusals.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
 
@@ -28,14 +28,14 @@ export function checkRequest(person: Person, method: string, path: string): void
 export function asPerson(backend: Backend, person: Person): Backend {
   if (person.role === "administrator") return backend;
   return withCall(backend, async (method, args, signal, actor) => {
-    const { stale } = await checked(backend, person, method, args, signal);
+    const { value, stale } = await checked(backend, person, method, args, signal);
     if (stale) {
       throw new FleetError(
         "unavailable",
         `no majority of managers confirms what ${person.name} may change: try again, or use a manager's socket`,
       );
     }
-    return await backend.call(method, args, signal, actor);
+    return await backend.call(method, value, signal, actor);
   });
 }
 
@@ -45,9 +45,9 @@ async function checked<M extends ControlMethod>(
   method: M,
   args: ControlArgs<M>,
   signal: AbortSignal | undefined,
-): Promise<{ readonly stale: boolean }> {
+): Promise<{ readonly value: ControlArgs<M>; readonly stale: boolean }> {
   try {
-    return await backend.read((view) => checkChange(view, person, method, args), signal);
+    return await backend.read((view) => authorised(view, person, method, args), signal);
   } catch (error) {
     noteRefusedChange(backend, person, { method, args }, error);
     throw error;

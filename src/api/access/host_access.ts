@@ -1,46 +1,86 @@
 import { devicesOf, isPrivileged } from "../../model/host_access.ts";
-import type { Mount } from "../../model/container_spec.ts";
+import type { ContainerSpec, Mount } from "../../model/container_spec.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
+import { trimmed } from "../../model/significant_spec.ts";
+import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 
 /** Log drivers that write only to the engine's own files or to the journal. */
 const LOG_DRIVERS = new Set(["", "json-file", "local", "journald", "none"]);
+/** Log options that name no file and no address, whatever the engine's default driver is. */
+const LOG_OPTION = /^(max-(size|file|buffer-size)|compress|mode|tag|(labels|env)(-regex)?)$/;
 
-/**
- * Checks whether a service has access to its hosts, which would let the service's author become
- * root on them. If so, returns a description of the setting that grants the access, for use in
- * error messages. Otherwise returns undefined.
- */
+/** A setting that reaches the host. */
+interface HostAccess {
+  /** The description for error messages. */
+  readonly what: string;
+  /** The parts of the setting that the description leaves out. */
+  readonly detail?: unknown;
+  /** Set if only the engine uses the access, so that the service's program gains nothing. */
+  readonly isEngines?: boolean;
+}
+
+export const deployersReachHosts = (view: View): boolean =>
+  clusterOf(view)?.Policy?.HostAccess === "deployers";
+
+/** Describes a setting that lets the service's program become root on its hosts, if there is any. */
 export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined {
-  const { ContainerSpec: container = {}, LogDriver, Runtime = "", Networks = [] } =
+  return accessesOf(view, spec).find(({ isEngines }) => !isEngines)?.what;
+}
+
+/** Describes an access to the host that `spec` has and `before` lacks, if there is any. */
+export function addedHostAccess(
+  view: View,
+  spec: ServiceSpec,
+  before: ServiceSpec = {},
+): string | undefined {
+  const text = (access: HostAccess) => JSON.stringify(trimmed(access));
+  const had = new Set(accessesOf(view, before).map(text));
+  return accessesOf(view, spec).find((access) => !had.has(text(access)))?.what;
+}
+
+function* accessesOf(view: View, spec: ServiceSpec): Generator<HostAccess, undefined> {
+  const { ContainerSpec = {}, LogDriver, Runtime = "", Networks = [], NetworkAttachmentSpec } =
     spec.TaskTemplate ?? {};
-  if (!["", "container"].includes(Runtime)) return `the runtime ${Runtime}`;
-  for (const mount of container.Mounts ?? []) {
-    const found = ofMount(mount);
-    if (found !== undefined) return found;
+  if (!["", "container"].includes(Runtime)) yield { what: `the runtime ${Runtime}` };
+  if (NetworkAttachmentSpec) {
+    yield { what: "a container of its hosts", detail: NetworkAttachmentSpec };
   }
-  if (isPrivileged(container)) return "privileges";
-  const [device] = devicesOf(container);
-  if (device) return `the device ${device.host}`;
-  const [capability] = container.CapabilityAdd ?? [];
-  if (capability !== undefined) return `the capability ${capability}`;
-  const { CredentialSpec, SELinuxContext, Seccomp, AppArmor } = container.Privileges ?? {};
-  if (CredentialSpec) return "credentials of its hosts";
-  if (SELinuxContext) return "its own SELinux context";
-  if (Seccomp?.Mode && Seccomp.Mode !== "default") return "its own seccomp profile";
-  if (AppArmor?.Mode && AppArmor.Mode !== "default") return "no AppArmor profile";
+  yield* ofContainer(ContainerSpec);
   for (const { Target = "" } of [...Networks, ...spec.Networks ?? []]) {
-    const network = view.get("network", Target) ?? view.byName("network", Target);
-    if ((network?.Spec.Name ?? Target) === "host") return "the network of its hosts";
+    const network = (view.get("network", Target) ?? view.byName("network", Target))?.Spec;
+    if ([network?.Name ?? Target, network?.Driver?.Name].includes("host")) {
+      yield { what: "the network of its hosts" };
+    }
   }
   const { Name: driver = "", Options = {} } = LogDriver ?? {};
-  // Log drivers outside `LOG_DRIVERS` can write to a socket or read a file on the host, so a path
-  // in any of their options counts as host access.
-  const isInside = (text: string) => !/^\/|^unix/i.test(text.trim());
-  if (!LOG_DRIVERS.has(driver) && !Object.values(Options).every(isInside)) {
-    return `files of its hosts in the options of the log driver ${driver}`;
+  const others = Object.entries(Options).filter(([key]) => !LOG_OPTION.test(key)).sort();
+  if (LOG_DRIVERS.has(driver) && others.length === 0) return;
+  // The engine opens a driver's files and addresses on the host. Many default to its loopback.
+  const hasFiles = others.some(([, value]) => /^\/|^unix/i.test(value.trim()));
+  const name = `the log driver ${driver || "of the engine"}`;
+  yield {
+    what: `${hasFiles ? "files" : "the network"} of its hosts through ${name}`,
+    detail: others,
+    isEngines: !hasFiles,
+  };
+}
+
+function* ofContainer(container: ContainerSpec): Generator<HostAccess, undefined> {
+  for (const mount of container.Mounts ?? []) {
+    const what = ofMount(mount);
+    if (what !== undefined) yield { what, detail: mount };
   }
-  return undefined;
+  if (isPrivileged(container)) yield { what: "privileges" };
+  for (const detail of devicesOf(container)) yield { what: `the device ${detail.host}`, detail };
+  for (const name of container.CapabilityAdd ?? []) yield { what: `the capability ${name}` };
+  const { CredentialSpec, SELinuxContext, Seccomp, AppArmor } = container.Privileges ?? {};
+  if (CredentialSpec) yield { what: "credentials of its hosts", detail: CredentialSpec };
+  if (SELinuxContext) yield { what: "its own SELinux context", detail: SELinuxContext };
+  if (Seccomp?.Mode && Seccomp.Mode !== "default") {
+    yield { what: "its own seccomp profile", detail: Seccomp };
+  }
+  if (AppArmor?.Mode && AppArmor.Mode !== "default") yield { what: "no AppArmor profile" };
 }
 
 /**

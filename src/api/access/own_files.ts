@@ -1,32 +1,52 @@
 import { FleetError } from "../../base/errors.ts";
+import { PROXY_NAME } from "../../core/control/proxy_service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { AUTHOR_LABEL, VERSION_LABEL } from "../../model/stack_version.ts";
+import { coversStack } from "../../model/user.ts";
 import type { Person } from "../../model/user.ts";
-import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { keptName } from "../stacks/kept_name.ts";
-import { hostAccessOf } from "./host_access.ts";
+import { deployersReachHosts, hostAccessOf } from "./host_access.ts";
 import { stackOf } from "./uses.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 type Named = { readonly Name?: string; readonly Labels?: Labels };
 
 /**
- * Checks that the name of a new secret, config or network begins with the name of its stack.
+ * Checks that the name of a new service, secret, config or network begins with its stack's name.
  * Deployments look these objects up by name. Without this check, a person could plant an object
  * under a name that another stack uses.
  * @throws FleetError forbidden
  */
-export function checkName({ name, stacks }: Person, { Name = "", Labels }: Named, kind: string) {
+export function checkName(view: View, person: Person, { Name = "", Labels }: Named, kind: string) {
+  const { name, stacks } = person;
   const stack = stackOf(Labels);
+  const taken = (owner: string) =>
+    new FleetError(
+      "forbidden",
+      `the name ${Name} belongs to ${owner}: choose another name for the ${kind}`,
+    );
+  if (Name.toLowerCase() === PROXY_NAME) throw taken("fleet");
   if (stacks === undefined || stacks.includes("*")) return;
-  if (isKept(Labels) && Name.startsWith(`${keptName(stack)}.`)) return;
-  if (Name.startsWith(`${stack}_`) || Name.startsWith(`${stack}.`)) return;
-  throw new FleetError(
-    "forbidden",
-    `${name} may only create a ${kind} under a name of its stack: call it ${stack}_${Name}, or ask an administrator`,
-  );
+  if (kind === "config" && isKept(Labels) && Name.startsWith(`${keptName(stack)}.`)) return;
+  if (!isNameOf(stack, Name)) {
+    throw new FleetError(
+      "forbidden",
+      `${name} may only create a ${kind} under a name of its stack: call it ${stack}_${
+        Name || "NAME"
+      }, or ask an administrator`,
+    );
+  }
+  // `shop_eu_db` fits the stacks `shop` and `shop_eu`. The longer name wins.
+  for (const { Spec } of view.all("service")) {
+    const other = stackOf(Spec.Labels);
+    if (other.length <= stack.length || coversStack(person, other)) continue;
+    if (isNameOf(other.toLowerCase(), Name.toLowerCase())) throw taken(`the stack ${other}`);
+  }
 }
+
+const isNameOf = (stack: string, name: string): boolean =>
+  name.startsWith(`${stack}_`) || name.startsWith(`${stack}.`);
 
 /**
  * The cluster keeps the compose file of each deployment as a config. Checks that the author label
@@ -71,7 +91,7 @@ export function checkReaders(
   kind: "secret" | "config",
   id: string,
 ): void {
-  if (clusterOf(view)?.Policy?.HostAccess === "deployers") return;
+  if (deployersReachHosts(view)) return;
   for (const { Spec } of view.all("service")) {
     const access = reads(Spec, kind, id) ? hostAccessOf(view, Spec) : undefined;
     if (access === undefined) continue;

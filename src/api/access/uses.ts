@@ -1,14 +1,15 @@
 import { FleetError } from "../../base/errors.ts";
 import { globMatcher } from "../../base/glob.ts";
-import { hostAccessOf } from "./host_access.ts";
+import { deployersReachHosts, hostAccessOf } from "./host_access.ts";
 import { STACK_LABEL } from "../../core/stack/naming.ts";
 import { isRepoSecret } from "../../model/repo.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { coversStack } from "../../model/user.ts";
 import type { Person } from "../../model/user.ts";
-import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { ownLabel } from "../../model/own_labels.ts";
+import { SUPERSEDED_LABEL } from "../../model/file_versions.ts";
+import { addedVolumes, volumesOf } from "./added_volumes.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 
@@ -36,6 +37,8 @@ export function checkUses(
   const had = new Set(before ? usesOf(view, before).map(({ id }) => id) : []);
   for (const { kind, id, name, labels } of usesOf(view, spec)) {
     if (had.has(id)) continue;
+    // A rollback after a rotation returns to the old version of the same secret or config.
+    if (had.has(labels?.[SUPERSEDED_LABEL] ?? "")) continue;
     if (kind === "secret") checkNotRepos(person, name);
     const isOwn = coversStack(person, stackOf(labels));
     const isFree = kind === "network" && stackOf(labels) === "";
@@ -45,10 +48,9 @@ export function checkUses(
       `the ${kind} ${name} does not belong to the stacks of ${person.name}: an administrator shares it by the label ${SHARED_LABEL}=${stack}`,
     );
   }
-  const old = new Set(before ? volumesOf(before) : []);
-  for (const name of volumesOf(spec)) {
-    if (!old.has(name)) checkVolumeReaders(view, person, name);
-    if (old.has(name) || isFreeVolume(view, person, stack, name)) continue;
+  for (const name of addedVolumes(spec, before)) {
+    checkVolumeReaders(view, person, name);
+    if (isFreeVolume(view, person, stack, name)) continue;
     throw new FleetError(
       "forbidden",
       `the volume ${name} does not belong to the stack ${stack}: only administrators may use it there`,
@@ -57,18 +59,21 @@ export function checkUses(
 }
 
 /**
- * Refuses a volume that a service with host access uses now or has used earlier. The person could
- * write a file to the volume, and that service could then run the file as root on the host. The
- * check is skipped if the cluster's policy gives all deployers host access anyway.
+ * Refuses a volume that a service with host access uses, has used or can roll back to.
+ * The person could write a file to the volume, and that service could then run the file as root on
+ * the host. The check is skipped if the cluster's policy gives all deployers host access anyway.
  * @throws FleetError forbidden
  */
 function checkVolumeReaders(view: View, person: Person, name: string): void {
-  if (clusterOf(view)?.Policy?.HostAccess === "deployers") return;
+  if (deployersReachHosts(view)) return;
   const users = new Set(
     (view.get("volume", name)?.Places ?? []).flatMap(({ Users = [] }) => Users)
       .map(({ Slot }) => Slot.slice(0, Slot.lastIndexOf("."))),
   );
-  for (const { Spec } of view.all("service")) {
+  const specs = [...view.all("service")].flatMap((
+    { Spec, PreviousSpec = {} },
+  ) => [Spec, PreviousSpec]);
+  for (const Spec of specs) {
     if (!volumesOf(Spec).includes(name) && !users.has(Spec.Name ?? "")) continue;
     const access = hostAccessOf(view, Spec);
     if (access === undefined) continue;
@@ -126,17 +131,12 @@ function usesOf(view: View, { TaskTemplate = {}, Networks = [] }: ServiceSpec): 
   );
 }
 
-function volumesOf({ TaskTemplate }: ServiceSpec): string[] {
-  return (TaskTemplate?.ContainerSpec?.Mounts ?? [])
-    .flatMap(({ Type, Source }) => Type === "volume" && Source ? [Source] : []);
-}
-
 /**
  * Whether a person may use a volume. Volumes have no owner, so the decision depends on the volume's
  * name, and on the services that mount it, including removed services.
  */
 function isFreeVolume(view: View, person: Person, stack: string, name: string): boolean {
-  if (!name.startsWith(`${stack}_`) || name.includes("{{")) return false;
+  if (!name.startsWith(`${stack}_`) || /[{,]/.test(name)) return false;
   const own = new Set<string>();
   for (const { Spec } of view.all("service")) {
     if (!volumesOf(Spec).includes(name)) continue;

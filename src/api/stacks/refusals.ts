@@ -26,11 +26,12 @@ export function refusalsOf(
       checkChange(view, person, method, args);
     } catch (error) {
       if (!(error instanceof FleetError)) throw error;
-      found.add(error.message);
+      // The service has changed since the plan. The deployment checks its new version.
+      if (error.kind !== "out-of-sequence") found.add(error.message);
     }
   };
-  for (const { Name, Labels } of plan.createNetworks) {
-    check("network.create", { spec: { Name, Labels } });
+  for (const { Name, Labels, Driver } of plan.createNetworks) {
+    check("network.create", { spec: { Name, Labels, Driver: { Name: Driver ?? "" } } });
   }
   for (const { kind, name, entry, step, current } of files) {
     const labels = { ...entry.labels, [STACK_LABEL]: stack };

@@ -16,6 +16,7 @@ import type {
   VolumeEntry,
   VolumeUse,
 } from "./stack_file.ts";
+import { PLAIN_VOLUMES_LABEL } from "../../model/plain_volumes.ts";
 
 /** The objects of a running stack. Networks are referred to by name, not by id. */
 export interface RunningStack {
@@ -280,6 +281,7 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
       IMAGE_LABEL,
       DEPENDS_LABEL,
       REPO_LABEL,
+      PLAIN_VOLUMES_LABEL,
       ...(spec.Labels?.[STACK_LABEL] === stack ? [STACK_LABEL] : []),
     ],
   );

@@ -1,4 +1,5 @@
 import type { ServiceSpec, TaskSpec } from "../../model/service_spec.ts";
+import { plainVolumes, withPlainVolumes } from "../../model/plain_volumes.ts";
 import { keepScaled } from "../../model/scaling.ts";
 import { isCronjob } from "../../model/schedule_labels.ts";
 import type { DesiredStack, NetworkRequest } from "./desired.ts";
@@ -180,11 +181,11 @@ const betweenRuns = (current: ServiceSpec, next: ServiceSpec): ServiceSpec =>
 
 /**
  * Copies values from the running service into the new spec, because the compose file does not
- * specify them: the counter of forced updates, the autoscaled number of replicas and, if
- * `keepImage` is true, the running image.
+ * specify them: the counter of forced updates, the autoscaled number of replicas, the list of plain
+ * volumes and, if `keepImage` is true, the running image.
  */
 function continued(file: ServiceSpec, current: ServiceSpec, keepImage: boolean): ServiceSpec {
-  const wanted = keepScaled(file, current);
+  const wanted = withPlainVolumes(keepScaled(file, current), plainVolumes(current.Labels));
   const [task, now] = [wanted.TaskTemplate ?? {}, current.TaskTemplate ?? {}];
   const platforms = now.Placement?.Platforms;
   const next: TaskSpec = { ...task, ForceUpdate: now.ForceUpdate ?? 0 };

@@ -163,6 +163,24 @@ Deno.test("accounts have the same rights over TCP, on workers and on all manager
         assert.match(await fleetWith(env, "restart", "s1"), /may only change the stacks shop/);
       });
 
+      await t.step("a node refuses a deployer an administrator's bound volume", async () => {
+        const bound = ["-o", "type=none", "-o", "o=bind", "-o", `device=${folder}`, "shop_bound"];
+        assert.match(await docker("ops", "h3", ["volume", "create", ...bound]), /^0 /);
+        const create = [
+          ...["service", "create", "-d", "--no-resolve-image", "--name", "shop_bound"],
+          ...["--label", "com.docker.stack.namespace=shop", "--constraint", "node.role==worker"],
+          ...["--mount", "src=shop_bound,dst=/x", "--restart-delay", "1s"],
+        ];
+        assert.match(await docker("dora", "h1", [...create, "busybox", "sleep", "1000"]), /^0 /);
+        const shows = (text: RegExp) => async () =>
+          text.test(await docker("ops", "h1", ["service", "ps", "--no-trunc", "shop_bound"]));
+        await until("the task is rejected", shows(/has a driver or options/));
+        const allow = ["--label-rm", "io.fleet.plain-volumes", "shop_bound"];
+        await lab.fleet("h1", "service", "update", "-d", ...allow);
+        await until("the task runs", shows(/Running +Running/));
+        await lab.fleet("h1", "service", "rm", "shop_bound");
+      });
+
       await t.step("a worker asks the managers for accounts", async () => {
         const run = ["run", "--rm", "busybox", "echo", "hi"];
         assert.match(await docker("vic", "h3", run), /vic is a viewer and may not/);

@@ -47,8 +47,11 @@ interface NodeVolume {
   readonly createdAt: string;
 }
 
-/** Routes under /fleet/volumes, for the volumes of all nodes. */
-export function volumeRoutes(app: Hono, backend: Backend): void {
+/**
+ * Routes under /fleet/volumes, for the volumes of all nodes. `own` is the unrestricted backend. It
+ * records the nodes' answers, which are no change by the person who reads.
+ */
+export function volumeRoutes(app: Hono, backend: Backend, own: Backend = backend): void {
   const ask = async <T>(
     nodeId: string,
     path: string,
@@ -108,7 +111,7 @@ export function volumeRoutes(app: Hono, backend: Backend): void {
    */
   app.get("/fleet/volumes/:name", async (c) => {
     const name = c.req.param("name");
-    await learnOf(backend, name, c.req.raw.signal);
+    await learnOf(own, name, c.req.raw.signal);
     const { value } = await backend.read((view) => ({
       volume: foundVolume(view, name),
       Data: listVolumes(view, Date.now()).filter((row) => row.Name === name),

@@ -1,0 +1,40 @@
+import type { Mount } from "../../model/container_spec.ts";
+import { plainVolumes } from "../../model/plain_volumes.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
+
+const mountsOf = (spec: ServiceSpec | undefined): Mount[] =>
+  (spec?.TaskTemplate?.ContainerSpec?.Mounts ?? [])
+    .filter(({ Type, Source }) => Type === "volume" && Source);
+
+export const volumesOf = (spec: ServiceSpec): string[] =>
+  mountsOf(spec).map(({ Source = "" }) => Source);
+
+/** The volumes in which `spec` reaches more than `before` does. */
+export function addedVolumes(spec: ServiceSpec, before: ServiceSpec | undefined): string[] {
+  const had = Map.groupBy(mountsOf(before), ({ Source }) => Source);
+  return mountsOf(spec).filter((mount) =>
+    !had.get(mount.Source)?.some((old) => includes(old, mount)) || isRedirected(mount, spec, before)
+  ).map(({ Source = "" }) => Source);
+}
+
+function includes(old: Mount, { ReadOnly = false, VolumeOptions }: Mount): boolean {
+  const part = old.VolumeOptions?.Subpath;
+  const hasDriver = ({ DriverConfig }: Mount["VolumeOptions"] = {}) =>
+    (DriverConfig?.Name || "local") !== "local" ||
+    Object.keys(DriverConfig?.Options ?? {}).length > 0;
+  return (!old.ReadOnly || ReadOnly) && (!part || part === VolumeOptions?.Subpath) &&
+    hasDriver(old.VolumeOptions) === hasDriver(VolumeOptions);
+}
+
+/** Whether a template in the volume's name reads a label that has changed. */
+function isRedirected({ Source = "" }: Mount, spec: ServiceSpec, before?: ServiceSpec): boolean {
+  return Source.includes("{{") &&
+    Object.keys({ ...spec.Labels, ...before?.Labels })
+      .some((key) => Source.includes(key) && spec.Labels?.[key] !== before?.Labels?.[key]);
+}
+
+/** The volumes that nodes must find plain after a person without host access has made a change. */
+export function volumesToMark(spec: ServiceSpec, before: ServiceSpec | undefined): string[] {
+  const marked = new Set(plainVolumes(before?.Labels));
+  return [...volumesOf(spec).filter((name) => marked.has(name)), ...addedVolumes(spec, before)];
+}

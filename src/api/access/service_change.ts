@@ -1,0 +1,109 @@
+/** Compares a service's spec with the spec that a change results in. */
+import { FleetError } from "../../base/errors.ts";
+import { uncheckedLabels } from "../../model/checked_labels.ts";
+import { otherSpelling } from "../../model/own_labels.ts";
+import { plainVolumes, withPlainVolumes } from "../../model/plain_volumes.ts";
+import { isPaused, isRollingOut } from "../../model/service.ts";
+import type { Service } from "../../model/service.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
+import type { Person } from "../../model/user.ts";
+import type { View } from "../../model/view.ts";
+import { volumesToMark } from "./added_volumes.ts";
+import { checkDomains, checkTakeOver } from "./domains.ts";
+import { addedHostAccess, deployersReachHosts, hostAccessOf } from "./host_access.ts";
+import { checkImages } from "./images.ts";
+import { isUpkeep } from "./upkeep.ts";
+import { checkUses, stackOf } from "./uses.ts";
+
+const reachesHosts = (view: View, { role }: Person): boolean =>
+  role === "deployer" && deployersReachHosts(view);
+
+/** The check that all kinds of change share: `spec` adds nothing that the person may not give. */
+function checkResult(view: View, person: Person, spec: ServiceSpec, before?: ServiceSpec): void {
+  if (!reachesHosts(view, person)) refuseAccess(spec, addedHostAccess(view, spec, before));
+  // A maintainer of several stacks may not pass objects between them.
+  const stack = stackOf(spec.Labels);
+  const giver = person.role === "deployer" || stack === ""
+    ? person
+    : { ...person, stacks: [stack] };
+  checkUses(view, giver, spec, before);
+  checkImages(view, giver, spec, before);
+  checkDomains(view, person, spec, before);
+  checkTakeOver(view, person, spec, before);
+}
+
+/** The service's spec without the container labels that nodes ignore. They give no access. */
+function effectiveSpec(service: Service): ServiceSpec {
+  const { Spec } = service;
+  const { ContainerSpec = {}, ...task } = Spec.TaskTemplate ?? {};
+  const Labels = { ...ContainerSpec.Labels };
+  for (const name of uncheckedLabels(Spec, service)) delete Labels[otherSpelling(name)];
+  return { ...Spec, TaskTemplate: { ...task, ContainerSpec: { ...ContainerSpec, Labels } } };
+}
+
+function refuseAccess({ Name = "the service" }: ServiceSpec, access: string | undefined): void {
+  if (access === undefined) return;
+  throw new FleetError(
+    "forbidden",
+    `${Name} has ${access}, which amounts to root: only administrators may ` +
+      `deploy it, unless they run fleet policy set --host-access deployers`,
+  );
+}
+
+/**
+ * Checks a spec that the person has written. A service with host access stays as it is: even
+ * without the access, a new program could leave a script that runs as root after a rollback.
+ * @throws FleetError forbidden
+ */
+export function checkEdit(view: View, person: Person, spec: ServiceSpec, service?: Service): void {
+  const before = service && effectiveSpec(service);
+  if (before && !reachesHosts(view, person)) refuseAccess(before, hostAccessOf(view, before));
+  checkResult(view, person, spec, before);
+}
+
+/** Checks the spec that a rollback restores. @throws FleetError forbidden */
+export function checkRollback(view: View, person: Person, service: Service): void {
+  const { Spec, PreviousSpec } = service;
+  if (!PreviousSpec) return;
+  checkResult(view, person, PreviousSpec, effectiveSpec(service));
+  if (reachesHosts(view, person)) return;
+  // A rollback restores the labels too, so it cannot mark a volume.
+  const marked = plainVolumes(PreviousSpec.Labels);
+  const volume = volumesToMark(PreviousSpec, Spec).find((name) => !marked.includes(name));
+  if (volume === undefined) return;
+  throw new FleetError(
+    "forbidden",
+    `a rollback gives ${Spec.Name} the volume ${volume} again, which may be a folder of the host: deploy the service with the volume, or ask an administrator`,
+  );
+}
+
+/**
+ * Checks the automatic rollback that can follow an update to `spec`. It usually restores the
+ * current spec, which adds nothing. But an unfinished update can keep its older target.
+ * @throws FleetError forbidden
+ */
+export function checkFallback(
+  view: View,
+  person: Person,
+  service: Service,
+  spec: ServiceSpec,
+): void {
+  if (spec.UpdateConfig?.FailureAction !== "rollback") return;
+  if (!isPaused(service) && (!isRollingOut(service) || isUpkeep(service.Spec, spec))) return;
+  try {
+    checkRollback(view, person, service);
+  } catch (error) {
+    if (!(error instanceof FleetError)) throw error;
+    throw new FleetError(error.kind, `the unfinished update could roll back, and ${error.message}`);
+  }
+}
+
+/** Returns `spec` with the list of volumes that nodes must find without a driver and options. */
+export function withMarkedVolumes(
+  view: View,
+  person: Person,
+  spec: ServiceSpec,
+  before?: ServiceSpec,
+): ServiceSpec {
+  return reachesHosts(view, person) ? spec : withPlainVolumes(spec, volumesToMark(spec, before));
+}

@@ -1,0 +1,22 @@
+type Labels = Readonly<Record<string, string>>;
+
+/**
+ * A service label that lists, with commas, the volumes that a person without host access has added.
+ * Only a node knows a volume's real driver and options, so the node refuses these volumes if they
+ * have any.
+ */
+export const PLAIN_VOLUMES_LABEL = "io.fleet.plain-volumes";
+
+export const plainVolumes = (labels: Labels | undefined): string[] =>
+  (labels?.[PLAIN_VOLUMES_LABEL] ?? "").split(",").filter(Boolean);
+
+/** Returns the spec with exactly these volumes in the label. */
+export function withPlainVolumes<S extends { readonly Labels?: Labels }>(
+  spec: S,
+  names: readonly string[],
+): S {
+  const { [PLAIN_VOLUMES_LABEL]: old, ...Labels } = spec.Labels ?? {};
+  if (names.length === 0) return old === undefined ? spec : { ...spec, Labels };
+  const value = [...new Set(names)].sort().join(",");
+  return { ...spec, Labels: { ...Labels, [PLAIN_VOLUMES_LABEL]: value } };
+}
