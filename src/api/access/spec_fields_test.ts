@@ -1,6 +1,93 @@
 import assert from "node:assert/strict";
 import { ServiceSpec } from "../../model/service_spec.ts";
-import { classifiedFields } from "./spec_fields.ts";
+
+/**
+ * Classifies every field of a service's spec. A new field needs a class here, and its check.
+ * - `harmless`: acts only on the service's own tasks, or on capacity that all stacks share.
+ * - `stack`: can name an object of a stack. `service_change.ts` checks the owner.
+ * - `host`: some values reach the host. `host_access.ts` finds them.
+ */
+type FieldClass = "harmless" | "stack" | "host";
+
+const TASK = "TaskTemplate";
+const CONTAINER = `${TASK}.ContainerSpec`;
+const ROLLOUT = {
+  harmless: "Parallelism Delay Monitor MaxFailureRatio Order",
+  // An automatic rollback restores all fields of another spec.
+  host: "FailureAction",
+};
+const NETWORK = { harmless: "Aliases DriverOpts", host: "Target" };
+const FILE = "File.Name File.UID File.GID File.Mode";
+
+/** The names of fields, with spaces, by their parent. A field has its most dangerous class. */
+const FIELDS: Readonly<Record<string, Partial<Record<FieldClass, string>>>> = {
+  "": { harmless: "Backoff", stack: "Name Labels" },
+  Mode: { harmless: "Replicated.Replicas Global GlobalJob" },
+  "Mode.ReplicatedJob": { harmless: "MaxConcurrent TotalCompletions" },
+  UpdateConfig: ROLLOUT,
+  RollbackConfig: ROLLOUT,
+  Networks: NETWORK,
+  EndpointSpec: { harmless: "Mode" },
+  "EndpointSpec.Ports": {
+    harmless: "Name Protocol TargetPort PublishMode",
+    stack: "PublishedPort",
+  },
+  [TASK]: { harmless: "ForceUpdate", host: "Runtime LogDriver.Name LogDriver.Options" },
+  [`${TASK}.Networks`]: NETWORK,
+  [`${TASK}.NetworkAttachmentSpec`]: { host: "ContainerID Nameservers Fixed Idle LastAddress" },
+  [`${TASK}.Resources`]: { harmless: "SwapBytes MemorySwappiness" },
+  [`${TASK}.Resources.Limits`]: { harmless: "NanoCPUs MemoryBytes Pids" },
+  [`${TASK}.Resources.Reservations`]: { harmless: "NanoCPUs MemoryBytes" },
+  [`${TASK}.Resources.Reservations.GenericResources`]: {
+    harmless: "NamedResourceSpec.Kind NamedResourceSpec.Value " +
+      "DiscreteResourceSpec.Kind DiscreteResourceSpec.Value",
+  },
+  [`${TASK}.RestartPolicy`]: { harmless: "Condition Delay MaxAttempts Window" },
+  [`${TASK}.Placement`]: {
+    harmless: "Constraints Preferences.Spread.SpreadDescriptor MaxReplicas " +
+      "Platforms.Architecture Platforms.OS",
+  },
+  [CONTAINER]: {
+    // The engine accepts only sysctls of the container's own namespaces.
+    harmless: "Command Args Hostname Env Dir User Groups Init StopSignal TTY OpenStdin ReadOnly " +
+      "StopGracePeriod Hosts Isolation Sysctls CapabilityDrop OomScoreAdj PullOptions.RegistryAuth",
+    stack: "Image",
+    host: "Labels CapabilityAdd",
+  },
+  [`${CONTAINER}.Ulimits`]: { harmless: "Name Hard Soft" },
+  [`${CONTAINER}.DNSConfig`]: { harmless: "Nameservers Search Options" },
+  [`${CONTAINER}.Healthcheck`]: {
+    harmless: "Test Interval Timeout StartPeriod StartInterval Retries",
+  },
+  [`${CONTAINER}.Secrets`]: { harmless: `${FILE} SecretName`, stack: "SecretID" },
+  [`${CONTAINER}.Configs`]: { harmless: `${FILE} ConfigName Runtime`, stack: "ConfigID" },
+  [`${CONTAINER}.Privileges`]: {
+    harmless: "NoNewPrivileges",
+    host: "Seccomp.Mode Seccomp.Profile AppArmor.Mode",
+  },
+  [`${CONTAINER}.Privileges.CredentialSpec`]: { host: "Config File Registry" },
+  [`${CONTAINER}.Privileges.SELinuxContext`]: { host: "Disable User Role Type Level" },
+  [`${CONTAINER}.Mounts`]: {
+    harmless: "Target Consistency ImageOptions.Subpath",
+    host: "Type Source ReadOnly",
+  },
+  [`${CONTAINER}.Mounts.TmpfsOptions`]: { harmless: "SizeBytes Mode Options" },
+  [`${CONTAINER}.Mounts.BindOptions`]: {
+    host: "Propagation NonRecursive CreateMountpoint ReadOnlyNonRecursive ReadOnlyForceRecursive",
+  },
+  [`${CONTAINER}.Mounts.VolumeOptions`]: {
+    harmless: "NoCopy Labels",
+    stack: "Subpath",
+    host: "DriverConfig.Name DriverConfig.Options",
+  },
+};
+
+/** The paths of all classified fields, such as `TaskTemplate.Runtime`. */
+const classifiedFields = (): string[] =>
+  Object.entries(FIELDS).flatMap(([parent, classes]) =>
+    Object.values(classes).flatMap((names) => names.split(" "))
+      .map((name) => parent ? `${parent}.${name}` : name)
+  );
 
 interface Schema {
   readonly type: string;
