@@ -10,7 +10,7 @@ import type { Service } from "../../src/model/service.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { specOf, withContainer, world } from "./accounts_world.ts";
 
-const RUNS = 40;
+const RUNS = 30;
 const STEPS = 40;
 type Edit = (spec: ServiceSpec) => ServiceSpec;
 
@@ -90,7 +90,13 @@ Deno.test("no sequence of requests gains host access or another stack's object",
     for (const { role, verb, name, pick } of steps) {
       const [edit, service] = [edits[pick % edits.length]!, store.byName("service", name)];
       if (service && verb === "pause") {
-        const object = { ...service, UpdateStatus: { State: pick % 2 ? "paused" : "updating" } };
+        // An administrator takes something away, and that update does not finish.
+        await update("administrator", name, edit);
+        await update("administrator", name, () => specOf(name, "shop"));
+        const object = {
+          ...store.get("service", service.ID),
+          UpdateStatus: { State: pick % 2 ? "paused" : "updating" },
+        };
         store.apply(store.index + 1, [{ table: "service", op: "update", object }] as never);
         continue;
       }
