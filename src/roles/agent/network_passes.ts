@@ -18,6 +18,7 @@ import type { Picture } from "../../core/network/picture.ts";
 import { Encryption } from "./encryption.ts";
 import { MeshRules, NOT_LISTED } from "./mesh_rules.ts";
 import type { DirectPaths } from "./direct_paths.ts";
+import type { Hairpins } from "./hairpins.ts";
 import type { HardwareAddresses } from "./hardware_addresses.ts";
 import type { NameServer, NetworkHost } from "./network_host.ts";
 import type { PassState } from "./network_waiters.ts";
@@ -42,6 +43,8 @@ export interface PassOptions {
   readonly direct?: Pick<DirectPaths, "run" | "update" | "settled">;
   /** Gives containers the MAC addresses that other nodes expect. */
   readonly hardware?: Pick<HardwareAddresses, "run" | "update" | "problems">;
+  /** Lets a task reach itself at a virtual address. */
+  readonly hairpins?: Pick<Hairpins, "run" | "update">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -207,6 +210,7 @@ export class NetworkPasses {
         this.#loop.onInForce(picture);
         this.#balancing = NOTHING_BALANCED;
         this.#options.direct?.update([], audit, signal);
+        this.#options.hairpins?.update(false, audit);
         this.#options.hardware?.update([], audit);
         return true;
       }
@@ -290,6 +294,7 @@ export class NetworkPasses {
     this.dropUnwanted();
     this.#observed = { ...assume(desired, observed, later), ...inForce };
     this.#look(desired, picture, signal);
+    this.#options.hairpins?.update(usable.length > 0, audit);
     this.#options.hardware?.update(usable, audit);
     this.#options.direct?.update(
       usable,

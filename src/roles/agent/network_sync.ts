@@ -161,8 +161,13 @@ export class NetworkSync {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { direct, hardware } = this.#options;
-    await Promise.all([this.#run(signal), direct?.run(signal), hardware?.run(signal)]);
+    const { direct, hardware, hairpins } = this.#options;
+    await Promise.all([
+      this.#run(signal),
+      direct?.run(signal),
+      hardware?.run(signal),
+      hairpins?.run(signal),
+    ]);
     this.#need.reset();
     await this.#passes.settled();
   }
