@@ -219,6 +219,7 @@ export const PROGRAMS: readonly Program[] = [
     ["script", "bsdutils"],
     ["shellcheck", "shellcheck"],
     ["debootstrap", "debootstrap"],
+    ["mmdebstrap", "mmdebstrap"],
     ["chromium", "chromium"],
     ["prometheus", "prometheus"],
     ["promtool", "prometheus"],

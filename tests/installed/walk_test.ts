@@ -1,13 +1,13 @@
 /**
- * The life of a cluster on machines as users have them: systemd, cgroup v2 and ufw. Each step needs
- * the ones before it, so the first failure ends the walk.
+ * The life of a cluster on machines as users have them: systemd, cgroup v2, and firewalld or ufw.
+ * Each step needs the ones before it, so the first failure ends the walk.
  */
 import assert from "node:assert/strict";
 import { until } from "../support/until.ts";
 import type { Machine } from "./support/machine.ts";
 import { GIT_TOKEN, GIT_URL, OUTSIDE } from "./support/outside.ts";
-import { NEXT_VERSION, RELEASES, withSite } from "./support/site.ts";
-import { DATA, FILL, LIST, REPOSITORY } from "./support/stack.ts";
+import { allEnded, NEXT_VERSION, RELEASES, withSite } from "./support/site.ts";
+import { DATA, FILL, LIST, PROBE_PORTS, REPOSITORY } from "./support/stack.ts";
 
 const INSTALL = `curl -fsSL ${RELEASES}/channels/install.sh | sh -s --`;
 const UNIT = "/etc/systemd/system/fleet.service";
@@ -15,21 +15,33 @@ const NODES = "fleet node ls --format '{{.Hostname}} {{.Status}}' | sort";
 const DB = "docker ps -q -f name=shop_db";
 /** Asks `db` by its name, from inside `web`. */
 const ASK_DB = "docker exec $(docker ps -q -f name=shop_web) curl -fsSm 5 db:8000/shared/table";
+/** Asks the probe of a machine from the local probe, at its virtual address and at its own. */
+const askProbe = (name: string) =>
+  "docker exec $(docker ps -q -f name=shop_at-) " +
+  `curl -fsSm 5 at-${name}:8000/hostname tasks.at-${name}:8000/hostname`;
 const JOURNAL =
   "journalctl -u fleet -n 40 --no-pager; fleet service ps --no-trunc shop_web shop_db";
 
-Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and ufw", (t) =>
+Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and firewalls", (t) =>
   withSite(async ({ outside, machines }) => {
     const [m1, m2] = machines;
-    const onBoth = <T>(run: (machine: Machine) => Promise<T>) => Promise.all(machines.map(run));
+    const onBoth = <T>(run: (machine: Machine) => Promise<T>) => allEnded(machines.map(run));
     const step = async (name: string, run: () => Promise<unknown>) => {
       if (await t.step(name, async () => void await run())) return;
-      const logs = await onBoth((machine) => machine.run(JOURNAL));
-      assert.fail(`the walk ends at "${name}"\n${logs.map(({ stdout }) => stdout).join("\n")}`);
+      const logs = await onBoth((machine) => machine.must(JOURNAL).catch(String));
+      assert.fail(`the walk ends at "${name}"\n${logs.join("\n")}`);
     };
     const serves = async () => {
+      await onBoth((machine) => machine.until(machine.firewall.check));
       await m1.until(NODES, /^m1 Ready\nm2 Ready$/);
       await m2.until(ASK_DB, /^rows$/);
+      for (const [name, port] of Object.entries(PROBE_PORTS)) {
+        await onBoth(async (machine) => {
+          await machine.until(askProbe(name), new RegExp(`^probe-${name}\nprobe-${name}$`));
+          const url = `http://${machine.address}:${port}/hostname`;
+          await until(url, async () => await outside.curl(url) === `probe-${name}\n`);
+        });
+      }
       const root = `${outside.folder}/root.crt`;
       await until("the domain at both nodes", async () => {
         await Deno.writeTextFile(root, await m1.must("fleet domain root"));
@@ -53,7 +65,6 @@ Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and ufw
           await machine.must("docker info -f '{{.CgroupVersion}} {{.CgroupDriver}}'"),
           "2 systemd",
         );
-        assert.match(await machine.must("ufw status verbose"), /Default: deny \(incoming\)/);
         assert.match(await machine.must(`${INSTALL} --yes`), /Signature of fleet .*: good/);
         await machine.must("systemctl is-enabled fleet; systemctl is-active fleet; fleet info");
         assert.equal(
@@ -79,10 +90,11 @@ Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and ufw
       files = await holder.must(LIST);
     });
 
-    await step("names between containers and a domain work, also after ufw reload", async () => {
+    await step("names, overlay networks, published ports and a domain work", serves);
+
+    await step("they work after a reload of the firewalls", async () => {
+      await onBoth((machine) => machine.must(machine.firewall.reload));
       await serves();
-      await onBoth((machine) => machine.must("ufw reload"));
-      await m2.until(ASK_DB, /^rows$/);
       await m1.until("fleet doctor");
     });
 
@@ -159,6 +171,7 @@ Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and ufw
           { iptables -S; nft list tables; systemctl list-unit-files; } | grep 'fl-\\|fleet' || true
           ls -d /usr/local/bin/fleet* /var/lib/fleet /var/cache/fleet /etc/fleet 2>/dev/null || true`);
         assert.equal(left, "");
+        assert.doesNotMatch(await machine.must(machine.firewall.settings), /\bfl-|fleet/);
       }
       assert.equal(await holder.must(LIST), files);
     });

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
 import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
+import { createCgroup, maybeRemoveCgroup } from "./cgroups.ts";
+import type { Firewall } from "./firewalls.ts";
 
 const BOOT = new URL("./boot.sh", import.meta.url).pathname;
 /** Long enough for any step on a machine that runs other tests, too. */
@@ -25,6 +27,7 @@ export interface MachinePlace {
   readonly name: string;
   /** The last part of the address, from 10 to 99. */
   readonly number: number;
+  readonly firewall: Firewall;
   /** A new folder for the machine's disk. */
   readonly folder: string;
   /** A folder that all machines see as `/mnt/nas`. */
@@ -40,16 +43,18 @@ export interface MachinePlace {
 export class Machine implements AsyncDisposable {
   readonly name: string;
   readonly address: string;
+  readonly firewall: Firewall;
   readonly #place: MachinePlace;
-  readonly #cgroup: string;
   #boots = 0;
-  #running: { readonly child: Deno.ChildProcess; readonly init: number } | undefined;
+  #running: { readonly child: Deno.ChildProcess; readonly cgroup: string } | undefined;
+  /** The pid of systemd while the machine runs. */
+  #init: number | undefined;
 
   private constructor(place: MachinePlace) {
     this.#place = place;
     this.name = place.name;
+    this.firewall = place.firewall;
     this.address = `192.0.2.${place.number}`;
-    this.#cgroup = `${cgroupRoot()}/fleet-machine-${crypto.randomUUID()}`;
   }
 
   static async create(image: string, place: MachinePlace): Promise<Machine> {
@@ -63,12 +68,12 @@ export class Machine implements AsyncDisposable {
   /** Starts the machine, and waits until systemd has started all units. */
   async powerOn(): Promise<void> {
     const { folder, name, number, outsidePid, shared } = this.#place;
-    await Deno.mkdir(this.#cgroup);
+    const cgroup = await createCgroup();
     const port = `${name}-${++this.#boots}`;
     const child = new Deno.Command("sh", {
       args: [
         ...["-c", 'echo $$ >"$0/cgroup.procs"; log=$1; shift; exec "$@" >"$log" 2>&1'],
-        ...[this.#cgroup, `${folder}/boot.log`, "setpriv", "--pdeathsig", "KILL"],
+        ...[cgroup, `${folder}/boot.log`, "setpriv", "--pdeathsig", "KILL"],
         ...["unshare", "--mount", "--net", "--uts", "--ipc", "--cgroup", "--pid", "--kill-child"],
         ...["sh", BOOT, folder, name, String(number), port, String(outsidePid), shared],
       ],
@@ -76,21 +81,22 @@ export class Machine implements AsyncDisposable {
       clearEnv: true,
       stdin: "null",
     }).spawn();
+    this.#running = { child, cgroup };
     let hasEnded = false;
     void child.status.then(() => hasEnded = true);
     await until(`systemd on ${name}`, async () => {
       assert(!hasEnded, `${name} does not boot: ${await Deno.readTextFile(`${folder}/boot.log`)}`);
       const init = Number(await must(["ps", "-o", "pid=", "--ppid", String(child.pid)]));
-      this.#running = { child, init };
       if (await Deno.readTextFile(`/proc/${init}/comm`) !== "systemd\n") return false;
+      this.#init = init;
       return /^(running|degraded)$/m.test((await this.run("systemctl is-system-running")).stdout);
     }, PATIENCE_MS);
   }
 
   /** Runs a shell script as root, and returns its output even if it fails. */
   run(script: string): Promise<Output> {
-    assert(this.#running, `${this.name} is off`);
-    const enter = ["nsenter", "--target", String(this.#running.init), "--all", "--root", "--wd"];
+    assert(this.#init, `${this.name} is off`);
+    const enter = ["nsenter", "--target", String(this.#init), "--all", "--root", "--wd"];
     return capture([...enter, "sh", "-ec", script], {
       env: ENVIRONMENT,
       clearEnv: true,
@@ -131,11 +137,12 @@ export class Machine implements AsyncDisposable {
    * @param unflushed a file that is written in the last moment, so that a test can see it vanish
    */
   async cutPower(unflushed: string): Promise<void> {
-    const root = `/proc/${this.#running!.init}/root`;
-    await Deno.writeTextFile(`${this.#cgroup}/cgroup.freeze`, "1");
+    const { cgroup } = this.#running!;
+    const root = `/proc/${this.#init}/root`;
+    await Deno.writeTextFile(`${cgroup}/cgroup.freeze`, "1");
     await until(
       `the processes of ${this.name} to stand still`,
-      async () => /^frozen 1$/m.test(await Deno.readTextFile(`${this.#cgroup}/cgroup.events`)),
+      async () => /^frozen 1$/m.test(await Deno.readTextFile(`${cgroup}/cgroup.events`)),
     );
     const write = 'open(my $file, ">", $ARGV[2]) or die $!; syswrite($file, "unflushed");';
     await must([
@@ -154,24 +161,21 @@ export class Machine implements AsyncDisposable {
   }
 
   async #kill(): Promise<void> {
-    if (this.#running) {
-      try {
-        this.#running.child.kill("SIGKILL");
-      } catch {
-        // The machine has ended by itself.
-      }
-      await this.#running.child.status;
+    if (!this.#running) return;
+    try {
+      this.#running.child.kill("SIGKILL");
+    } catch {
+      // The machine has ended by itself.
     }
+    await this.#running.child.status;
     await this.#release();
   }
 
   /** Waits until the kernel has let go of the disk and the cgroup, so that a boot starts afresh. */
   async #release(): Promise<void> {
-    this.#running = undefined;
-    await until(`the cgroup of ${this.name}`, async () => {
-      await capture(["find", this.#cgroup, "-depth", "-type", "d", "-delete"]);
-      return await Deno.stat(this.#cgroup).then(() => false, () => true);
-    }, PATIENCE_MS);
+    const { cgroup } = this.#running!;
+    this.#running = this.#init = undefined;
+    await until(`the cgroup of ${this.name}`, () => maybeRemoveCgroup(cgroup), PATIENCE_MS);
     await until(`the disk of ${this.name}`, async () => await this.#loop() === "", PATIENCE_MS);
     // The kernel removes a network namespace late, and it would still answer at the address.
     const port = `${this.name}-${this.#boots}`;
@@ -190,10 +194,4 @@ export class Machine implements AsyncDisposable {
   async #loop(): Promise<string> {
     return (await must(["losetup", "-n", "-O", "NAME", "-j", `${this.#place.folder}/disk`])).trim();
   }
-}
-
-function cgroupRoot(): string {
-  const path = /^\S+ (\S+) cgroup2 /m.exec(Deno.readTextFileSync("/proc/self/mounts"))?.[1];
-  assert(path, "the machines need cgroup v2, which is not mounted here");
-  return path;
 }

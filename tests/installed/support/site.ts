@@ -1,19 +1,20 @@
-import { compileAs } from "../../../scripts/compile.ts";
 import { layOutRelease } from "../../../scripts/release.ts";
 import { fromRoot } from "../../../scripts/run.ts";
 import { BINARY } from "../../lab/support/fleet_lab.ts";
 import { NETWORK_IMAGE, writeNetworkImage } from "../../lab/support/network_image.ts";
 import { writeProxyImage } from "../../lab/support/proxy_image.ts";
 import { releaseKeys } from "../../support/release_keys.ts";
+import { removeAbandonedCgroups } from "./cgroups.ts";
 import { diskImage } from "./disk_image.ts";
+import { FIREWALLD, UFW } from "./firewalls.ts";
+import type { Firewall } from "./firewalls.ts";
 import { Machine } from "./machine.ts";
+import { repackAs } from "./next_release.ts";
 import { OUTSIDE, Outside } from "./outside.ts";
 
 export const RELEASES = `https://${OUTSIDE}`;
 /** The version in the channel `next`. The channel `stable` has `dist/fleet`. */
 export const NEXT_VERSION = "0.2.0";
-/** The ports that docs/reference.md and docs/domains.md tell users to open. */
-const PORTS = ["2377/tcp", "4789/udp", "7946/tcp", "80/tcp", "443/tcp"];
 
 export interface Site {
   readonly outside: Outside;
@@ -21,10 +22,11 @@ export interface Site {
 }
 
 /**
- * Runs `use` with two machines as a user has them before fleet: ufw is on, the engine has two
- * images, and the machines trust the private authority of the release server.
+ * Runs `use` with two machines as a user has them before fleet: a firewall is on, the engine has
+ * two images, and the machines trust the private authority of the release server.
  */
 export async function withSite(use: (site: Site) => Promise<void>): Promise<void> {
+  await removeAbandonedCgroups();
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir({ dir: fromRoot("dist"), prefix: "installed-" });
   stack.defer(() => Deno.remove(folder, { recursive: true }));
@@ -34,16 +36,16 @@ export async function withSite(use: (site: Site) => Promise<void>): Promise<void
   await Deno.copyFile(`${folder}/ca.crt`, `${shared}/ca.crt`);
   await writeNetworkImage(`${shared}/tools.tar`);
   const proxyImage = await writeProxyImage(`${shared}/proxy.tar`);
-  const [image] = await Promise.all([diskImage(), writeReleases(folder)]);
-  const create = async (name: string, number: number) => {
+  const [image] = await allEnded([diskImage(), writeReleases(folder)]);
+  const create = async (name: string, number: number, firewall: Firewall) => {
     const place = { name, number, folder: `${folder}/${name}`, shared, outsidePid: outside.pid };
-    return stack.use(await Machine.create(image, place));
+    return stack.use(await Machine.create(image, { ...place, firewall }));
   };
-  const machines = [await create("m1", 11), await create("m2", 12)] as const;
-  await Promise.all(machines.map(async (machine) => {
+  const machines = [await create("m1", 11, FIREWALLD), await create("m2", 12, UFW)] as const;
+  await allEnded(machines.map(async (machine) => {
     await machine.powerOn();
-    await machine.must(`for port in ${PORTS.join(" ")}; do ufw allow $port; done
-      ufw --force enable
+    await machine.must(`${machine.firewall.enable}
+      systemctl enable --now docker
       cp /mnt/nas/ca.crt /usr/local/share/ca-certificates/ && update-ca-certificates
       docker import /mnt/nas/tools.tar ${NETWORK_IMAGE}
       docker import /mnt/nas/proxy.tar ${proxyImage}`);
@@ -51,10 +53,16 @@ export async function withSite(use: (site: Site) => Promise<void>): Promise<void
   await use({ outside, machines });
 }
 
+/** Like `Promise.all`, but a failure waits for the other work, which must not outlive the cleanup. */
+export async function allEnded<T extends readonly unknown[] | []>(work: T) {
+  await Promise.allSettled(work);
+  return await Promise.all(work);
+}
+
 async function writeReleases(folder: string): Promise<void> {
   const common = { output: `${folder}/releases`, releases: RELEASES, ...releaseKeys() };
   const next = `${folder}/fleet-next`;
-  await compileAs(NEXT_VERSION, next);
+  await repackAs(NEXT_VERSION, BINARY, next);
   const executables = (file: string) => ({ [Deno.build.arch]: file });
   await layOutRelease({
     ...common,

@@ -1,5 +1,19 @@
 import { NETWORK_IMAGE } from "../../lab/support/network_image.ts";
 
+/** The published port of each machine's probe: the service `at-NAME`, which runs only there. */
+export const PROBE_PORTS = { m1: 8081, m2: 8082 } as const;
+
+const PROBES = Object.entries(PROBE_PORTS).map(([name, port]) =>
+  `  at-${name}:
+    image: ${NETWORK_IMAGE}
+    init: true
+    user: "1000"
+    hostname: probe-${name}
+    command: httpd -f -p 8000 -h /etc
+    ports: ["${port}:8000"]
+    deploy: { placement: { constraints: ["node.hostname==${name}"] } }`
+);
+
 /**
  * The repository of the stack `shop`. No container runs as root, so every wrong mode shows: `web`
  * is built from the checkout, and `db` serves the files of its volume.
@@ -19,6 +33,7 @@ export const REPOSITORY: Readonly<Record<string, string>> = {
     volumes: ["data:/data"]
     labels: { io.fleet.volumes: stay }
     deploy: { labels: { io.fleet.volumes: stay } }
+${PROBES.join("\n")}
 volumes: { data: {} }
 `,
   "shop/Dockerfile":
