@@ -92,13 +92,12 @@ export class DebianMachine {
 }
 
 /**
- * Creates the base system if it does not exist, and returns its folder. Several test files can run
- * at once, so a lock lets only one of them do the work.
+ * Creates the base system if it does not exist. Several test files can run at once, so a lock lets
+ * only one of them do the work.
  */
-export async function debianBase(): Promise<string> {
+async function debianBase(): Promise<void> {
   await Deno.mkdir(fromRoot("dist/cache"), { recursive: true });
   await withFileLock(`${BASE}.lock`, "debootstrap", DEBOOTSTRAP_TIMEOUT_MS, makeBase);
-  return BASE;
 }
 
 async function makeBase(): Promise<void> {
