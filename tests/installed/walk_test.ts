@@ -20,7 +20,7 @@ const askProbe = (name: string) =>
   "docker exec $(docker ps -q -f name=shop_at-) " +
   `curl -fsSm 5 at-${name}:8000/hostname tasks.at-${name}:8000/hostname`;
 const JOURNAL =
-  "journalctl -u fleet -n 40 --no-pager; fleet service ps --no-trunc shop_web shop_db";
+  "journalctl -u fleet -n 40 --no-pager; fleet service ps --no-trunc shop_web shop_db || true";
 
 Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and firewalls", (t) =>
   withSite(async ({ outside, machines }) => {
@@ -95,8 +95,9 @@ Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and fir
     await step("they work after a reload of the firewalls", async () => {
       await onBoth((machine) => machine.must(machine.firewall.reload));
       await serves();
-      await m1.until("fleet doctor");
     });
+
+    await step("doctor finds no error", () => m1.until("fleet doctor"));
 
     await step("doctor finds a firewall that blocks names", async () => {
       await m2.must(
