@@ -1,28 +1,16 @@
-import { Buffer } from "node:buffer";
-import { createDecipheriv } from "node:crypto";
-import { armor, Decrypter } from "age-encryption";
-import { isMap, isScalar, isSeq, parseDocument } from "yaml";
-import type { Node, YAMLMap } from "yaml";
-import { FleetError, messageOf } from "../../base/errors.ts";
-
-const VALUE = /^ENC\[AES256_GCM,data:(.*),iv:(.+),tag:(.+),type:(\w+)\]$/s;
-const ENCRYPTED = "ENC[AES256_GCM,";
-const DOTENV_KEY = /^sops_age__list_\d+__map_enc=(.*)$/gm;
-
-/** A decrypted value. {@link Decrypt} returns undefined for a value that is not encrypted. */
-interface Plain {
-  readonly bytes: Uint8Array;
-  /** The value's type as sops names it: str, bytes, int, float, bool … */
-  readonly type: string;
-}
-type Decrypt = (text: string, path: string) => Plain | undefined;
+import { createHash } from "node:crypto";
+import { FleetError } from "../../base/errors.ts";
+import { dataKey, decrypted } from "./sops/cipher.ts";
+import type { Plain } from "./sops/cipher.ts";
+import { sealedIni, sealedVariables } from "./sops/flat_files.ts";
+import { damagedAt, edited, ENCRYPTED, RESTORE } from "./sops/sealed_file.ts";
+import type { Leaf, SealedFile } from "./sops/sealed_file.ts";
+import { sealedTree } from "./sops/tree_files.ts";
 
 /**
  * Returns a file's content, decrypted if it was encrypted with sops and age. Supports YAML, JSON,
- * env files, and files that sops encrypted as a whole. Each encrypted value is authenticated. The
- * checksum over all values is not verified, so anyone who can edit the file can replace an
- * encrypted value with a plain one.
- * @throws FleetError invalid when the file cannot be decrypted
+ * INI, env files, and files that sops encrypted as a whole. The file's MAC is verified.
+ * @throws FleetError invalid when the file cannot be decrypted, or was changed without sops
  */
 export async function withoutSops(
   name: string,
@@ -38,134 +26,58 @@ export async function withoutSops(
     );
   }
   try {
-    const isDotenv = /^sops_version=/m.test(text);
-    const sealed = isDotenv
-      ? [...text.matchAll(DOTENV_KEY)].map(([, value]) => value!.replaceAll("\\n", "\n"))
-      : sealedKeys(text);
-    const decrypt = await decrypter(sealed, ageKey);
-    if (isDotenv) return new TextEncoder().encode(ofVariables(text, decrypt));
-    return ofTree(text, decrypt, !/\.(json|ya?ml)$/i.test(name));
-  } catch (error) {
-    throw new FleetError("invalid", `${name} cannot be decrypted: ${messageOf(error)}`);
-  }
-}
-
-/**
- * Returns the encrypted copies of the file's data key. There is one copy for each age recipient.
- */
-function sealedKeys(text: string): string[] {
-  const { sops } = parseDocument(text).toJS() as { sops?: { age?: { enc?: string }[] | null } };
-  return (sops?.age ?? []).flatMap(({ enc }) => enc ?? []);
-}
-
-async function decrypter(sealed: readonly string[], ageKey: string): Promise<Decrypt> {
-  if (sealed.length === 0) throw new Error("it is not encrypted for age");
-  const age = new Decrypter();
-  for (const line of ageKey.split("\n")) {
-    if (line.startsWith("AGE-SECRET-KEY-")) age.addIdentity(line.trim());
-  }
-  let raw: Uint8Array | undefined;
-  for (const one of sealed) {
-    raw ??= await age.decrypt(armor.decode(one), "uint8array").catch(() => undefined);
-  }
-  if (!raw) throw new Error("its key is for others");
-  const key = raw;
-  return (text, path) => {
-    const [, data = "", iv = "", tag = "", type] = VALUE.exec(text) ?? [];
-    if (type === undefined) return undefined;
-    // Use Node's API, because Deno's WebCrypto does not accept the long nonces of sops.
-    const cipher = createDecipheriv("aes-256-gcm", key, Uint8Array.fromBase64(iv));
-    cipher.setAAD(new TextEncoder().encode(path));
-    cipher.setAuthTag(Uint8Array.fromBase64(tag));
-    const parts = [cipher.update(data, "base64"), cipher.final()];
-    return { bytes: new Uint8Array(Buffer.concat(parts)), type };
-  };
-}
-
-const textOf = ({ bytes }: Plain): string => new TextDecoder().decode(bytes);
-
-/** Replaces the characters of the file from `from` up to `to` with `text`. */
-interface Edit {
-  readonly from: number;
-  readonly to: number;
-  readonly text: string;
-}
-
-/**
- * Decrypts the values in place, preserving the rest of the file. When sops encrypts a whole file,
- * it writes a JSON object with the single value `data`. That form is recognised only if
- * `mayBeWhole` is true, that is, if the file name indicates neither YAML nor JSON.
- */
-function ofTree(text: string, decrypt: Decrypt, mayBeWhole: boolean): Uint8Array {
-  const { contents: root, errors } = parseDocument(text);
-  if (!isMap(root)) throw new Error("it has no values");
-  if (errors.length > 0) throw new Error("it is not one document of YAML or JSON");
-  const at = root.items.findIndex(({ key }) => isScalar(key) && key.value === "sops");
-  const own = root.items.filter((_, i) => i !== at);
-  const only = own.length === 1 ? root.get("data") : undefined;
-  if (mayBeWhole && typeof only === "string" && text.trimStart().startsWith("{")) {
-    return decrypt(only, "data:")?.bytes ?? new TextEncoder().encode(only);
-  }
-  const edits = [metadataCut(root, at, text)];
-  for (const { key, value } of own) editNode(value, `${nameOf(key)}:`, decrypt, edits);
-  let [plain, end] = ["", 0];
-  for (const { from, to, text: part } of edits.sort((one, other) => one.from - other.from)) {
-    plain += text.slice(end, from) + part;
-    end = to;
-  }
-  return new TextEncoder().encode(plain + text.slice(end));
-}
-
-/**
- * Returns the edit that removes the sops metadata, including the comma that separates it from the
- * other entries.
- */
-function metadataCut({ items, flow }: YAMLMap, at: number, text: string): Edit {
-  const startOf = (i: number) => (items[i]?.key as Node | undefined)?.range?.[0];
-  const endOf = (i: number) => (items[i]?.value as Node | undefined)?.range?.[1];
-  const [from, next] = [startOf(at) ?? text.length, startOf(at + 1)];
-  if (next !== undefined) return { from, to: next, text: "" };
-  return flow
-    ? { from: endOf(at - 1) ?? from, to: endOf(at) ?? from, text: "" }
-    : { from, to: text.length, text: "" };
-}
-
-const nameOf = (key: unknown): string => isScalar(key) ? String(key.value) : String(key);
-
-/**
- * Decrypts the values in `node` and its descendants, and appends an edit for each value to `edits`.
- * sops authenticates each value together with its `path` in the document. The items of a list all
- * use the path of the list itself.
- */
-function editNode(node: unknown, path: string, decrypt: Decrypt, edits: Edit[]): void {
-  if (isMap(node)) {
-    for (const { key, value } of node.items) {
-      editNode(value, `${path}${nameOf(key)}:`, decrypt, edits);
+    const file = sealedFile(text);
+    const values = verifiedValues(text, file, await dataKey(file.keys, ageKey));
+    if (isWhole(name, text, file)) {
+      const only = file.leaves[0]!;
+      return values.get(only)?.bytes ?? new TextEncoder().encode(only.text);
     }
-  } else if (isSeq(node)) {
-    for (const item of node.items) editNode(item, path, decrypt, edits);
-  } else if (isScalar(node) && typeof node.value === "string" && node.range) {
-    const plain = decrypt(node.value, path);
-    if (!plain) return;
-    const [from, to] = node.range;
-    const isText = plain.type === "str" || plain.type === "bytes";
-    // sops stores booleans as `True` and `False`.
-    const text = plain.type === "bool" ? textOf(plain).toLowerCase() : textOf(plain);
-    edits.push({ from, to, text: isText ? JSON.stringify(text) : text });
+    const edits = [...values].map(([{ from, to }, plain]) => (
+      { from, to, text: file.written(plain.text, plain.type) }
+    ));
+    return new TextEncoder().encode(edited(text, [...file.cuts, ...edits]));
+  } catch (cause) {
+    // The messages of libraries can quote the file.
+    const reason = cause instanceof FleetError ? cause.message : `it is damaged: ${RESTORE}`;
+    throw new FleetError("invalid", `${name} cannot be decrypted: ${reason}`, { cause });
   }
 }
 
-function ofVariables(text: string, decrypt: Decrypt): string {
-  const lines: string[] = [];
-  for (const line of text.split("\n")) {
-    if (line.startsWith("sops_")) continue;
-    const [, name, value = ""] = /^([^#=][^=]*)=(.*)$/.exec(line) ?? [];
-    if (name === undefined) {
-      if (!line.startsWith(`#${ENCRYPTED}`)) lines.push(line);
-      continue;
-    }
-    const plain = decrypt(value, `${name}:`);
-    lines.push(`${name}=${plain ? textOf(plain).replaceAll("\n", "\\n") : value}`);
+function sealedFile(text: string): SealedFile {
+  if (/^sops_version=/m.test(text)) return sealedVariables(text);
+  return /^\[sops\]$/m.test(text) ? sealedIni(text) : sealedTree(text);
+}
+
+/** sops stores a file of an unknown format as a JSON object with the single value `data`. */
+function isWhole(name: string, text: string, { leaves }: SealedFile): boolean {
+  return !/\.(json|ya?ml)$/i.test(name) && text.trimStart().startsWith("{") &&
+    leaves.length === 1 && leaves[0]!.path === "data:";
+}
+
+/**
+ * Decrypts the encrypted values, and verifies the MAC: the SHA-512 of all values in their order,
+ * encrypted for the time of the last change.
+ * @throws FleetError invalid
+ */
+function verifiedValues(
+  text: string,
+  { leaves, metadata }: SealedFile,
+  key: Uint8Array,
+): Map<Leaf, Plain> {
+  const values = new Map<Leaf, Plain>();
+  const hash = createHash("sha512");
+  const onlyEncrypted = metadata.get("mac_only_encrypted") === "true";
+  // Such a MAC has a prefix, so that the setting cannot be switched on afterwards.
+  if (onlyEncrypted) hash.update(createHash("sha256").update("sops").digest());
+  for (const leaf of leaves) {
+    if (leaf.text.startsWith(ENCRYPTED)) {
+      const plain = decrypted(key, leaf.text, leaf.path);
+      if (!plain) throw damagedAt(text, leaf.from);
+      values.set(leaf, plain);
+      hash.update(plain.type === "bool" ? /^t/i.test(plain.text) ? "True" : "False" : plain.bytes);
+    } else if (!onlyEncrypted) hash.update(leaf.text);
   }
-  return lines.join("\n");
+  const mac = decrypted(key, metadata.get("mac") ?? "", metadata.get("lastmodified") ?? "");
+  if (mac?.text === hash.digest("hex").toUpperCase()) return values;
+  throw new FleetError("invalid", `its values do not match its MAC: ${RESTORE}`);
 }
