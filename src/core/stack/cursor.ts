@@ -1,6 +1,7 @@
 import { parseDuration } from "../../base/duration.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { parseBytes, parseCpus } from "../../base/quantities.ts";
+import type { Expansion } from "./expansion.ts";
 import { numberText } from "./yaml_scalar.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
 
@@ -59,6 +60,11 @@ export class Cursor {
 
   fail(message: string): never {
     throw new FleetError("invalid", `${this.place}: ${this.name}: ${message}`);
+  }
+
+  /** Counts what this value expands to, and fails beyond the stack's limit. */
+  expandsTo(kind: Parameters<Expansion["add"]>[0], count: number): void {
+    this.source.expansion.add(kind, count, (message) => this.fail(message));
   }
 
   /** Reports the message to the user, and continues. */

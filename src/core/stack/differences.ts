@@ -112,13 +112,8 @@ function entries(
  * count: an entry that occurs twice in `list` and once in `other` is returned once.
  */
 function without(list: readonly unknown[], other: readonly unknown[]): string[] {
-  const left = other.map(full);
-  return list.map(full).filter((item) => {
-    const at = left.indexOf(item);
-    if (at < 0) return true;
-    left.splice(at, 1);
-    return false;
-  });
+  const left = Map.groupBy(other.map(full), (item) => item);
+  return list.map(full).filter((item) => left.get(item)?.pop() === undefined);
 }
 
 function joined(items: readonly string[]): string {

@@ -1,6 +1,11 @@
 import { FleetError } from "../../base/errors.ts";
+import { Expansion } from "./expansion.ts";
 import type { Lookup } from "./interpolate.ts";
-import { substituteLoosely } from "./interpolate.ts";
+import { counted, substituteLoosely } from "./interpolate.ts";
+
+// Errors never quote a line: a mistyped one often contains a password.
+const BAD_NAME = "the start of this line is not a variable name: write NAME=value";
+const BAD_LINE = "this line is not written as NAME=value";
 
 /**
  * Parses a service's `env_file` as `docker stack deploy` does: `NAME=value` is taken literally,
@@ -18,7 +23,7 @@ export function parseEnvFile(
     const at = line.indexOf("=");
     const key = at < 0 ? line : line.slice(0, at);
     if (key === "" || /\s/.test(key)) {
-      throw new FleetError("invalid", `${name}:${index + 1}: "${key}" is not a variable name`);
+      throw new FleetError("invalid", `${name}:${index + 1}: ${BAD_NAME}`);
     }
     const value = at < 0 ? lookup(key) : line.slice(at + 1);
     if (value !== undefined) out.set(key, value);
@@ -66,7 +71,7 @@ export function parseDotEnv(
   onUnset: (variable: string) => void = () => {},
 ): Map<string, string> {
   const out = new Map<string, string>();
-  const known: Lookup = (variable) => lookup(variable) ?? out.get(variable);
+  const known = counted((variable) => lookup(variable) ?? out.get(variable), new Expansion());
   const source = text.replace(/^\uFEFF/, "").replaceAll("\r\n", "\n");
   let at = 0;
   let line = 1;
@@ -87,12 +92,12 @@ export function parseDotEnv(
       line++;
       continue;
     }
-    if (!match) throw fail(`"${whole.trim()}" is not written as NAME=value`);
+    if (!match) throw fail(BAD_LINE);
     const key = match[1]!;
-    if (!/^[\w.\-]+$/.test(key)) throw fail(`"${key}" is not a variable name`);
+    if (!/^[\w.\-]+$/.test(key)) throw fail(BAD_NAME);
     if (!/[=:]/.test(match[0])) {
       if (whole.slice(match[0].length).trim() !== "") {
-        throw fail(`"${whole.trim()}" is not written as NAME=value`);
+        throw fail(BAD_LINE);
       }
       const value = lookup(key);
       if (value !== undefined) out.set(key, value);

@@ -18,9 +18,9 @@ Deno.test("a service's env_file is read literally", () => {
   ]);
   throws(
     () => parseEnvFile("a.env", "A=1\n=x", here({})),
-    /^FleetError: a\.env:2: "" is not a variable/,
+    /^FleetError: a\.env:2: .* is not a variable/,
   );
-  throws(() => parseEnvFile("a.env", "A B=1", here({})), /a\.env:1: "A B" is not a variable name/);
+  throws(() => parseEnvFile("a.env", "A B=1", here({})), /a\.env:1: .* is not a variable name/);
 });
 
 Deno.test("a .env file can have quotes, comments, export, and variables of earlier lines", () => {
@@ -56,8 +56,8 @@ Deno.test("mistakes in a .env file are reported with their line", () => {
     const [text, pattern] of [
       ['A=1\nB="open', /\.env:2: the value of B has an open quote/],
       ['A="x" y', /\.env:1: unexpected text after the value of A/],
-      ["A=1\n\nnot a pair", /\.env:3: "not a pair" is not written as NAME=value/],
-      ["A=${B:?say B}", /\.env:1: required variable B is missing a value: say B/],
+      ["A=1\n\nnot a pair", /\.env:3: this line is not written as NAME=value/],
+      ["A=${B:?say B}", /\.env:1: required variable B is missing a value$/],
       ["A=${", /\.env:1: .*not a valid template/],
     ] as const
   ) throws(() => dotEnv(text), pattern, text);

@@ -1,4 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
+import type { Expansion } from "./expansion.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
 
 /** Returns a variable's value, or undefined when it is unset. */
@@ -31,10 +32,11 @@ export function interpolateFile(
   lookup: Lookup,
   onUnset: (name: string) => void = () => {},
 ): Values {
+  const known = counted(lookup, source.expansion);
   const walk = (value: Value, path: Path): Value => {
     if (typeof value === "string") {
       return value.includes("$")
-        ? located(source, path, () => substitute(value, lookup, onUnset))
+        ? located(source, path, () => substitute(value, known, onUnset))
         : value;
     }
     if (Array.isArray(value)) return value.map((item, i) => walk(item, [...path, i]));
@@ -48,6 +50,15 @@ export function interpolateFile(
       [name, value],
     ) => [name, SECTIONS.has(name) ? walk(value, [name]) : value]),
   );
+}
+
+/** A lookup that counts each value it returns, and throws FleetError invalid beyond the limit. */
+export function counted(lookup: Lookup, expansion: Expansion): Lookup {
+  return (name) => {
+    const value = lookup(name);
+    expansion.add("characters", value?.length ?? 0);
+    return value;
+  };
 }
 
 function located(source: Source, path: Path, run: () => string): string {
@@ -136,12 +147,15 @@ class Template {
     this.#at += operator.length;
     const set = value !== undefined && (value !== "" || !operator.startsWith(":"));
     const other = operator.endsWith("+") ? set : !set;
+    const start = this.#at;
     const word = operator === "" ? "" : this.#upTo("}", nesting + 1, live && other);
     if (this.#text[this.#at] !== "}") throw this.#bad();
     this.#at++;
     if (operator.endsWith("?")) {
       if (!set && live) {
-        const why = word === "" ? "" : `: ${word}`;
+        // The author's message is shown without the values of its variables. In a file of
+        // variables it can be the rest of a password.
+        const why = word === "" || this.#loose ? "" : `: ${this.#text.slice(start, this.#at - 1)}`;
         throw new FleetError("invalid", `required variable ${name} is missing a value${why}`);
       }
       return value ?? "";
@@ -159,7 +173,7 @@ class Template {
   #bad(): FleetError {
     return new FleetError(
       "invalid",
-      `"${this.#text}" is not a valid template: write a variable as \${NAME} and a dollar sign as $$`,
+      "this is not a valid template: write a variable as ${NAME} and a dollar sign as $$",
     );
   }
 }

@@ -1,3 +1,4 @@
+import { ownValue } from "../../base/own_value.ts";
 import type { Cursor } from "./cursor.ts";
 
 /**
@@ -21,8 +22,8 @@ export interface Keys {
 export function checkedEntries(at: Cursor, keys: Keys): [string, Cursor][] {
   const out: [string, Cursor][] = [];
   for (const [key, value] of at.entries()) {
-    const refused = keys.refused?.[key];
-    const ignored = keys.ignored?.[key];
+    const refused = ownValue(keys.refused, key);
+    const ignored = ownValue(keys.ignored, key);
     if (keys.known.includes(key)) {
       if (!value.isNull) out.push([key, value]);
     } else if (refused !== undefined) value.fail(refused);
@@ -43,6 +44,7 @@ export function nearest(word: string, words: readonly string[]): string | undefi
   let best: string | undefined;
   let least = Math.min(MAX_DISTANCE, Math.floor(word.length / 2)) + 1;
   for (const candidate of words) {
+    if (Math.abs(word.length - candidate.length) >= least) continue;
     const distance = editDistance(word, candidate);
     if (distance < least) [best, least] = [candidate, distance];
   }

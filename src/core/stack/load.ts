@@ -3,6 +3,7 @@ import { checkReferences, checkSpecs, noteRestarts } from "./check_stack.ts";
 import { Cursor, noRemarks } from "./cursor.ts";
 import type { Remarks } from "./cursor.ts";
 import { parseDotEnv, parseEnvFile, readDifferently } from "./env_file.ts";
+import { Expansion } from "./expansion.ts";
 import { interpolateFile } from "./interpolate.ts";
 import type { Lookup } from "./interpolate.ts";
 import { checkedEntries, FILE_KEYS } from "./keys.ts";
@@ -108,6 +109,7 @@ interface Shared {
   /** The texts of all files so far, by name. */
   readonly texts: Map<string, string>;
   readonly variables: Map<string, string>;
+  readonly expansion: Expansion;
   /** Number of included files so far. */
   included: number;
 }
@@ -132,7 +134,13 @@ class Loader {
     this.remarks = outer?.remarks ?? noRemarks();
     this.unset = outer?.unset ?? new Set();
     this.shared = outer?.shared ??
-      { sources: [], texts: new Map(), variables: new Map(), included: 0 };
+      {
+        sources: [],
+        texts: new Map(),
+        variables: new Map(),
+        expansion: new Expansion(),
+        included: 0,
+      };
     this.#trail = trail;
   }
 
@@ -167,8 +175,10 @@ class Loader {
     const version = sections.get("version");
     const services: Record<string, ServiceEntry> = {};
     for (const [service, at] of sections.get("services")?.entries() ?? []) {
+      at.expandsTo("services", 1);
       const entry = await this.#service(at, places, [`${name} ${service}`]);
       services[service] = await this.#withEnvironment(withoutPaths(entry, within(at, later)));
+      at.expandsTo("characters", JSON.stringify(services[service]).length);
     }
     const file: StackFile = {
       ...(version ? { version: checkVersion(version) } : {}),
@@ -296,7 +306,7 @@ class Loader {
 
   #source(name: string, text: string): Source {
     this.shared.texts.set(name, text);
-    const source = parseYaml(name, text);
+    const source = parseYaml(name, text, this.shared.expansion);
     for (const path of source.kept) {
       new Cursor(source, path, null, this.remarks).note(
         "!reset leaves what the merge key (<<) brings, as with Docker Compose: write an empty value to be without it",
@@ -343,7 +353,7 @@ class Loader {
       this.remarks,
     );
     const base = services.isMap ? services.child(service) : services;
-    if (base.isNull) at.fail(`there is no service ${service} in ${source.name}`);
+    if (base.isNull) at.fail(`there is no service "${service}" in ${source.name}`);
     const folder = file === undefined ? places : { ...places, folder: folderOf(file) };
     return this.#service(base, folder, [...trail, step]);
   }
@@ -382,6 +392,7 @@ class Loader {
         if (!required && isAbsent(error)) continue;
         return this.#named.get(file)!.fail(`${path} cannot be read: ${messageOf(error)}`);
       }
+      this.#named.get(file)!.expandsTo("characters", text.length);
       const kept = file.raw ? [] : readDifferently(text);
       if (kept.length > 0) this.#keptAsWritten(file, kept);
       for (const [name, value] of parseEnvFile(path, text, lookup)) all[name] = value;

@@ -16,20 +16,22 @@ interface Planned {
  */
 export function inPortOrder<T extends Planned>(services: readonly T[]): T[] {
   const gives = new Map(services.map((service) => {
-    const keeps = claimsOf(service.spec);
-    return [service, claimsOf(service.current?.Spec).filter((claim) => !keeps.includes(claim))];
+    const keeps = new Set(claimsOf(service.spec));
+    return [service, claimsOf(service.current?.Spec).filter((claim) => !keeps.has(claim))];
   }));
   const ordered: T[] = [];
   const seen = new Set<T>();
   const visit = (service: T): void => {
     if (seen.has(service)) return;
     seen.add(service);
-    const wanted = claimsOf(service.spec);
+    const wanted = new Set(claimsOf(service.spec));
     // Deploying the cluster's first domain starts the proxy, so a service with domains also needs
     // the HTTP and HTTPS ports to be free.
-    if (domainsOf(service.spec).length > 0) wanted.push(...WEB_PORTS.map((port) => `${port}/tcp`));
+    if (domainsOf(service.spec).length > 0) {
+      for (const port of WEB_PORTS) wanted.add(`${port}/tcp`);
+    }
     for (const other of services) {
-      if (other !== service && gives.get(other)!.some((claim) => wanted.includes(claim))) {
+      if (other !== service && gives.get(other)!.some((claim) => wanted.has(claim))) {
         visit(other);
       }
     }

@@ -20,6 +20,7 @@ export function readPorts(at: Cursor): Port[] {
 }
 
 function readLong(at: Cursor): Port {
+  at.expandsTo("ports", 1);
   const port: Port = { mode: "ingress", target: 0, protocol: "tcp" };
   let published: number | undefined;
   for (
@@ -70,6 +71,7 @@ function readShort(at: Cursor): Port[] {
   if (width > 0 && width !== count && count !== 1) {
     at.fail(`"${text}": both ranges must hold the same number of ports`);
   }
+  at.expandsTo("ports", Math.max(count, width));
   const ports: Port[] = [];
   for (let i = 0; i < Math.max(count, width); i++) {
     ports.push({

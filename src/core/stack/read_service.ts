@@ -139,10 +139,12 @@ function readKey(
 /** Reads a command. A string is split into words by shell rules, without running a shell. */
 function readCommand(at: Cursor): string[] {
   if (at.isList) return at.strings();
+  const line = at.text();
   try {
-    return shellWords(at.text());
+    return shellWords(line);
   } catch (error) {
-    return at.fail(messageOf(error));
+    // A command can contain a password.
+    return at.fail(messageOf(error).replace(`"${line}"`, "the command"));
   }
 }
 

@@ -1,6 +1,8 @@
-import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, Scalar } from "yaml";
-import type { Document, Node, Pair } from "yaml";
+import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, Scalar, visit } from "yaml";
+import type { Alias, Document, Node, Pair } from "yaml";
 import { FleetError } from "../../base/errors.ts";
+import { Expansion } from "./expansion.ts";
+import { syntaxSentence } from "./yaml_error.ts";
 import { scalarValue } from "./yaml_scalar.ts";
 
 /** A value in a compose file. Whole numbers that a float cannot hold are bigints. */
@@ -25,6 +27,8 @@ export interface Source {
    * provides one.
    */
   readonly kept: readonly Path[];
+  /** Shared by all files of a stack. */
+  readonly expansion: Expansion;
   /** `name:line:column` of the deepest part of `path` that the file contains. */
   at(path: Path): string;
 }
@@ -50,7 +54,7 @@ const OVERRIDE = "!override";
  * files that exceed the limits when expanded.
  * @throws FleetError invalid, with a message that begins with `name:line:column`
  */
-export function parseYaml(name: string, text: string): Source {
+export function parseYaml(name: string, text: string, expansion = new Expansion()): Source {
   if (text.length > MAX_BYTES) {
     throw new FleetError("invalid", `${name}: larger than ${MAX_BYTES} bytes`);
   }
@@ -63,6 +67,8 @@ export function parseYaml(name: string, text: string): Source {
       schema: "failsafe",
       lineCounter,
       prettyErrors: false,
+      // The parser's own check takes quadratic time.
+      uniqueKeys: false,
     });
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
@@ -75,16 +81,17 @@ export function parseYaml(name: string, text: string): Source {
       ? TOO_DEEP
       : error.code === "MULTIPLE_DOCS"
       ? SEVERAL
-      : error.message;
+      : syntaxSentence(error);
     throw new FleetError("invalid", `${where}: ${message}`);
   }
-  const reader = new Reader(name, document, lineCounter);
+  const reader = new Reader(name, document, lineCounter, expansion);
   const root = reader.read(document.contents, [], 0);
   if (root === null) throw new FleetError("invalid", `${name}: the file is empty`);
   if (typeof root !== "object" || Array.isArray(root)) {
     throw new FleetError("invalid", `${name}: top-level object must be a mapping`);
   }
-  return { name, root, cleared: reader.cleared, kept: reader.kept, at: (path) => reader.at(path) };
+  const { cleared, kept } = reader;
+  return { name, root, cleared, kept, expansion, at: (path) => reader.at(path) };
 }
 
 function placeText(counter: LineCounter, offset: number): string {
@@ -94,20 +101,42 @@ function placeText(counter: LineCounter, offset: number): string {
 
 const key = (path: Path) => path.join("\0");
 
+/** The node that each alias stands for. `Alias.resolve` would search the file for every alias. */
+function aliasTargets(document: Document): Map<Alias, Node | undefined> {
+  const anchors = new Map<string, Node>();
+  const targets = new Map<Alias, Node | undefined>();
+  visit(document, {
+    Node(_key, node, above) {
+      // Each level of mappings adds a node and a pair. The reader refuses deeper values.
+      if (above.length > 2 * (MAX_DEPTH + 1)) return visit.SKIP;
+      if (isAlias(node)) targets.set(node, anchors.get(node.source));
+      else if (node.anchor) anchors.set(node.anchor, node);
+    },
+  });
+  return targets;
+}
+
 class Reader {
   readonly cleared: Path[] = [];
   readonly kept: Path[] = [];
   readonly #name: string;
-  readonly #document: Document.Parsed;
+  readonly #targets: ReadonlyMap<Alias, Node | undefined>;
+  readonly #expansion: Expansion;
   readonly #lineCounter: LineCounter;
   readonly #places = new Map<string, string>();
   /** The YAML nodes currently being read. An alias to one of them would recurse for ever. */
   readonly #open = new Set<Node>();
   #values = 0;
 
-  constructor(name: string, document: Document.Parsed, lineCounter: LineCounter) {
+  constructor(
+    name: string,
+    document: Document.Parsed,
+    lineCounter: LineCounter,
+    expansion: Expansion,
+  ) {
     this.#name = name;
-    this.#document = document;
+    this.#targets = aliasTargets(document);
+    this.#expansion = expansion;
     this.#lineCounter = lineCounter;
   }
 
@@ -147,10 +176,11 @@ class Reader {
     return this.#fail(node, "this is neither a value, a list nor a mapping");
   }
 
-  #readAlias(node: Node & { source: string }, path: Path, depth: number): Value {
-    const target = (node as unknown as { resolve(document: Document): Node | undefined })
-      .resolve(this.#document);
-    if (!target) this.#fail(node, `there is no anchor &${node.source} before this alias`);
+  #readAlias(node: Alias, path: Path, depth: number): Value {
+    const target = this.#targets.get(node);
+    if (!target) {
+      this.#fail(node, "there is no anchor before this alias: add it, or put the value in quotes");
+    }
     if (this.#open.has(target)) {
       this.#fail(node, `the anchor &${node.source} contains itself`);
     }
@@ -162,12 +192,17 @@ class Reader {
     const own: Values = {};
     const merged: Values[] = [];
     const reset: string[] = [];
+    const seen = new Set<unknown>();
     for (const { key: keyNode, value } of items) {
+      if (isScalar(keyNode)) {
+        if (seen.has(keyNode.value)) this.#fail(keyNode, "Map keys must be unique");
+        seen.add(keyNode.value);
+      }
       if (isMergeKey(keyNode)) {
         merged.push(...this.#mergeSources(value, path, depth));
         continue;
       }
-      const resolved = isAlias(keyNode) ? keyNode.resolve(this.#document) : keyNode;
+      const resolved = isAlias(keyNode) ? this.#targets.get(keyNode) : keyNode;
       if (!isScalar(resolved)) this.#fail(keyNode, "a key must be a plain text");
       const name = resolved.source ?? String(resolved.value ?? "");
       const inner = [...path, name];
@@ -202,13 +237,20 @@ class Reader {
 
   #scalar(node: Scalar): Value {
     const text = String(node.value ?? "");
+    this.#count(node, text);
     const plain = node.type === undefined || node.type === Scalar.PLAIN;
     return plain && node.tag !== "tag:yaml.org,2002:str" ? scalarValue(text) : text;
   }
 
   #note(path: Path, node: unknown): void {
     const range = (node as { range?: readonly number[] } | null)?.range;
-    if (range) this.#places.set(key(path), placeText(this.#lineCounter, range[0] ?? 0));
+    const name = key(path);
+    this.#count(node, name);
+    if (range) this.#places.set(name, placeText(this.#lineCounter, range[0] ?? 0));
+  }
+
+  #count(node: unknown, text: string): void {
+    this.#expansion.add("characters", text.length, (message) => this.#fail(node, message));
   }
 
   #fail(node: unknown, message: string): never {
