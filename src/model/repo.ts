@@ -72,6 +72,8 @@ export const Repo = obj({
   HostKeys: opt(str),
   /** The commit that fleet found when it last checked the repository successfully. */
   Commit: opt(str),
+  /** The number of leaders that have begun to deploy `Commit`; absent once one has finished. */
+  Tries: opt(int),
   LookedAt: opt(str),
   /** Why the repository cannot be read. */
   Problem: opt(str),

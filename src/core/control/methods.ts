@@ -344,7 +344,7 @@ export interface ControlMethods {
   "repo.looked": {
     args: {
       id: string;
-      state: Partial<Pick<Repo, "HostKeys" | "Commit">>;
+      state: Partial<Pick<Repo, "HostKeys" | "Commit" | "Tries">>;
       problem?: string;
       stacks?: readonly RepoStack[];
       gone?: readonly string[];

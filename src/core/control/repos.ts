@@ -137,7 +137,7 @@ export function recordLook(
 ): null {
   const repo = tx.get("repo", id);
   if (!repo) return null;
-  const { Problem: _, Wish, ...rest } = repo;
+  const { Problem: _, Wish, Tries, ...rest } = { ...repo, ...state };
   const names = new Set([...gone, ...stacks.map(({ Name }) => Name)]);
   const known = [...repo.Stacks.filter(({ Name }) => !names.has(Name)), ...stacks.map(cut)];
   const [here, left] = [true, false].map((isHere) =>
@@ -149,7 +149,7 @@ export function recordLook(
     .sort((a, b) => a.Name < b.Name ? -1 : 1);
   const next: Repo = {
     ...rest,
-    ...state,
+    ...(Tries ? { Tries } : {}),
     LookedAt: timeText(nowMs),
     ...(problem === undefined ? {} : { Problem: sentence(problem) }),
     Stacks,

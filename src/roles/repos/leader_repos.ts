@@ -5,6 +5,7 @@ import { repoSecretName } from "../../model/repo.ts";
 import { RepoRound } from "./round.ts";
 import { isRunning } from "./tools.ts";
 import type { LeaderReposOptions, RepoTools } from "./tools.ts";
+import { CommitPause, triesOf } from "./tries.ts";
 
 /** Longest pause before the next check after a temporary failure. */
 const RETRY_MS = 60_000;
@@ -61,6 +62,7 @@ class Follower {
   readonly #id: string;
   readonly #options: LeaderReposOptions;
   readonly #stopped = new AbortController();
+  readonly #commitPause = new CommitPause();
   readonly #ended = Promise.withResolvers<void>();
   /** The id of the "check now" request that was pending in the store when the last check began. */
   #heard: string | undefined;
@@ -136,9 +138,9 @@ class Follower {
     });
   }
 
-  /** Checks the repository once. Returns false if the repository cannot be read. */
+  /** Checks the repository once. Returns false if it cannot be read, or its commit must wait. */
   async #look(repo: Repo, signal: AbortSignal): Promise<boolean> {
-    const { tools, perform } = this.#options;
+    const { tools, perform, clock } = this.#options;
     const { ID: id, Wish, Stacks } = repo;
     const access = this.#accessTo(repo);
     const done = Wish ? { done: Wish.ID } : {};
@@ -152,6 +154,11 @@ class Follower {
     }
     const { commit, hostKeys } = head;
     const round = this.#round;
+    const paused = round ? undefined : this.#commitPause.reason(repo, commit, clock.now());
+    if (paused !== undefined) {
+      await perform("repo.looked", { id, state: {}, problem: paused, ...done });
+      return false;
+    }
     const isSame = round?.commit === commit;
     const wantsMore = Wish !== undefined && Wish.ID !== round?.wish &&
       ((Wish.All === true && (round?.isOver !== false || !round.isAll)) ||
@@ -174,7 +181,13 @@ class Follower {
     // never converge, and the new commit may be the fix.
     await round?.end();
     signal.throwIfAborted();
-    const state = { Commit: commit, ...(hostKeys === undefined ? {} : { HostKeys: hostKeys }) };
+    // Record the try before any file is read, in case this manager does not survive the commit.
+    const Tries = isSame ? triesOf(repo, commit) || 1 : triesOf(repo, commit) + 1;
+    const state = {
+      Commit: commit,
+      Tries,
+      ...(hostKeys === undefined ? {} : { HostKeys: hostKeys }),
+    };
     const problem = isSame && repo.Problem !== undefined ? { problem: repo.Problem } : {};
     await perform("repo.looked", { id, state, ...problem });
     this.isTouched = false;

@@ -402,3 +402,29 @@ Deno.test("webhooks during a full deployment do not start it again", async () =>
   assert.equal(store.get("repo", id)!.Wish, undefined);
   await stop();
 });
+
+Deno.test("a commit that three leaders did not survive is paused, and is not lost", async () => {
+  for (const ending of ["time", "request", "commit"]) {
+    const { clock, store, server, results, call, id, lead, state, taken } = await world();
+    server.stacks = ["a"];
+    results.set("a", () => new Promise(() => {}));
+    for (let i = 0; i < 3; i++) {
+      const stop = lead();
+      await clock.settle();
+      assert.deepEqual(taken(), ["a c1"]);
+      await stop();
+    }
+    results.clear();
+    const stop = lead();
+    await clock.advance(2 * EVERY_MS);
+    assert.deepEqual(taken(), []);
+    assert.match(store.get("repo", id)!.Problem!, /3 times .*fleet repo sync home/);
+    if (ending === "request") await call("repo.look", { id });
+    if (ending === "commit") server.commit = "c2";
+    await clock.advance((ending === "time" ? 4 : 1) * EVERY_MS);
+    assert.deepEqual(state(), [`a ${server.commit}`], ending);
+    const { Problem, Tries } = store.get("repo", id)!;
+    assert.deepEqual([Problem, Tries], [undefined, undefined]);
+    await stop();
+  }
+});

@@ -155,7 +155,7 @@ export class RepoRound {
     this.#options.leading.throwIfAborted();
     await this.#options.perform("repo.looked", {
       id: this.#repo.ID,
-      state: {},
+      state: done ? { Tries: 0 } : {},
       ...what,
       ...(this.problem === undefined ? {} : { problem: this.problem }),
       ...(done && this.wish !== undefined ? { done: this.wish } : {}),
