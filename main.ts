@@ -9,6 +9,8 @@ import { cliEnvironment } from "./src/wiring/cli_environment.ts";
 if (import.meta.main) {
   const code = Deno.args[0] === "__pack-layer"
     ? await (await import("./src/wiring/pack_layer.ts")).packLayer(Deno.args.slice(1))
+    : Deno.args[0] === "__read-files"
+    ? await (await import("./src/wiring/reader_jobs.ts")).readFiles()
     : await runCli(Deno.args, cliEnvironment(buildInfo()));
   Deno.exit(code);
 }

@@ -19,7 +19,7 @@ import { cacheArguments, canReuseBuilds, sameInCluster } from "./earlier_build.t
  * @throws FleetError invalid if such a service has no image
  */
 export async function withSources(
-  { env, warn }: VerbContext,
+  { env, warn }: Pick<VerbContext, "env" | "warn">,
   file: StackFile,
   isWanted: boolean,
 ): Promise<StackFile> {
@@ -60,7 +60,11 @@ export async function buildImages(
   context: VerbContext,
   stack: string,
   file: StackFile,
-  { lookup, flags }: { readonly lookup: Lookup; readonly flags: BuildFlags },
+  { lookup, flags, runBuild = (job, variables) => runDocker(context, job, variables) }: {
+    readonly lookup: Lookup;
+    readonly flags: BuildFlags;
+    readonly runBuild?: RunBuild | undefined;
+  },
 ): Promise<ReadonlyMap<string, Distribution>> {
   const found = new Map<string, Distribution>();
   const services = Object.entries(file.services).filter(([, { build }]) => build);
@@ -81,7 +85,7 @@ export async function buildImages(
       // change the digest of an unchanged image. `sameInCluster` still recognizes such an image as
       // unchanged, but it cannot compare multi-platform images.
       const reuses = canReuse && platforms.length <= 1;
-      await build(context, builder, {
+      await build(runBuild, builder, {
         ...{ name, image, file, lookup, flags, hasBuildKit },
         build: { ...entry.build!, platforms: [...platforms] },
         cache: reuses ? await cacheArguments(builder.agent, image) : [],
@@ -98,7 +102,13 @@ export async function buildImages(
   return found;
 }
 
-interface Job {
+/** Runs `docker build` with these variables. Returns its exit code, or undefined without docker. */
+export type RunBuild = (
+  job: BuildJob,
+  variables: Readonly<Record<string, string>>,
+) => Promise<number | undefined>;
+
+export interface BuildJob {
   readonly name: string;
   readonly image: string;
   readonly build: Build;
@@ -126,24 +136,20 @@ async function buildsWithBuildKit(
 }
 
 async function build(
-  { env }: VerbContext,
+  run: RunBuild,
   { host }: Builder,
-  job: Job & { readonly hasBuildKit: boolean },
+  job: BuildJob & { readonly hasBuildKit: boolean },
 ): Promise<void> {
-  const code = await env.runProgram("docker", buildArguments(job), {
-    variables: {
-      DOCKER_HOST: host,
-      DOCKER_BUILDKIT: job.hasBuildKit ? "1" : "0",
-      DOCKER_CONTEXT: "",
-      // Force the default builder. With any other builder, the new image would not reach the
-      // engine, and fleet would deploy the previous image.
-      BUILDX_BUILDER: "default",
-      // Disable attestations. Their timestamps would give an unchanged image a new digest, and the
-      // tasks that run the image would be replaced.
-      BUILDX_NO_DEFAULT_ATTESTATIONS: "1",
-      ...secretVariables(job),
-    },
-    ...(job.build.dockerfile_inline === undefined ? {} : { input: job.build.dockerfile_inline }),
+  const code = await run(job, {
+    DOCKER_HOST: host,
+    DOCKER_BUILDKIT: job.hasBuildKit ? "1" : "0",
+    DOCKER_CONTEXT: "",
+    // Force the default builder. With any other builder, the new image would not reach the
+    // engine, and fleet would deploy the previous image.
+    BUILDX_BUILDER: "default",
+    // Disable attestations. Their timestamps would give an unchanged image a new digest, and the
+    // tasks that run the image would be replaced.
+    BUILDX_NO_DEFAULT_ATTESTATIONS: "1",
   });
   if (code === undefined) {
     throw new FleetError(
@@ -157,7 +163,9 @@ async function build(
 }
 
 /** The command line of `docker build`. */
-export function buildArguments({ image, build, file, lookup, flags, cache = [] }: Job): string[] {
+export function buildArguments(
+  { image, build, file, lookup, flags, cache = [] }: BuildJob,
+): string[] {
   const each = <T>(flag: string, values: readonly T[] | undefined, text: (value: T) => string) =>
     (values ?? []).flatMap((value) => [flag, text(value)]);
   const pairs = (flag: string, values: Readonly<Record<string, string>> | undefined) =>
@@ -198,14 +206,33 @@ export function buildArguments({ image, build, file, lookup, flags, cache = [] }
 }
 
 /**
- * The environment variables that hold build secrets. They are passed to the docker client
- * explicitly, because some may come from a file such as `.env`, which the client does not read.
+ * Builds on the user's machine. Secrets from variables are passed explicitly, because docker does
+ * not read `.env`. They get names of fleet's own: a name such as LD_PRELOAD would control docker.
  */
-function secretVariables({ build, file, lookup }: Job): Record<string, string> {
-  const names = (build.secrets ?? []).flatMap(({ source }) =>
-    file.secrets[source]?.environment ?? []
-  );
-  return Object.fromEntries(names.map((name) => [name, lookup(name) ?? ""]));
+function runDocker(
+  { env }: VerbContext,
+  job: BuildJob,
+  settings: Readonly<Record<string, string>>,
+): Promise<number | undefined> {
+  const { build, file, lookup } = job;
+  const [secrets, variables] = [{ ...file.secrets }, { ...settings }];
+  for (const [i, { source }] of (build.secrets ?? []).entries()) {
+    const name = file.secrets[source]?.environment;
+    if (name === undefined) continue;
+    const environment = `BUILD_SECRET_${i}`;
+    secrets[source] = { environment };
+    variables[environment] = lookup(name) ?? "";
+  }
+  return env.runProgram("docker", buildArguments({ ...job, file: { ...file, secrets } }), {
+    variables,
+    ...(build.dockerfile_inline === undefined ? {} : { input: build.dockerfile_inline }),
+  });
+}
+
+/** docker reads an option with several fields as a line of CSV. */
+function csv(...fields: string[]): string {
+  return fields.map((text) => /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text)
+    .join(",");
 }
 
 function secretArgument(
@@ -214,8 +241,8 @@ function secretArgument(
 ): string {
   const entry = secrets[source];
   const id = target ?? source;
-  if (entry?.file !== undefined) return `id=${id},src=${entry.file}`;
-  if (entry?.environment !== undefined) return `id=${id},env=${entry.environment}`;
+  if (entry?.file !== undefined) return csv(`id=${id}`, `src=${entry.file}`);
+  if (entry?.environment !== undefined) return csv(`id=${id}`, `env=${entry.environment}`);
   throw new FleetError(
     "invalid",
     `secret ${source} cannot be used in a build: name its file or its variable under the top-level secrets`,

@@ -1,9 +1,6 @@
 import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
 import { applyPlan } from "../../src/core/stack/apply_plan.ts";
 import type { Deployment } from "../../src/core/stack/apply_plan.ts";
-import { desiredStack } from "../../src/core/stack/desired.ts";
-import { checkStackName } from "../../src/core/stack/naming.ts";
-import { keptText } from "../../src/core/stack/pasted.ts";
 import { planStack, pruneProblem, withResolvedImage } from "../../src/core/stack/plan.ts";
 import type {
   ObservedStack,
@@ -29,10 +26,13 @@ import type { ResolvedReferences } from "../../src/core/stack/references.ts";
 import { referencesOf } from "../../src/core/stack/references.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb, VerbContext } from "../verb.ts";
-import { buildImages, withSources } from "./build.ts";
+import { buildImages } from "./build.ts";
+import type { RunBuild } from "./build.ts";
 import { observeStack, prepareFiles, requireManager } from "./observe.ts";
-import { addComposeFlags, readCompose } from "./read_compose.ts";
+import { addComposeFlags } from "./read_compose.ts";
 import type { ComposeFlags } from "./read_compose.ts";
+import { readStackInput } from "./stack_input.ts";
+import type { StackInput } from "./stack_input.ts";
 import { waitForStack } from "./wait.ts";
 import type { AwaitedService } from "./wait.ts";
 import { stackWarnings } from "../../src/core/stack/warnings.ts";
@@ -56,6 +56,9 @@ export interface DeployFlags extends ComposeFlags {
  * not use them.
  */
 export interface DeployHooks {
+  /** The stack's files, if the caller has read them. */
+  readonly input?: StackInput;
+  readonly runBuild?: RunBuild;
   /**
    * Called with the plan after the images are built and before any change is applied to the stack.
    * @throws FleetError to refuse the plan
@@ -107,27 +110,16 @@ export async function deployStack(
   given: VerbContext,
   name: string | undefined,
   flags: DeployFlags,
-  { check, builds = false, mark, changed }: DeployHooks = {},
+  { check, builds = false, mark, changed, input, runBuild }: DeployHooks = {},
 ): Promise<number | void> {
   const context = warningOnce(given);
-  if (name !== undefined) checkStackName(name);
-  const read = await readCompose(context, flags, { stack: name });
-  const { lookup } = read;
-  const file = await withSources(context, read.file, flags.build ?? true);
-  const stack = name ?? file.name ?? (lookup("COMPOSE_PROJECT_NAME") || undefined);
-  if (stack === undefined) {
-    throw new FleetError(
-      "invalid",
-      "name the stack on the command line, or with name: in the file",
-    );
-  }
-  checkStackName(stack);
-  const desired = desiredStack(stack, file);
+  const { file, desired, lookup, kept } = input ?? await readStackInput(context, name, flags);
+  const stack = desired.name;
   await requireManager(context.client);
   const files = await prepareFiles(context, desired, lookup);
   const built = flags.dryRun
     ? new Map<string, Distribution>()
-    : await buildImages(context, stack, file, { lookup, flags });
+    : await buildImages(context, stack, file, { lookup, flags, runBuild });
   const observed = await observeStack(context, desired, files);
   const draft = planStack(desired, observed, flags.resolveImage ?? "always", mark);
   const plan = await withImages(context, withBuiltImages(draft, built, observed), observed);
@@ -146,7 +138,7 @@ export async function deployStack(
     return;
   }
   const services = await apply(context, { stack, plan, files, prune: flags.prune === true }, flags);
-  await keepFile(context, stack, await keptText(stack, read.texts, file));
+  await keepFile(context, stack, await kept());
   changed?.();
   if (flags.detach) return;
   return await waitForStack(context, stack, services, {

@@ -116,8 +116,9 @@ export async function prepareFiles(
   return out;
 }
 
-async function readData(
-  { env }: VerbContext,
+/** The data of a secret or config in base64. @throws FleetError invalid */
+export async function readData(
+  { env }: Pick<VerbContext, "env">,
   { kind, name, entry }: FileRequest,
   lookup: Lookup,
 ): Promise<string | undefined> {

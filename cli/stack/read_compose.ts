@@ -9,6 +9,8 @@ import type { FleetCommand } from "../fleet_command.ts";
 import type { CliEnvironment } from "../environment.ts";
 import type { VerbContext } from "../verb.ts";
 
+type Context = Pick<VerbContext, "env" | "warn">;
+
 /** Flags of all verbs that read compose files. */
 export interface ComposeFlags {
   readonly composeFile?: readonly string[];
@@ -52,7 +54,7 @@ export interface ReadStack extends LoadedStack {
 
 /** Reads the compose files, and warns about unsupported options. @throws FleetError invalid */
 export async function readCompose(
-  context: VerbContext,
+  context: Context,
   flags: ComposeFlags,
   options: { readonly interpolate?: boolean; readonly stack?: string | undefined } = {},
 ): Promise<ReadStack> {
@@ -105,7 +107,7 @@ function listed(text: string | undefined, separator: string): string[] {
  * Returns the files listed in COMPOSE_FILE, or else the default compose file and its override file.
  * Warns if COMPOSE_FILE or an override file is used.
  */
-async function unnamedFiles(context: VerbContext, lookup: Lookup): Promise<string[]> {
+async function unnamedFiles(context: Context, lookup: Lookup): Promise<string[]> {
   const named = listed(lookup("COMPOSE_FILE"), lookup("COMPOSE_PATH_SEPARATOR") || ":");
   if (named.length > 0) {
     context.warn(`Compose files from COMPOSE_FILE: ${named.join(", ")}`);
@@ -164,11 +166,11 @@ async function readFile(env: CliEnvironment, name: string): Promise<ComposeText>
  * Variables for interpolation. The process environment overrides env files, as in Docker Compose.
  */
 class Variables {
-  readonly #context: VerbContext;
+  readonly #context: Context;
   readonly #found = new Map<string, string>();
   readonly #read = new Set<string>();
 
-  constructor(context: VerbContext) {
+  constructor(context: Context) {
     this.#context = context;
   }
 

@@ -41,6 +41,7 @@ import { signOnRoutes } from "./routes/users/sign_on.ts";
 import { userRoutes } from "./routes/users/users.ts";
 import { tokenRoutes } from "./routes/cluster/tokens.ts";
 import { systemRoutes } from "./routes/cluster/system.ts";
+import type { ComposeReader } from "./stacks/compose_reader.ts";
 import type { EngineFetch } from "./engine_fetch.ts";
 import type { EventHistory } from "./events/event_history.ts";
 import { EngineWords } from "./engine_words.ts";
@@ -62,6 +63,7 @@ export interface AppOptions {
   /** Returns undefined when no dashboard is served. */
   readonly uiLinks: () => UiLinks | undefined;
   readonly probe: ProbePort;
+  readonly reader?: ComposeReader;
   /** Returns undefined outside a cluster. */
   readonly networks: () => LocalNetworks | undefined;
 }
@@ -95,7 +97,7 @@ export function createRoutes(
   node: Backend,
   anyEngine: EngineFetch,
   words: EngineWords,
-  { actor, person, passwords, uiLinks, history, networks, probe }: AppOptions,
+  { actor, person, passwords, uiLinks, history, networks, probe, reader }: AppOptions,
 ): Hono {
   const own = asActor(node, actor);
   const backend = inManagersWords(person ? asPerson(own, person) : own);
@@ -137,7 +139,7 @@ export function createRoutes(
   nodeRequestRoutes(app, backend);
   nodeRoutes(app, backend);
   serviceRoutes(app, backend, engine);
-  stackRoutes(app, backend, { actor, person });
+  stackRoutes(app, backend, { actor, person, reader });
   fileObjectRoutes(app, backend, "secret");
   fileObjectRoutes(app, backend, "config");
   return app;

@@ -6,6 +6,7 @@ import { needsRestartForUnit, prepareRequests } from "./agent_process.ts";
 import { Figures, metricsOf } from "./figures.ts";
 import { apiByUser, startUi } from "./front_ends.ts";
 import { OwnImages } from "./images.ts";
+import { fileReader } from "./file_reader.ts";
 import { OwnRepos } from "./repos.ts";
 import { OwnVolumes } from "./volumes.ts";
 import { dialLoopback } from "../adapters/images/loopback.ts";
@@ -179,6 +180,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   await metrics?.close();
   await node.stop();
   server.close();
+  await fileReader.release();
   tcp?.close();
   engine.close();
   lock.release();

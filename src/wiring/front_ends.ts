@@ -12,6 +12,7 @@ import type { Person } from "../model/user.ts";
 import { EventHistory } from "../api/events/event_history.ts";
 import { tracedApi } from "./tracing.ts";
 import type { RunningUi } from "./ui.ts";
+import { composeReaderOf } from "./file_reader.ts";
 
 export type Api = (user: string, person?: Person) => (request: Request) => Promise<Response>;
 
@@ -42,6 +43,7 @@ export function apiByUser(
       person,
       history,
       probe: probePort,
+      reader: composeReaderOf(person?.id ?? user),
       ...shown,
     });
     const timed = meter ? measured(made, meter) : made;

@@ -1,15 +1,18 @@
-import { isAbsolute, resolve } from "node:path";
+import { resolve } from "node:path";
 import type { AgentOptions, CliEnvironment } from "../../cli/environment.ts";
 import type { ApiClient } from "../../cli/client.ts";
+import type { DeployHooks } from "../../cli/stack/deploy.ts";
 import type { VerbContext } from "../../cli/verb.ts";
 import { isFleetRoute } from "../api/front/route_choice.ts";
-import { BuildOutput, buildPaths } from "../adapters/git/builds.ts";
+import { BuildOutput } from "../adapters/git/builds.ts";
+import { RepoFiles } from "../adapters/git/repo_files.ts";
 import { FleetError, kindOf } from "../base/errors.ts";
 import type { StackPlan } from "../core/stack/plan.ts";
 import { REPO_LABEL } from "../model/repo.ts";
 import type { FoundStacks, Repo, RepoAccess } from "../model/repo.ts";
 import { shortCommit } from "../model/repo_state.ts";
 import type { RepoJob, RepoTools } from "../roles/repos/tools.ts";
+import { fileReader } from "./file_reader.ts";
 
 type Api = (user: string) => (request: Request) => Promise<Response>;
 
@@ -20,7 +23,7 @@ const FAILURE = /: (failed|rolled back): |^ {4}task \S+: /;
 
 /**
  * Deploys from Git by running the code of `fleet stack deploy` in this process. That code calls the
- * agent's API as a user named after the repository, and cannot read files outside the repository.
+ * agent's API as a user named after the repository. Another process reads the stack's files for it.
  */
 export class OwnRepos implements RepoTools {
   /** The agent's API; undefined while the agent starts. */
@@ -118,13 +121,19 @@ export class OwnRepos implements RepoTools {
   ) {
     const { access, stack, prune, all } = job;
     const { deployStack } = await import("../../cli/stack/deploy.ts");
-    const lines: string[] = [];
-    const said: string[] = [];
+    const { runRepoBuild } = await import("./repo_build.ts");
     const root = await Deno.realPath(this.#filesOf(access));
+    const caller = { name: access.id, signal: enough };
+    const place = { root, stack, ageKey: access.secrets.AgeKey };
+    const read = await fileReader.run(caller, "readRepoStack", place);
+    const lines: string[] = [];
+    const said = [...read.warnings];
+    const env = this.#environment(new Map(read.contents), enough);
+    const values = new Map(read.variables);
     const client = await this.#client(job);
     const built = new BuildOutput();
     const context: VerbContext = {
-      env: await this.#environment(job, { root, enough, built }),
+      env,
       client,
       hostGiven: true,
       commands: {},
@@ -134,7 +143,16 @@ export class OwnRepos implements RepoTools {
     const resolveImage = all ? "always" : "changed";
     const flags = { dryRun, prune, resolveImage, quiet: !dryRun } as const;
     const check = (plan: StackPlan) => refuseOwnFiles(plan, root);
-    const hooks = { check, builds, changed, mark: { [REPO_LABEL]: job.repo } };
+    const files = new RepoFiles(root, stack.folder);
+    const building = { files, readFile: env.readFile, output: built, signal: enough };
+    const hooks: DeployHooks = {
+      check,
+      builds,
+      changed,
+      mark: { [REPO_LABEL]: job.repo },
+      input: { ...read, lookup: (name) => values.get(name), kept: async () => read.kept },
+      runBuild: (build, variables) => runRepoBuild(build, { ...building, variables }),
+    };
     try {
       return {
         code: await deployStack(context, stack.name, flags, hooks),
@@ -163,40 +181,20 @@ export class OwnRepos implements RepoTools {
     });
   }
 
-  async #environment(
-    { access, stack: { folder } }: RepoJob,
-    { root, enough, built }: {
-      readonly root: string;
-      readonly enough: AbortSignal;
-      readonly built: BuildOutput;
-    },
-  ): Promise<CliEnvironment> {
-    const { withoutSops } = await import("../adapters/git/sops.ts");
-    const here = resolve(root, folder);
+  /** An environment without variables, whose only files are `contents`, in base64 by path. */
+  #environment(contents: ReadonlyMap<string, string>, enough: AbortSignal): CliEnvironment {
     const own = this.#env;
-    /**
-     * Returns the real path of a file.
-     * @throws FleetError if the path leads out of the repository, directly or through a symlink
-     */
-    const inside = async (path: string) => {
-      const real = await Deno.realPath(resolve(here, path)).catch(() => resolve(here, path));
-      if (real === root || real.startsWith(`${root}/`)) return real;
-      throw new FleetError("forbidden", `${path} is outside the repository`);
-    };
     return {
       ...own,
       variable: () => undefined,
-      cwd: () => here,
       // When many deployments run at once, each polls less often, so that their combined request
       // rate does not grow.
       sleep: (ms, signal) =>
         own.sleep(ms * Math.max(1, this.#deploying / USUAL_DEPLOYMENTS), signal),
-      readFile: async (path) =>
-        await withoutSops(path, await own.readFile(await inside(path)), access.secrets.AgeKey),
-      exists: async (path) => !isAbsolute(path) || await own.exists(await inside(path)),
-      runProgram: async (command, args, options) => {
-        for (const path of buildPaths(args)) await inside(path);
-        return await built.run(command, args, { ...options, signal: enough });
+      readFile: async (path) => {
+        const data = contents.get(path);
+        if (data === undefined) throw new FleetError("not-found", `no such file: ${path}`);
+        return Uint8Array.fromBase64(data);
       },
       onInterrupt: (handler) => {
         if (enough.aborted) handler();

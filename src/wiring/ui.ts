@@ -9,6 +9,7 @@ import type { Passwords } from "../api/access/passwords.ts";
 import type { Backend } from "../api/backend.ts";
 import type { SignOnProvider } from "../api/ui/sign_on.ts";
 import type { Person } from "../model/user.ts";
+import { composeReaderOf } from "./file_reader.ts";
 import { loadUiAssets } from "./ui_assets.ts";
 
 export interface ServeUiOptions {
@@ -54,6 +55,7 @@ export async function serveUi(options: ServeUiOptions): Promise<RunningUi> {
     asset: (path) => assets.get(path),
     api: options.api,
     passwords: options.passwords,
+    readerOf: composeReaderOf,
     signOn: lazySignOn(),
     upgrade: (request, { protocol }) => Deno.upgradeWebSocket(request, { protocol }),
   });

@@ -5,15 +5,35 @@ const MAX_BUILD_MS = 60 * 60_000;
 const MAX_OUTPUT = 4_000;
 const LAST_LINES = 3;
 const SEE_ABOVE = ", see above";
+/** The agent's variables that docker gets: its own settings and logins, proxies, CA certificates. */
+const PASSED = /^((https?|no|all)_proxy|SSL_CERT_(FILE|DIR)|PATH|HOME|TMPDIR|DOCKER_CONFIG)$/i;
+/** Shorter texts are not hidden, because they also occur by chance. */
+const MIN_HIDDEN = 4;
+const MAX_HIDDEN = 10_000;
 
 /** Runs builds, and keeps the last lines of their output to explain a failure. */
 export class BuildOutput {
   #last = "";
+  readonly #hidden = new Set<string>();
+  readonly #inherited: Readonly<Record<string, string>>;
+
+  constructor(agentVariables = Deno.env.toObject()) {
+    const passed = Object.entries(agentVariables).filter(([name]) => PASSED.test(name));
+    this.#inherited = Object.fromEntries(passed);
+  }
+
+  /** Keeps the lines of a secret or an argument out of explanations. */
+  hide(text: string): void {
+    for (const line of text.split("\n", MAX_HIDDEN - this.#hidden.size)) {
+      if (line.trim().length >= MIN_HIDDEN) this.#hidden.add(line.trim());
+    }
+  }
 
   async run(
     command: string,
     args: readonly string[],
-    { variables, input, signal }: {
+    { variables, input, signal, cwd = "/" }: {
+      readonly cwd?: string;
       readonly variables: Readonly<Record<string, string>>;
       readonly input?: string;
       readonly signal: AbortSignal;
@@ -24,7 +44,9 @@ export class BuildOutput {
     try {
       child = new Deno.Command(command, {
         args: [...args],
-        env: { ...variables },
+        cwd,
+        clearEnv: true,
+        env: { ...variables, ...this.#inherited },
         stdin: "piped",
         stdout: "null",
         stderr: "piped",
@@ -51,7 +73,11 @@ export class BuildOutput {
    */
   explained(error: unknown): unknown {
     const message = messageOf(error);
-    const lines = this.#last.trim().split("\n").slice(-LAST_LINES).join("; ");
+    const shown = [...this.#hidden].sort((a, b) => b.length - a.length).reduce(
+      (text, secret) => text.replaceAll(secret, "…"),
+      this.#last,
+    );
+    const lines = shown.trim().split("\n").slice(-LAST_LINES).join("; ");
     if (!message.endsWith(SEE_ABOVE) || lines === "") return error;
     return new FleetError(kindOf(error), `${message.slice(0, -SEE_ABOVE.length)}: ${lines}`);
   }

@@ -1,6 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import { missingSentence } from "../../base/programs.ts";
 import { machineFamily } from "../../base/installed.ts";
+import { readText } from "../../base/read_text.ts";
 import { quoted } from "../../base/shell_words.ts";
 import { isOverSsh } from "../../model/repo.ts";
 import type { RepoAccess } from "../../model/repo.ts";
@@ -9,6 +10,8 @@ const CONNECT_S = 15;
 /** A transfer that stays below this rate for a minute is cancelled. */
 const SLOW = { bytesPerSecond: 1_000, seconds: 60 };
 const TIMEOUT_MS = 10 * 60_000;
+/** The most that git may print. A small repository can list millions of files. */
+const MAX_OUTPUT_MIB = 32;
 /** Environment variables that are passed on to git: proxies, CA certificates and `PATH`. */
 const PASSED = /^((https?|no|all)_proxy|SSL_CERT_(FILE|DIR)|GIT_SSL_CAINFO|PATH)$/i;
 /**
@@ -176,7 +179,7 @@ async function git(
 ): Promise<string> {
   const passed = Object.entries(Deno.env.toObject()).filter(([name]) => PASSED.test(name));
   const limit = AbortSignal.timeout(TIMEOUT_MS);
-  const output = await new Deno.Command("/bin/sh", {
+  await using child = new Deno.Command("/bin/sh", {
     args: ["-c", WITH_UMASK, "git", ...args],
     clearEnv: true,
     env: {
@@ -190,17 +193,30 @@ async function git(
       ...variables,
     },
     stdin: "null",
+    stdout: "piped",
+    stderr: "piped",
     signal: AbortSignal.any([signal, limit]),
-  }).output();
+  }).spawn();
+  const size = { maxBytes: MAX_OUTPUT_MIB * 1024 * 1024, tooLong };
+  const [stdout, stderr, output] = await Promise.all([
+    readText(child.stdout, size),
+    readText(child.stderr, size),
+    child.status,
+  ]);
   if (output.code === NOT_FOUND) {
     throw new FleetError("unavailable", missingSentence("git", machineFamily()));
   }
   signal.throwIfAborted();
   if (limit.aborted) throw new FleetError("timeout", "the repository took more than 10 minutes");
-  const decoder = new TextDecoder();
-  if (output.success) return decoder.decode(output.stdout);
-  throw new FleetError("unavailable", reason(decoder.decode(output.stderr)));
+  if (output.success) return stdout;
+  throw new FleetError("unavailable", reason(stderr));
 }
+
+const tooLong = () =>
+  new FleetError(
+    "invalid",
+    `git printed more than ${MAX_OUTPUT_MIB} MiB about the repository: move the stacks to a smaller one`,
+  );
 
 /**
  * Turns the error output of git or ssh into a sentence. For common failures, the sentence also says

@@ -22,11 +22,10 @@ export function stackFolders(
     if (!isBelow || /(^|\/)\./.test(inside) || !COMPOSE_FILE.test(name)) continue;
     folders.add(folder);
   }
-  const own = [...folders].sort().filter((folder) =>
-    ![...folders].some((other) =>
-      other !== folder && (other === "" || folder.startsWith(`${other}/`))
-    )
-  );
+  const isInner = (folder: string) =>
+    folder !== "" &&
+    [...folder.matchAll(/^|\//g)].some(({ index }) => folders.has(folder.slice(0, index)));
+  const own = [...folders].sort().filter((folder) => !isInner(folder));
   const byName = Map.groupBy(
     own,
     (folder) => folder === root ? repo : folder.split("/").at(-1)!,
@@ -38,5 +37,5 @@ export function stackFolders(
       problem: `the folders ${[folder, ...others].join(", ")} would all be this stack: rename them`,
     }
   );
-  return { stacks, inner: [...folders].filter((folder) => !own.includes(folder)).sort() };
+  return { stacks, inner: [...folders].filter(isInner).sort() };
 }

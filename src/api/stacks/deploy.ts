@@ -5,6 +5,7 @@ import type { ServicePlan } from "../../core/stack/plan.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { Person } from "../../model/user.ts";
 import type { Backend } from "../backend.ts";
+import type { ComposeReader } from "./compose_reader.ts";
 import { prepareStack } from "./plan.ts";
 import { idsIn } from "./refusals.ts";
 import { keepFile, versionsOf } from "./versions.ts";
@@ -28,6 +29,7 @@ export interface StackDeployment {
    * stack has a newer version now, the deployment is refused.
    */
   readonly after?: number | undefined;
+  readonly reader?: ComposeReader | undefined;
 }
 
 export interface DeployedStack {
@@ -52,10 +54,16 @@ export interface DeployedService {
 export async function deployStack(
   backend: Backend,
   ask: Ask,
-  { stack, text, prune, author, person, after }: StackDeployment,
+  { stack, text, prune, author, person, after, reader }: StackDeployment,
   signal: AbortSignal,
 ): Promise<DeployedStack> {
-  const { plan, files, missing, refused } = await prepareStack(backend, stack, text, person);
+  const { plan, files, missing, refused } = await prepareStack(
+    backend,
+    stack,
+    text,
+    person,
+    reader,
+  );
   if (refused.length > 0) throw new FleetError("forbidden", refused.join("; "));
   if (missing.length > 0) throw new FleetError("invalid", missing.join("; "));
   const problem = prune ? pruneProblem(stack, plan) : undefined;
@@ -73,7 +81,7 @@ export async function deployStack(
     },
   });
   // Store the file last, so that a file that failed to deploy is never offered for a rollback.
-  const Version = await keepFile(backend, { stack, text, author }, signal);
+  const Version = await keepFile(backend, { stack, text, author, reader }, signal);
   return { Version, Services, Warnings };
 }
 

@@ -3,7 +3,6 @@ import { findImage } from "../../core/images/catalogue.ts";
 import type { PlannedFile } from "../../core/stack/apply_plan.ts";
 import type { DesiredStack } from "../../core/stack/desired.ts";
 import { checkStackName, STACK_LABEL } from "../../core/stack/naming.ts";
-import { readPasted } from "../../core/stack/pasted.ts";
 import { planStack, pruneProblem } from "../../core/stack/plan.ts";
 import type { ObservedStack, StackPlan } from "../../core/stack/plan.ts";
 import { referencesOf } from "../../core/stack/references.ts";
@@ -17,6 +16,8 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { serviceSpecJson } from "../projection/service.ts";
+import { IN_PROCESS } from "./compose_reader.ts";
+import type { ComposeReader } from "./compose_reader.ts";
 import { plannedFile, withLabelStep } from "./planned_file.ts";
 import { refusalsOf } from "./refusals.ts";
 import { stackWarnings } from "../../core/stack/warnings.ts";
@@ -51,12 +52,19 @@ export async function stackPlan(
   backend: Backend,
   stack: string,
   text: string,
-  { prune = false, person }: {
+  { prune = false, person, reader }: {
+    readonly reader?: ComposeReader | undefined;
     readonly prune?: boolean;
     readonly person?: Person | undefined;
   } = {},
 ): Promise<ShownPlan> {
-  const { plan, notes, missing, refused } = await prepareStack(backend, stack, text, person);
+  const { plan, notes, missing, refused } = await prepareStack(
+    backend,
+    stack,
+    text,
+    person,
+    reader,
+  );
   const problem = prune ? pruneProblem(stack, plan) ?? [] : [];
   return {
     lines: planLines(plan, prune),
@@ -76,12 +84,13 @@ export async function prepareStack(
   stack: string,
   text: string,
   person?: Person,
+  reader = IN_PROCESS,
 ): Promise<PreparedStack> {
   if (text.length > MAX_FILE_CHARS) {
     throw new FleetError("invalid", `a compose file of more than ${MAX_FILE_CHARS} characters`);
   }
   checkStackName(stack);
-  const { desired, notes } = await readPasted(stack, text);
+  const { desired, notes } = await reader.readPasted(stack, text);
   const { value } = await backend.read((view) => {
     const files = desired.files.map((file) =>
       withLabelStep(view, stack, plannedFile(view, file, person))

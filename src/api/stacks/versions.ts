@@ -1,7 +1,6 @@
 import { FleetError, kindOf } from "../../base/errors.ts";
 import { configText } from "../../core/stack/config_text.ts";
 import { STACK_LABEL } from "../../core/stack/naming.ts";
-import { withoutSecretValues } from "../../core/stack/pasted.ts";
 import { runningFile } from "../../core/stack/running.ts";
 import type { ShownNetwork } from "../../core/stack/running.ts";
 import type { Config } from "../../model/config.ts";
@@ -18,6 +17,8 @@ import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { networkResource } from "../projection/network.ts";
 import { serviceSpecJson } from "../projection/service.ts";
+import { IN_PROCESS } from "./compose_reader.ts";
+import type { ComposeReader } from "./compose_reader.ts";
 import { keptName } from "./kept_name.ts";
 import { encoded } from "./planned_file.ts";
 
@@ -92,14 +93,15 @@ function shown(network: Network): ShownNetwork {
  */
 export async function keepFile(
   backend: Backend,
-  { stack, text: given, author }: {
+  { stack, text: given, author, reader = IN_PROCESS }: {
     readonly stack: string;
     readonly text: string;
     readonly author: string;
+    readonly reader?: ComposeReader | undefined;
   },
   signal: AbortSignal,
 ): Promise<number> {
-  const text = await withoutSecretValues(stack, given);
+  const text = await reader.withoutSecretValues(stack, given);
   for (let attempt = 1;; attempt++) {
     const { value: files } = await backend.read((view) => keptFiles(view, stack));
     const [newest] = files;

@@ -26,6 +26,7 @@ import { crossSite, sessionRoutes } from "./session_routes.ts";
 import type { Variables } from "./session_routes.ts";
 import type { SignOnProvider } from "./sign_on.ts";
 import type { UiSession, UiSessions } from "./sessions.ts";
+import type { ComposeReader } from "../stacks/compose_reader.ts";
 import { stackPlan } from "../stacks/plan.ts";
 import { openTerminal } from "./terminal.ts";
 import type { WebSocketUpgrade } from "./terminal.ts";
@@ -57,6 +58,7 @@ export interface UiOptions {
   readonly passwords: Passwords;
   readonly signOn: SignOnProvider;
   readonly upgrade: WebSocketUpgrade;
+  readonly readerOf?: (user: string) => ComposeReader;
 }
 
 /**
@@ -139,7 +141,9 @@ export function createUi(options: UiOptions): {
       const { person } = c.get("session");
       checkPlan(c.get("session"), c.req.param("name"));
       const [stack, prune] = [c.req.param("name"), c.req.query("prune") === "1"];
-      return c.json(await stackPlan(backend, stack, await bodyText(c.req.raw), { prune, person }));
+      const reader = options.readerOf?.(person?.id ?? "dashboard");
+      const text = await bodyText(c.req.raw);
+      return c.json(await stackPlan(backend, stack, text, { prune, person, reader }));
     },
   );
   app.get("/live/stream", (c) => {

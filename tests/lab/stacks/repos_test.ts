@@ -141,6 +141,34 @@ Deno.test("stacks follow a Git repository", async (t) => {
         );
       });
 
+      await t.step("hostile files fail alone, reveal nothing and start no program", async () => {
+        const mark = `${server.folder}/started`;
+        await Deno.writeTextFile(`${server.folder}/docker`, `#!/bin/sh\n: >${mark}\n`, {
+          mode: 0o755,
+        });
+        const built = (use: string) =>
+          `services: { web: { build: { secrets: [${use}] } } }\nsecrets: { s: { environment: PATH } }\n`;
+        await server.push({
+          "hostile/path/compose.yaml": built("s"),
+          "hostile/path/.env": `PATH=${server.folder}\n`,
+          "hostile/path/Dockerfile": "FROM busybox:latest\nRUN false\n",
+          "hostile/comma/compose.yaml": built(`{ source: s, target: "s,source=${mark}" }`),
+          "hostile/ports/compose.yaml": web("1", `    ports: [${'"1-65535",'.repeat(400)}]\n`),
+          "hostile/typo/compose.yaml": web("1"),
+          "hostile/typo/.env": "PASSWORD hunter2\n",
+        });
+        const flags = ["--token-file", `${server.folder}/token`, "--path", "hostile"];
+        await lab.try("h1", "repo", "add", "--name", "hostile", ...flags, server.http);
+        const state = await ls();
+        await lab.fleet("h1", "repo", "rm", "hostile");
+        await assert.rejects(Deno.stat(mark), Deno.errors.NotFound);
+        assert.match(state, /path \w+ failed: .*its image was not built/);
+        assert.match(state, /comma \w+ failed: .*build\.secrets/);
+        assert.match(state, /ports \w+ failed: .*more than 32768 ports/);
+        assert.match(state, /typo \w+ failed: hostile\/typo\/\.env:1: /);
+        assert.doesNotMatch(state, /hunter2/);
+      });
+
       await t.step("stacks that left the repository are removed, but never all", async () => {
         commit = await server.push({
           "apps/spy/compose.yaml": "",

@@ -5,6 +5,7 @@ import { checkStackName } from "../../../core/stack/naming.ts";
 import { bool, int, obj, opt, str } from "../../../model/json.ts";
 import type { Person } from "../../../model/user.ts";
 import type { Backend } from "../../backend.ts";
+import type { ComposeReader } from "../../stacks/compose_reader.ts";
 import type { Ask } from "../../stacks/deploy.ts";
 import { removeStack } from "../../stacks/remove.ts";
 import { bodyOf } from "../query.ts";
@@ -27,7 +28,11 @@ const KINDS: Readonly<Record<number, ErrorKind>> = {
 export function stackRoutes(
   app: Hono,
   backend: Backend,
-  { actor: author, person }: { readonly actor: string; readonly person?: Person | undefined },
+  { actor: author, person, reader }: {
+    readonly actor: string;
+    readonly person?: Person | undefined;
+    readonly reader?: ComposeReader | undefined;
+  },
 ): void {
   const base = "/fleet/stacks/:stack";
   const stackIn = (c: Context) => {
@@ -59,6 +64,7 @@ export function stackRoutes(
     const { lines, notes, missing } = await stackPlan(backend, stackIn(c), File, {
       prune: Prune,
       person,
+      reader,
     });
     return c.json({ Lines: lines, Notes: notes, Missing: missing });
   });
@@ -69,7 +75,7 @@ export function stackRoutes(
       "compose file",
     );
     const { signal } = c.req.raw;
-    const deployment = { stack: stackIn(c), text, prune, author, person, after };
+    const deployment = { stack: stackIn(c), text, prune, author, person, after, reader };
     const { deployStack } = await import("../../stacks/deploy.ts");
     return c.json(await deployStack(backend, ask(signal), deployment, signal));
   });
@@ -86,7 +92,7 @@ export function stackRoutes(
   // Stores a compose file without deploying it, for clients that deploy the stack themselves.
   app.post(`${base}/versions`, async (c) => {
     const { File: text } = await bodyOf(c, FileBody, "compose file");
-    const kept = { stack: stackIn(c), text, author };
+    const kept = { stack: stackIn(c), text, author, reader };
     const { keepFile } = await import("../../stacks/versions.ts");
     return c.json({ Version: await keepFile(backend, kept, c.req.raw.signal) }, 201);
   });

@@ -1,0 +1,42 @@
+import { FleetError } from "../../src/base/errors.ts";
+import { desiredStack } from "../../src/core/stack/desired.ts";
+import type { DesiredStack } from "../../src/core/stack/desired.ts";
+import type { Lookup } from "../../src/core/stack/interpolate.ts";
+import { checkStackName } from "../../src/core/stack/naming.ts";
+import { keptText } from "../../src/core/stack/pasted.ts";
+import type { StackFile } from "../../src/core/stack/stack_file.ts";
+import type { VerbContext } from "../verb.ts";
+import { withSources } from "./build.ts";
+import { readCompose } from "./read_compose.ts";
+import type { ComposeFlags } from "./read_compose.ts";
+
+/** What a deployment takes from a stack's files. */
+export interface StackInput {
+  /** Only its services with `build:` and its secrets are used. */
+  readonly file: StackFile;
+  readonly desired: DesiredStack;
+  readonly lookup: Lookup;
+  /** The compose text that the cluster keeps. */
+  readonly kept: () => Promise<string>;
+}
+
+/** Reads a stack's files, without a request to the cluster. @throws FleetError invalid */
+export async function readStackInput(
+  context: Pick<VerbContext, "env" | "warn">,
+  name: string | undefined,
+  flags: ComposeFlags & { readonly build?: boolean },
+): Promise<StackInput> {
+  if (name !== undefined) checkStackName(name);
+  const { lookup, texts, file: whole } = await readCompose(context, flags, { stack: name });
+  const file = await withSources(context, whole, flags.build ?? true);
+  const stack = name ?? file.name ?? (lookup("COMPOSE_PROJECT_NAME") || undefined);
+  if (stack === undefined) {
+    throw new FleetError(
+      "invalid",
+      "name the stack on the command line, or with name: in the file",
+    );
+  }
+  checkStackName(stack);
+  const desired = desiredStack(stack, file);
+  return { file, desired, lookup, kept: () => keptText(stack, texts, file) };
+}

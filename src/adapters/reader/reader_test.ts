@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import type { JOBS } from "../../../tests/support/greedy_reader.ts";
+import { Reader } from "./reader.ts";
+import type { ReaderOptions } from "./reader_process.ts";
+
+const PROGRAM = import.meta.resolve("../../../tests/support/greedy_reader.ts");
+const ANN = { name: "ann" };
+
+function start(limits: Partial<ReaderOptions> = {}) {
+  const reader = new Reader<typeof JOBS>({
+    // An agent writes no core dumps either.
+    command: "sh",
+    args: ["-c", 'ulimit -c 0; exec "$0" run -A --no-config "$1"', Deno.execPath(), PROGRAM],
+    ...{ memoryMib: 256, cpuSeconds: 60, timeoutMs: 300_000, ...limits },
+  });
+  return Object.assign(reader, { [Symbol.asyncDispose]: () => reader.release() });
+}
+
+Deno.test("a job that exhausts memory ends only the reader, and the next job runs", async () => {
+  await using reader = start();
+  await assert.rejects(reader.run(ANN, "heap"), { kind: "invalid", message: /too much memory/ });
+  await assert.rejects(reader.run(ANN, "buffers"), { kind: "invalid", message: /too much memory/ });
+  await assert.rejects(reader.run(ANN, "answer"), { kind: "invalid", message: /too much data/ });
+  await assert.rejects(reader.run(ANN, "exit"), { kind: "unavailable", message: /exit code 3/ });
+  assert.notEqual(await reader.run(ANN, "pid"), Deno.pid);
+});
+
+Deno.test("an endless job is ended, and only its processor time counts against the file", async () => {
+  await using reader = start({ cpuSeconds: 0.3 });
+  await assert.rejects(reader.run(ANN, "spin"), { kind: "invalid", message: /too much time/ });
+  await using busy = start({ timeoutMs: 1 });
+  await assert.rejects(busy.run(ANN, "spin"), { kind: "timeout" });
+  await using patient = start();
+  const caller = { ...ANN, signal: AbortSignal.timeout(1) };
+  await assert.rejects(patient.run(caller, "spin"), { name: "TimeoutError" });
+});
+
+Deno.test("callers share one reader in turns, and each has a bounded queue", async () => {
+  await using reader = start();
+  const order: string[] = [];
+  const ask = (name: string) => reader.run({ name }, "pid").finally(() => order.push(name));
+  const all = [...Array(33).fill("ann"), "bob"].map(ask);
+  await assert.rejects(reader.run(ANN, "pid"), { kind: "unavailable" });
+  assert.equal(new Set(await Promise.all(all)).size, 1);
+  assert.equal(order.indexOf("bob"), 1);
+});

@@ -1,0 +1,24 @@
+import { Reader } from "../adapters/reader/reader.ts";
+import type { ComposeReader } from "../api/stacks/compose_reader.ts";
+import { ownCommand } from "./own_command.ts";
+import type { READER_JOBS } from "./reader_jobs.ts";
+
+/** `src/adapters/reader/DESIGN.md` explains these limits. */
+const LIMITS = { memoryMib: 512, cpuSeconds: 60, timeoutMs: 5 * 60_000 };
+
+const { command, args } = ownCommand();
+
+/** Reads users' files outside the agent's process. There is one, so its limits hold for the node. */
+export const fileReader = new Reader<typeof READER_JOBS>({
+  command,
+  args: [...args, "__read-files"],
+  ...LIMITS,
+});
+
+/** The reader for the compose files that the user `name` sends. */
+export function composeReaderOf(name: string): ComposeReader {
+  return {
+    readPasted: (...given) => fileReader.run({ name }, "readPasted", ...given),
+    withoutSecretValues: (...given) => fileReader.run({ name }, "withoutSecretValues", ...given),
+  };
+}
