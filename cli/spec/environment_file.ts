@@ -16,7 +16,10 @@ export function parseEnvironmentFile(
     if (line === "" || line.startsWith("#")) continue;
     const name = line.split("=", 1)[0] ?? "";
     if (name === "" || /\s/.test(name)) {
-      throw new FleetError("invalid", `${path}:${index + 1}: "${name}" is not a variable name`);
+      throw new FleetError(
+        "invalid",
+        `${path}:${index + 1}: the start of this line is not a variable name: write NAME=value`,
+      );
     }
     const entry = withValue(line, variable);
     if (entry.includes("=")) out.push(entry);

@@ -54,6 +54,16 @@ secrets:
   ]);
 });
 
+Deno.test("a comma in a build secret's file or target adds no field to docker's option", async () => {
+  const { file } = await load(`
+services: {web: {build: {secrets: [{source: s, target: "a,env=B"}]}}}
+secrets: {s: {file: 'c,"d'}}
+`);
+  const given = { name: "web", image: "i", build: file.services["web"]!.build!, file };
+  const args = buildArguments({ ...given, lookup: () => undefined, flags: {} });
+  strictEqual(args.at(-2), '"id=a,env=B","src=/work/c,""d"');
+});
+
 Deno.test("an image is built for the service's platform, unless its build names platforms", async () => {
   const { file, remarks } = await load(`services:
   web: {build: ., platform: linux/amd64}

@@ -353,7 +353,7 @@ class Loader {
       this.remarks,
     );
     const base = services.isMap ? services.child(service) : services;
-    if (base.isNull) at.fail(`there is no service "${service}" in ${source.name}`);
+    if (base.isNull) at.fail(`there is no service ${service} in ${source.name}`);
     const folder = file === undefined ? places : { ...places, folder: folderOf(file) };
     return this.#service(base, folder, [...trail, step]);
   }

@@ -35,4 +35,15 @@ Deno.test("an error for other readers keeps its place and advice, and loses the 
     'a.yml:4:5: services.web.stop_grace_period: invalid duration "…": write it like 10s, 1m30s or 2h',
   );
   assert.match(withoutValues(await errorOf("init: $A")), /init: must be true or false$/);
+  const unquoted = [
+    "extends: $A",
+    "volumes: [/a:$A]",
+    "volumes: [/a:/$A, /b:/$A]",
+    "deploy: {placement: {constraints: [$A!==a]}}",
+    "hostname: '{{.$A}}'",
+    "ports: [7654321]",
+  ];
+  for (const line of unquoted) {
+    assert.match(withoutValues(await errorOf(line)), /^a\.yml:\d(?!.*(hunter2|7654321))/s);
+  }
 });
