@@ -11,6 +11,7 @@ import { pushImage, storedLine } from "../image/send_image.ts";
 import type { VerbContext } from "../verb.ts";
 import { platformsToBuild } from "./build_platforms.ts";
 import { cacheArguments, canReuseBuilds, sameInCluster } from "./earlier_build.ts";
+import type { FileContext } from "./file_context.ts";
 
 /**
  * Removes `build:` from services whose image must be pulled instead. With `--build=false`, all
@@ -19,7 +20,7 @@ import { cacheArguments, canReuseBuilds, sameInCluster } from "./earlier_build.t
  * @throws FleetError invalid if such a service has no image
  */
 export async function withSources(
-  { env, warn }: Pick<VerbContext, "env" | "warn">,
+  { env, warn }: FileContext,
   file: StackFile,
   isWanted: boolean,
 ): Promise<StackFile> {

@@ -14,6 +14,7 @@ import { toBase64 } from "../file_objects.ts";
 import { filtersText, segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
 import { changedNetworks } from "./changed_networks.ts";
+import type { FileContext } from "./file_context.ts";
 
 export function stackFilter(stack: string): Record<string, readonly string[]> {
   return { label: [`${STACK_LABEL}=${stack}`] };
@@ -118,7 +119,7 @@ export async function prepareFiles(
 
 /** The data of a secret or config in base64. @throws FleetError invalid */
 export async function readData(
-  { env }: Pick<VerbContext, "env">,
+  { env }: Pick<FileContext, "env">,
   { kind, name, entry }: FileRequest,
   lookup: Lookup,
 ): Promise<string | undefined> {

@@ -6,10 +6,7 @@ import type { ComposeText, LoadedStack } from "../../src/core/stack/load.ts";
 import { absolutePath, folderOf } from "../../src/core/stack/paths.ts";
 import { fileText } from "../text_file.ts";
 import type { FleetCommand } from "../fleet_command.ts";
-import type { CliEnvironment } from "../environment.ts";
-import type { VerbContext } from "../verb.ts";
-
-type Context = Pick<VerbContext, "env" | "warn">;
+import type { FileContext, FileEnvironment } from "./file_context.ts";
 
 /** Flags of all verbs that read compose files. */
 export interface ComposeFlags {
@@ -54,7 +51,7 @@ export interface ReadStack extends LoadedStack {
 
 /** Reads the compose files, and warns about unsupported options. @throws FleetError invalid */
 export async function readCompose(
-  context: Context,
+  context: FileContext,
   flags: ComposeFlags,
   options: { readonly interpolate?: boolean; readonly stack?: string | undefined } = {},
 ): Promise<ReadStack> {
@@ -107,7 +104,7 @@ function listed(text: string | undefined, separator: string): string[] {
  * Returns the files listed in COMPOSE_FILE, or else the default compose file and its override file.
  * Warns if COMPOSE_FILE or an override file is used.
  */
-async function unnamedFiles(context: Context, lookup: Lookup): Promise<string[]> {
+async function unnamedFiles(context: FileContext, lookup: Lookup): Promise<string[]> {
   const named = listed(lookup("COMPOSE_FILE"), lookup("COMPOSE_PATH_SEPARATOR") || ":");
   if (named.length > 0) {
     context.warn(`Compose files from COMPOSE_FILE: ${named.join(", ")}`);
@@ -129,7 +126,7 @@ async function unnamedFiles(context: Context, lookup: Lookup): Promise<string[]>
 }
 
 async function firstThere(
-  env: CliEnvironment,
+  env: FileEnvironment,
   names: readonly string[],
 ): Promise<string | undefined> {
   for (const name of names) {
@@ -151,7 +148,7 @@ function throwRefusal(error: unknown): void {
   if (error instanceof FleetError && error.kind !== "not-found") throw error;
 }
 
-async function readFile(env: CliEnvironment, name: string): Promise<ComposeText> {
+async function readFile(env: FileEnvironment, name: string): Promise<ComposeText> {
   let bytes: Uint8Array;
   try {
     bytes = name === "-" ? await env.stdin.readAll() : await env.readFile(name);
@@ -166,11 +163,11 @@ async function readFile(env: CliEnvironment, name: string): Promise<ComposeText>
  * Variables for interpolation. The process environment overrides env files, as in Docker Compose.
  */
 class Variables {
-  readonly #context: Context;
+  readonly #context: FileContext;
   readonly #found = new Map<string, string>();
   readonly #read = new Set<string>();
 
-  constructor(context: Context) {
+  constructor(context: FileContext) {
     this.#context = context;
   }
 

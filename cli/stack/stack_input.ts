@@ -5,8 +5,8 @@ import type { Lookup } from "../../src/core/stack/interpolate.ts";
 import { checkStackName } from "../../src/core/stack/naming.ts";
 import { keptText } from "../../src/core/stack/pasted.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
-import type { VerbContext } from "../verb.ts";
 import { withSources } from "./build.ts";
+import type { FileContext } from "./file_context.ts";
 import { readCompose } from "./read_compose.ts";
 import type { ComposeFlags } from "./read_compose.ts";
 
@@ -22,7 +22,7 @@ export interface StackInput {
 
 /** Reads a stack's files, without a request to the cluster. @throws FleetError invalid */
 export async function readStackInput(
-  context: Pick<VerbContext, "env" | "warn">,
+  context: FileContext,
   name: string | undefined,
   flags: ComposeFlags & { readonly build?: boolean },
 ): Promise<StackInput> {

@@ -1,5 +1,5 @@
 import { isAbsolute } from "node:path";
-import type { CliEnvironment } from "../../cli/environment.ts";
+import type { FileEnvironment } from "../../cli/stack/file_context.ts";
 import { readData } from "../../cli/stack/observe.ts";
 import { readStackInput } from "../../cli/stack/stack_input.ts";
 import { confinedBuild, sshKeys } from "../adapters/git/confined_build.ts";
@@ -12,8 +12,6 @@ import type { Lookup } from "../core/stack/interpolate.ts";
 import type { ServiceEntry, StackFile } from "../core/stack/stack_file.ts";
 import { withoutValues } from "../core/stack/without_values.ts";
 import type { FoundStack } from "../model/repo.ts";
-import { buildInfo } from "./build_info.ts";
-import { cliEnvironment } from "./cli_environment.ts";
 
 export interface RepoStackPlace {
   /** The real path of the checkout. */
@@ -50,15 +48,13 @@ export async function readRepoStack(place: RepoStackPlace): Promise<ReadRepoStac
 
 async function read({ root, stack, ageKey }: RepoStackPlace): Promise<ReadRepoStack> {
   const files = new RepoFiles(root, stack.folder);
-  const own = cliEnvironment(buildInfo());
-  const env: CliEnvironment = {
-    ...own,
-    // A compose file named `-` would be read from the pipe with the agent's requests.
-    stdin: { ...own.stdin, readAll: () => files.read("-") },
+  const env: FileEnvironment = {
+    // A compose file named `-` is an ordinary file here.
+    stdin: { readAll: () => files.read("-") },
     variable: () => undefined,
     cwd: () => files.here,
     readFile: async (path) => await withoutSops(path, await files.read(path), ageKey),
-    exists: async (path) => !isAbsolute(path) || await own.exists(await files.inside(path)),
+    exists: async (path) => !isAbsolute(path) || await files.has(path),
   };
   const warnings: string[] = [];
   const warn = (line: string) => void warnings.push(line);
@@ -94,7 +90,7 @@ async function read({ root, stack, ageKey }: RepoStackPlace): Promise<ReadRepoSt
 }
 
 /** Wraps the sources of files and variables, and records what is read from them. */
-function recorded(env: CliEnvironment, source: Lookup) {
+function recorded(env: FileEnvironment, source: Lookup) {
   const [contents, variables] = [new Map<string, string>(), new Map<string, string>()];
   const readFile = async (path: string) => {
     const bytes = await env.readFile(path);

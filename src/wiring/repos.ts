@@ -6,8 +6,9 @@ import type { VerbContext } from "../../cli/verb.ts";
 import { isFleetRoute } from "../api/front/route_choice.ts";
 import { BuildOutput } from "../adapters/git/builds.ts";
 import { RepoFiles } from "../adapters/git/repo_files.ts";
-import { FleetError, kindOf } from "../base/errors.ts";
+import { FleetError, kindOf, messageOf } from "../base/errors.ts";
 import type { StackPlan } from "../core/stack/plan.ts";
+import { withoutValues } from "../core/stack/without_values.ts";
 import { REPO_LABEL } from "../model/repo.ts";
 import type { FoundStacks, Repo, RepoAccess } from "../model/repo.ts";
 import { shortCommit } from "../model/repo_state.ts";
@@ -160,7 +161,11 @@ export class OwnRepos implements RepoTools {
         said,
       };
     } catch (error) {
-      throw built.explained(error);
+      // The managers quote the values that they refuse, and every viewer sees this error.
+      const isRefusal = kindOf(error) === "invalid";
+      throw built.explained(
+        isRefusal ? new FleetError("invalid", withoutValues(messageOf(error))) : error,
+      );
     } finally {
       client.close();
     }

@@ -30,6 +30,11 @@ export class RepoFiles {
     throw new FleetError("forbidden", `${path} is outside the repository`);
   }
 
+  /** @throws FleetError forbidden */
+  async has(path: string): Promise<boolean> {
+    return await Deno.stat(await this.inside(path)).then(() => true, () => false);
+  }
+
   /** @throws FleetError not-found, forbidden, invalid */
   async read(path: string): Promise<Uint8Array> {
     const whole = await this.inside(path);

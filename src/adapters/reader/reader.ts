@@ -1,5 +1,6 @@
+import { abortable } from "../../base/abortable.ts";
 import { FleetError } from "../../base/errors.ts";
-import type { Jobs } from "./protocol.ts";
+import type { Answer, Jobs } from "./protocol.ts";
 import { ReaderProcess } from "./reader_process.ts";
 import type { ReaderOptions } from "./reader_process.ts";
 
@@ -28,21 +29,13 @@ export class Reader<J extends Jobs> {
 
   /** @throws FleetError the job's own, or invalid if the job exceeds a limit */
   async run<K extends keyof J>(
-    { name, signal }: Caller,
+    caller: Caller,
     job: K,
     ...args: Parameters<J[K]>
   ): Promise<Awaited<ReturnType<J[K]>>> {
-    await this.#turnOf(name);
-    try {
-      signal?.throwIfAborted();
-      if (this.#process?.hasEnded) await this.release();
-      this.#process ??= new ReaderProcess(this.#options);
-      const answer = await this.#process.ask({ job, args }, signal);
-      if ("kind" in answer) throw new FleetError(answer.kind, answer.message);
-      return answer.value as Awaited<ReturnType<J[K]>>;
-    } finally {
-      this.#endTurn(name);
-    }
+    const answer = await abortable(this.#ask(caller, { job, args }), caller.signal);
+    if ("kind" in answer) throw new FleetError(answer.kind, answer.message);
+    return answer.value as Awaited<ReturnType<J[K]>>;
   }
 
   /** Ends the process. The next request starts another one. */
@@ -51,6 +44,18 @@ export class Reader<J extends Jobs> {
     const running = this.#process;
     this.#process = undefined;
     await running?.end();
+  }
+
+  async #ask({ name, signal }: Caller, request: unknown): Promise<Answer> {
+    await this.#turnOf(name);
+    try {
+      signal?.throwIfAborted();
+      if (this.#process?.hasEnded) await this.release();
+      this.#process ??= new ReaderProcess(this.#options);
+      return await this.#process.ask(request, signal);
+    } finally {
+      this.#endTurn(name);
+    }
   }
 
   #turnOf(name: string): Promise<void> {
@@ -74,6 +79,6 @@ export class Reader<J extends Jobs> {
     if (rest.length > 0) this.#queues.set(name, rest);
     const [next] = this.#queues.values();
     if (next) next[0]!();
-    else this.#idle = setTimeout(() => void this.release(), IDLE_MS);
+    else if (this.#process) this.#idle = setTimeout(() => void this.release(), IDLE_MS);
   }
 }

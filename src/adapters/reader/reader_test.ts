@@ -33,6 +33,7 @@ Deno.test("an endless job is ended, and only its processor time counts against t
   await using patient = start();
   const caller = { ...ANN, signal: AbortSignal.timeout(1) };
   await assert.rejects(patient.run(caller, "spin"), { name: "TimeoutError" });
+  assert.notEqual(await patient.run(ANN, "pid"), Deno.pid);
 });
 
 Deno.test("callers share one reader in turns, and each has a bounded queue", async () => {
