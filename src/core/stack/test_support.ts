@@ -1,4 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
+import { ownValue } from "../../base/own_value.ts";
 import { loadStack } from "./load.ts";
 import type { LoadedStack } from "./load.ts";
 
@@ -18,7 +19,7 @@ export async function load(
     texts.map((each, i) => ({ name: i === 0 ? "a.yml" : `a${i + 1}.yml`, text: each })),
     {
       places: PLACES,
-      lookup: (name) => options.variables?.[name],
+      lookup: (name) => ownValue(options.variables, name),
       readText: (path) => {
         const found = options.files?.[path];
         return found === undefined

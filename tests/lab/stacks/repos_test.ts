@@ -153,6 +153,7 @@ Deno.test("stacks follow a Git repository", async (t) => {
           "hostile/path/.env": `PATH=${server.folder}\n`,
           "hostile/path/Dockerfile": "FROM busybox:latest\nRUN false\n",
           "hostile/comma/compose.yaml": built(`{ source: s, target: "s,source=${mark}" }`),
+          "hostile/comma/.env": "PATH=x\n",
           "hostile/ports/compose.yaml": web("1", `    ports: [${'"1-65535",'.repeat(400)}]\n`),
           "hostile/typo/compose.yaml": web("1"),
           "hostile/typo/.env": "PASSWORD hunter2\n",
