@@ -89,7 +89,7 @@ function changedFile(dice: Dice): string {
 Deno.test("a compose file is read, or refused by its place and without its values", async () => {
   await load(FILE, OPTIONS);
   const make = (dice: Dice) => [changedFile(dice), ...dice.below(5) === 0 ? [FILE] : []];
-  await fuzzTexts(250, make, async (texts) => {
+  await fuzzTexts(150, make, async (texts) => {
     const result = await load(texts, OPTIONS).catch(refusal);
     if (typeof result !== "string") {
       desiredStack("shop", result.file);

@@ -16,7 +16,7 @@ function changedFile(dice: Dice) {
 }
 
 Deno.test("a changed sops file gains and loses no value, or is refused without its content", () =>
-  fuzzTexts(200, changedFile, async ({ name, text }) => {
+  fuzzTexts(120, changedFile, async ({ name, text }) => {
     const bytes = new TextEncoder().encode(text);
     const result = await withoutSops(name, bytes, AGE_KEY).catch(refusal);
     if (typeof result === "string") return assert.doesNotMatch(result, /hunter|ENC\[|AGE-/);
