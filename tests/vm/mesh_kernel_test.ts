@@ -15,6 +15,7 @@ import {
   parseIpvs,
   planIpvs,
 } from "../../src/core/network/balancing/ipvs.ts";
+import { nftBridgeRules } from "../../src/core/network/nftables/bridge.ts";
 import { nftRuleset } from "../../src/core/network/nftables/ruleset.ts";
 import type { EndpointAssignment, NetworkAssignment } from "../../src/model/session.ts";
 import { thousandServices } from "../support/thousand_services.ts";
@@ -81,14 +82,14 @@ done
 ip link add fl-4096 type bridge
 ip addr add 10.0.0.9/24 dev fl-4096
 ip addr add 10.0.0.5/32 dev fl-4096
-ip link set fl-4096 up
+ip link set fl-4096 address 02:42:0a:00:00:09 up
 sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.fl-4096.route_localnet=1
 for n in 2 3 4 20; do
   ip netns add t$n
-  ip link add v$n type veth peer name eth0 netns t$n
-  ip link set v$n master fl-4096 up
+  ip link add veth$n type veth peer name eth0 netns t$n
+  ip link set veth$n master fl-4096 up
   ip -n t$n addr add 10.0.0.$n/24 dev eth0
-  ip -n t$n link set eth0 up
+  ip -n t$n link set eth0 address 02:42:0a:00:00:$(printf %02x $n) up
   ip -n t$n link set lo up
   ip -n t$n route add default via 10.0.0.9
   mkdir -p /srv/t$n/cgi-bin
@@ -97,6 +98,7 @@ for n in 2 3 4 20; do
   printf '#!/bin/sh\\nprintf "Content-Type: text/plain\\\\r\\\\n\\\\r\\\\n$REMOTE_ADDR\\\\n"\\n' >/srv/t$n/cgi-bin/who
   chmod +x /srv/t$n/cgi-bin/slow /srv/t$n/cgi-bin/who
   ip netns exec t$n busybox httpd -p 80 -h /srv/t$n
+  ip netns exec t$n busybox httpd -p 81 -h /srv/t$n
   ip netns exec t$n setsid perl -e 'socket(S,2,1,132); bind(S,pack("S n x12",2,9101)); listen(S,9); while(accept(C,S)){send(C,"t'$n'",0); recv(C,$b,9,0); close C}' >/dev/null 2>&1 &
   ip netns exec t$n setsid perl -e 'socket(S,2,2,17); bind(S,pack("S n x12",2,9000)); while(defined($p=recv(S,$b,99,0))){send(S,"t'$n'",0,$p)}' >/dev/null 2>&1 &
 done`;
@@ -117,7 +119,9 @@ async function enforce(machine: VirtualMachine, mesh: MeshKind, desired: Desired
   const had = parseIpvs(await machine.must("ipvsadm -Sn"));
   const lines = planIpvs(mesh === "ipvs" ? ipvsServices(desired) : [], had).map(ipvsLine);
   await machine.must(`ipvsadm -R <<'END'\n${lines.join("\n")}\nEND`);
-  await machine.must(`nft -f - <<'END'\n${nftRuleset(desired, mesh)}\nEND`);
+  await machine.must(
+    `nft -f - <<'END'\n${nftRuleset(desired, mesh)}${nftBridgeRules(desired)}\nEND`,
+  );
 }
 
 const times = (count: number, command: string) =>
@@ -160,6 +164,18 @@ async function contract(t: Deno.TestContext, lab: VmLab, mesh: MeshKind): Promis
       const near of [sctpClient(), sctpClient("127,0,0,1"), `ip netns exec t20 ${sctpClient()}`]
     ) {
       assert.deepEqual(counted(await machine.must(times(6, near))), ["t2", "t3", "t4"], near);
+    }
+  });
+
+  await t.step(`${mesh}: only the node reaches a task, and only at declared ports`, async () => {
+    const ask = (port: number, seconds = 2) =>
+      `curl -sS -m ${seconds} http://10.0.0.2:${port}/index.html`;
+    assert.equal(await machine.must(ask(80, 10)), "t2\n");
+    assert.equal(await machine.must(`ip netns exec t2 ${ask(81, 10)}`), "t2\n");
+    const direct = `ip netns exec t20 ${ask(80)}`;
+    const route = (verb: string) => `ip -n t20 route ${verb} 10.0.0.2 via 10.0.0.9`;
+    for (const script of [ask(81), direct, `${route("add")}; ${direct}; ${route("del")}`]) {
+      assert.equal((await machine.run(script)).stdout, "", script);
     }
   });
 

@@ -1,6 +1,7 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { IpvsService } from "../../core/network/balancing/ipvs.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
+import { BRIDGE_CHAINS } from "../../core/network/nftables/bridge.ts";
 import { TABLE } from "../../core/network/nftables/ruleset.ts";
 import type { EngineNetwork, ObservedState } from "../../core/network/observed.ts";
 import type { Operation } from "../../core/network/operations.ts";
@@ -259,7 +260,13 @@ export class OverlayHost {
 
   /** The listing of fleet's rules for bridges; empty when there are none. */
   async listBridgeRules(signal: AbortSignal): Promise<string> {
-    return (await runTool(["nft", "list", "chain", "bridge", TABLE, "preserve"], signal)).stdout;
+    // The whole table would include the connections that it remembers, which keep changing.
+    const listed = await Promise.all(
+      BRIDGE_CHAINS.map((chain) =>
+        runTool(["nft", "list", "chain", "bridge", TABLE, chain], signal)
+      ),
+    );
+    return listed.map(({ stdout }) => stdout).join("");
   }
 
   /**

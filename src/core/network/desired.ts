@@ -8,6 +8,8 @@ import { ownerOf, ownersWithWayOut } from "./confined.ts";
 import type { DesiredNetwork, Remote } from "./desired_network.ts";
 import { ESP_OVERHEAD } from "./esp.ts";
 import type { Picture } from "./picture.ts";
+import { openingsOn } from "./openings.ts";
+import type { Opening } from "./openings.ts";
 
 /** Bytes that VXLAN over IPv4 adds to each frame: outer Ethernet, IP, UDP and VXLAN headers. */
 const VXLAN_OVERHEAD = 50;
@@ -28,6 +30,8 @@ export interface DesiredState {
   readonly networks: readonly DesiredNetwork[];
   readonly balancers: readonly VirtualServer[];
   readonly published: readonly PublishedServer[];
+  /** Absent while the node is not on the mesh's network. */
+  readonly openings?: readonly Opening[];
   /** Data path addresses of the nodes that share a network with this node, sorted. */
   readonly peers: readonly string[];
   readonly facts: NodeFacts;
@@ -63,6 +67,9 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
       mtu: mtuOf(network, facts),
       internal: network.internal,
       ingress: network.ingress ?? false,
+      ...(network.ingress
+        ? { nodes: [network.gateway, ...network.peers.map(({ gateway }) => gateway)].sort() }
+        : {}),
       local: facts.dataPathAddr,
       ...(network.encryption ? { encryption: network.encryption } : {}),
       peers: network.peers.map(({ addr }) => addr).sort(),
@@ -73,10 +80,12 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
     });
   }
   networks.sort((a, b) => a.vni - b.vni);
+  const mesh = networks.find(({ ingress }) => ingress);
   return {
     networks,
     balancers: desiredBalancers(picture, networks),
     published: desiredPublished(picture, networks, facts),
+    ...(mesh ? { openings: openingsOn(picture, mesh.id) } : {}),
     peers: [...peers].sort(),
     facts,
   };

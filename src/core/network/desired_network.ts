@@ -15,6 +15,8 @@ export interface DesiredNetwork {
   readonly internal: boolean;
   /** Whether this is the routing mesh's network. */
   readonly ingress: boolean;
+  /** For the mesh's network only: the sorted addresses that all nodes have on it. */
+  readonly nodes?: readonly string[];
   readonly local: string;
   /** Keys that encrypt the traffic to other nodes. */
   readonly encryption?: NetworkEncryption;

@@ -156,7 +156,7 @@ Deno.test("nftables: a virtual address and a published port lead to serving task
   };
   const after = nftRuleset(desiredState(drained, FACTS));
   match(after, /dnat to 10\.0\.0\.10:80/);
-  ok(!after.includes("10.0.0.11"));
+  ok(!/dnat.*10\.0\.0\.11/.test(after));
 });
 
 Deno.test("with IPVS, nftables only sets marks, except for clients on 127.0.0.1", () => {

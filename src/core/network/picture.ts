@@ -4,12 +4,15 @@ import type {
   NetworkAssignment,
   ServiceAssignment,
 } from "../../model/session.ts";
+import { applyToDeclared } from "./declared_ports.ts";
+import type { DeclaredPorts } from "./declared_ports.ts";
 
 /** The overlay networks, endpoints and services that the managers sent to this node, by id. */
 export interface Picture {
   readonly networks: ReadonlyMap<string, NetworkAssignment>;
   readonly endpoints: ReadonlyMap<string, EndpointAssignment>;
   readonly services: ReadonlyMap<string, ServiceAssignment>;
+  readonly declared?: DeclaredPorts;
 }
 
 export const EMPTY_PICTURE: Picture = {
@@ -20,13 +23,15 @@ export const EMPTY_PICTURE: Picture = {
 
 /**
  * Applies a complete or incremental update. Returns `before` itself if an incremental update
- * contains no network, endpoint or service.
+ * contains no network, endpoint or service, and changes no declared port.
  */
 export function applyToPicture(before: Picture, assignments: Assignments): Picture {
   const { kind, update, remove } = assignments;
   const about = (item: { readonly kind: string }) =>
     item.kind === "network" || item.kind === "endpoint" || item.kind === "service";
-  if (kind === "incremental" && !update.some(about) && !remove.some(about)) return before;
+  const declared = applyToDeclared(before.declared, assignments);
+  const isSame = declared === before.declared && !update.some(about) && !remove.some(about);
+  if (kind === "incremental" && isSame) return before;
   const start = kind === "complete" ? EMPTY_PICTURE : before;
   const networks = new Map(start.networks);
   const endpoints = new Map(start.endpoints);
@@ -41,5 +46,5 @@ export function applyToPicture(before: Picture, assignments: Assignments): Pictu
     else if (what === "endpoint") endpoints.delete(id);
     else if (what === "service") services.delete(id);
   }
-  return { networks, endpoints, services };
+  return { networks, endpoints, services, ...(declared ? { declared } : {}) };
 }

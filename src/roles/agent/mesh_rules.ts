@@ -5,7 +5,7 @@ import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { DesiredState } from "../../core/network/desired.ts";
 import { ipvsServices, planIpvs } from "../../core/network/balancing/ipvs.ts";
 import type { IpvsService } from "../../core/network/balancing/ipvs.ts";
-import { nftBridgeScript, NO_BRIDGE_RULES } from "../../core/network/nftables/bridge.ts";
+import { nftBridgeRules, NO_BRIDGE_RULES } from "../../core/network/nftables/bridge.ts";
 import { nftMemoryScript } from "../../core/network/nftables/memory.ts";
 import { nftPatch } from "../../core/network/nftables/patch.ts";
 import { nftRuleset } from "../../core/network/nftables/ruleset.ts";
@@ -65,6 +65,7 @@ export class MeshRules {
   #bridgeScript: string | undefined;
   /** The kernel's listing of these rules, right after they were written. */
   #bridgeListing: string | undefined;
+  #bridgeProblem: string | undefined;
   #memoryScript: string | undefined;
   #canShorten = true;
   /**
@@ -85,6 +86,11 @@ export class MeshRules {
   /** The load balancer in use. Undefined until `observe` has been called. */
   get kind(): MeshKind | undefined {
     return this.#kind;
+  }
+
+  /** Why the rules for bridges are missing, if they are. */
+  get problems(): readonly (readonly [subject: string, problem: string])[] {
+    return this.#bridgeProblem === undefined ? [] : [["bridge rules", this.#bridgeProblem]];
   }
 
   observe({ ipvs }: ObservedState): void {
@@ -119,14 +125,14 @@ export class MeshRules {
    * urgent.
    */
   async after(desired: DesiredState, audit: boolean, signal: AbortSignal): Promise<void> {
-    const script = nftBridgeScript(desired);
+    const script = nftBridgeRules(desired);
     if (script !== undefined) {
       // Do not rewrite unchanged rules. The kernel would report the write as a change, and the node
       // only skips an audit if no change was reported.
       if (script === this.#bridgeScript && (!audit || await this.#isBridgeIntact(signal))) return;
-      await this.#host.patchRuleset(script, signal);
-      this.#bridgeListing = await this.#host.listBridgeRules?.(signal);
+      await this.#writeBridge(script, signal);
     } else {
+      this.#bridgeProblem = undefined;
       if (this.#bridgeScript === NO_BRIDGE_RULES) return;
       try {
         await this.#host.patchRuleset(NO_BRIDGE_RULES, signal);
@@ -138,6 +144,21 @@ export class MeshRules {
       }
     }
     this.#bridgeScript = script ?? NO_BRIDGE_RULES;
+  }
+
+  /** A kernel without rules on bridges still serves ports and domains. Each audit tries again. */
+  async #writeBridge(script: string, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#host.patchRuleset(script, signal);
+      this.#bridgeListing = await this.#host.listBridgeRules?.(signal);
+      this.#bridgeProblem = undefined;
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#bridgeListing = undefined;
+      const [reason] = messageOf(error).split("\n");
+      this.#bridgeProblem =
+        `tasks on the ingress network can reach each other, and source=preserve fails (${reason}): use a kernel with CONFIG_NF_TABLES_BRIDGE`;
+    }
   }
 
   async #isBridgeIntact(signal: AbortSignal): Promise<boolean> {

@@ -27,3 +27,18 @@ Deno.test("an audit writes the bridge's rules only if someone has changed them",
   await audit();
   assert.match(kernel.rules, /chain preserve/);
 });
+
+Deno.test("a kernel that refuses rules on bridges is reported, and the pass continues", async () => {
+  const host: Partial<RulesHost> = { patchRuleset: () => Promise.reject(new Error("unsupported")) };
+  const rules = new MeshRules({ host: host as RulesHost, logger: silentLogger });
+  const desired = {
+    networks: [{ ingress: true, subnet: "10.0.0.0/24", nodes: ["10.0.0.2"], vips: [] }],
+    published: [],
+  } as unknown as DesiredState;
+  const audit = () => rules.after(desired, true, new AbortController().signal);
+  await audit();
+  assert.match(rules.problems.join(), /can reach each other.*unsupported/);
+  host.patchRuleset = () => Promise.resolve();
+  await audit();
+  assert.deepEqual(rules.problems, []);
+});

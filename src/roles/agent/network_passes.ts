@@ -158,7 +158,12 @@ export class NetworkPasses {
       drift: this.#drift + this.#encryption.drift,
       audits: this.#audits,
       balancing: this.#balancing,
-      portProblems: [...this.#portProblems, ...this.#relayProblems, ...this.#portClashes],
+      portProblems: [
+        ...this.#portProblems,
+        ...this.#relayProblems,
+        ...this.#portClashes,
+        ...this.#rules.problems,
+      ],
     };
   }
 

@@ -11,6 +11,7 @@ import { httpsLoad } from "../support/https_load.ts";
 import { LabAuthority } from "../support/authority.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../support/network_image.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
+import { checkMeshIsolation } from "../support/mesh_isolation.ts";
 
 /** INIT, RUN and OPEN are the first three commands of docs/domains.md. */
 const INIT = "fleet init --advertise-addr 203.0.113.5";
@@ -297,6 +298,11 @@ Deno.test("services are reached by name, over HTTPS", async (t) => {
         );
         assert.match(stdout, /401$/);
       });
+
+      await t.step(
+        "tasks on the ingress network do not reach each other, and nodes reach only declared ports",
+        () => checkMeshIsolation(lab),
+      );
 
       await t.step("an addition that HAProxy refuses changes nothing", async () => {
         const folder = lab.host("h1").layout.folder;

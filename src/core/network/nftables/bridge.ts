@@ -1,5 +1,6 @@
 import type { DesiredState } from "../desired.ts";
 import { TABLE } from "./ruleset.ts";
+import { betweenTasks } from "./separation.ts";
 
 /**
  * Limits for the map in which the bridge's rules remember connections: the maximum number of
@@ -9,6 +10,22 @@ const MAX_CONNECTIONS = 65_536;
 const FORGET_AFTER = "10m";
 
 export const NO_BRIDGE_RULES = `table bridge ${TABLE}\ndelete table bridge ${TABLE}\n`;
+
+export const BRIDGE_CHAINS = ["separate", "preserve"] as const;
+
+/** An idempotent script with all of fleet's rules for bridges; undefined if the node needs none. */
+export function nftBridgeRules(state: DesiredState): string | undefined {
+  const preserve = nftBridgeScript(state);
+  const rules = state.networks.flatMap(betweenTasks);
+  if (rules.length === 0) return preserve;
+  const chain = `bridge ${TABLE} separate`;
+  return (preserve ?? NO_BRIDGE_RULES) + [
+    `add table bridge ${TABLE}`,
+    `add chain ${chain} { type filter hook prerouting priority -200; policy accept; }`,
+    `flush chain ${chain}`,
+    ...rules.map((rule) => `add rule ${chain} ${rule}`),
+  ].join("\n") + "\n";
+}
 
 /**
  * Builds the nftables script for published ports in `preserve` mode, where a task on any node sees

@@ -48,6 +48,7 @@ export const RENEW_DIRECT_RULES = [
  * All other frames still use the bridge:
  * - frames for virtual addresses or the outside
  * - frames from clients of a published port that preserves the client's address
+ * - frames between tasks on the mesh's network, which the bridge drops (`separation.ts`)
  * - everything that is not IPv4
  *
  * Both directions of a connection must take the same path, so the rules also check the sender. A
@@ -82,13 +83,17 @@ export function nftDirectScript(
   ].join("\n") + "\n";
 }
 
-function chainsOf({ vni, vxlan, subnet, remotes }: DesiredNetwork, cables: readonly Cable[]) {
+function chainsOf(
+  { vni, vxlan, subnet, remotes, nodes }: DesiredNetwork,
+  cables: readonly Cable[],
+) {
   const devices = cables.map(({ device }) => `"${device}"`).join(", ");
   const far = [...new Set(remotes.map(({ mac }) => mac))].join(", ");
   const near = cables.map(({ mac, device }) => `${mac} : "${device}"`).join(", ");
   const hook = (where: string) =>
     `    type filter hook ingress ${where} priority 0; policy accept;`;
   const inside = `meta protocol @lease ip saddr ${subnet} ip daddr ${subnet}`;
+  const node = (side: string) => nodes ? ` ip ${side} { ${nodes.join(", ")} }` : "";
   return [
     `  set far-${vni} {`,
     "    type ether_addr",
@@ -96,11 +101,13 @@ function chainsOf({ vni, vxlan, subnet, remotes }: DesiredNetwork, cables: reado
     "  }",
     `  chain out-${vni} {`,
     hook(`devices = { ${devices} }`),
-    `    ${inside} ether daddr @far-${vni} counter fwd to "${vxlan}"`,
+    `    ${inside}${node("daddr")} ether daddr @far-${vni} counter fwd to "${vxlan}"`,
     "  }",
     `  chain in-${vni} {`,
     hook(`device "${vxlan}"`),
-    `    ${inside} ether saddr @far-${vni} counter fwd to ether daddr map { ${near} }`,
+    `    ${inside}${
+      node("saddr")
+    } ether saddr @far-${vni} counter fwd to ether daddr map { ${near} }`,
     "  }",
   ];
 }

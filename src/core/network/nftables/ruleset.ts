@@ -1,6 +1,7 @@
 import type { MeshKind, PublishedServer, VirtualServer } from "../balancing/balancer.ts";
 import type { DesiredState } from "../desired.ts";
 import { OWN_MARKS, portMark, vipMarks } from "../balancing/ipvs.ts";
+import { declaredChain } from "./separation.ts";
 
 type Protocol = PublishedServer["protocol"];
 
@@ -44,6 +45,7 @@ export function nftRuleset(
     ...postroutingChain(state, mesh, routed),
     ...(mesh === "ipvs" ? unmarkChain(state) : []),
     ...filterChains(state),
+    ...declaredChain(state),
     "}",
   );
   return lines.join("\n") + "\n";

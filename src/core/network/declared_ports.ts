@@ -1,0 +1,46 @@
+import type { Assignment, Assignments, PublishedPort } from "../../model/session.ts";
+
+/** A container port that a service declares by a domain or by publishing it. */
+export interface DeclaredPort extends Pick<PublishedPort, "protocol" | "target"> {
+  readonly serviceId: string;
+}
+
+/** Ports by the kind and id of the assignment that declares them. */
+export type DeclaredPorts = ReadonlyMap<string, readonly DeclaredPort[]>;
+
+/**
+ * Follows the ports that programs of this node connect to, apart from those of the mesh: HAProxy to
+ * the ports of domains, and the engine's own proxy to ports in host mode. Returns `before` itself
+ * if an incremental update changes none.
+ */
+export function applyToDeclared(
+  before: DeclaredPorts | undefined,
+  { kind, update, remove }: Assignments,
+): DeclaredPorts | undefined {
+  const start = kind === "complete" ? undefined : before;
+  let next: Map<string, readonly DeclaredPort[]> | undefined;
+  const set = (key: string, ports: readonly DeclaredPort[]) => {
+    if (JSON.stringify((next ?? start)?.get(key) ?? []) === JSON.stringify(ports)) return;
+    next ??= new Map(start);
+    if (ports.length > 0) next.set(key, ports);
+    else next.delete(key);
+  };
+  for (const item of update) set(`${item.kind}/${item.id}`, portsOf(item));
+  for (const item of remove) set(`${item.kind}/${item.id}`, []);
+  return next ?? start;
+}
+
+function portsOf(item: Assignment): DeclaredPort[] {
+  if (item.kind === "web") {
+    return item.web.sites.filter(({ To }) => To === undefined)
+      .map(({ serviceId, Port }) => ({ serviceId, protocol: "tcp", target: Port }));
+  }
+  if (item.kind !== "task") return [];
+  const { ServiceID: serviceId = "", EndpointSpec } = item.task;
+  return (EndpointSpec?.Ports ?? []).filter(({ PublishMode }) => PublishMode === "host")
+    .map(({ Protocol, TargetPort: target = 0 }) => ({
+      serviceId,
+      protocol: (Protocol || "tcp") as DeclaredPort["protocol"],
+      target,
+    }));
+}

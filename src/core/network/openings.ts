@@ -1,0 +1,37 @@
+import { compareText } from "../../base/compare_text.ts";
+import type { Picture } from "./picture.ts";
+
+/** Tasks on the mesh's network, and their ports that this node may connect to. */
+export interface Opening {
+  readonly protocol: string;
+  readonly ports: readonly number[];
+  readonly addresses: readonly string[];
+}
+
+/**
+ * The declared ports of all tasks on a network. Services with the same ports share an opening, so
+ * that there are few rules. Tasks count before they serve, so that the kernel is ahead of the proxy.
+ */
+export function openingsOn(picture: Picture, networkId: string): Opening[] {
+  const declared = [
+    ...[...picture.declared?.values() ?? []].flat(),
+    ...[...picture.services].flatMap(([serviceId, { ports = [] }]) =>
+      ports.map(({ protocol, target }) => ({ serviceId, protocol, target }))
+    ),
+    // The kernel refuses all rules if one has an invalid port.
+  ].filter(({ target }) => Number.isInteger(target) && target > 0 && target <= 65_535);
+  const tasks = Map.groupBy(picture.endpoints.values(), ({ serviceId }) => serviceId);
+  const found = new Map<string, Opening & { readonly addresses: string[] }>();
+  for (const own of Map.groupBy(declared, (one) => `${one.serviceId}/${one.protocol}`).values()) {
+    const { serviceId, protocol } = own[0]!;
+    const ports = [...new Set(own.map(({ target }) => target))].sort((a, b) => a - b);
+    const key = `${protocol}/${ports}`;
+    const opening = found.get(key) ?? { protocol, ports, addresses: [] };
+    for (const place of (tasks.get(serviceId) ?? []).flatMap(({ addresses }) => addresses)) {
+      if (place.networkId === networkId) opening.addresses.push(place.address);
+    }
+    if (opening.addresses.length > 0) found.set(key, opening);
+  }
+  return [...found].sort(([a], [b]) => compareText(a, b))
+    .map(([, opening]) => ({ ...opening, addresses: [...new Set(opening.addresses)].sort() }));
+}
