@@ -27,6 +27,7 @@ export async function serveLoopback(
   port: number,
   answer: (request: Request) => Response | Promise<Response>,
   logger: Logger,
+  userOf: typeof connectedUser = connectedUser,
 ): Promise<LoopbackRegistry> {
   const servers: StreamingServer[] = [];
   let problem: string | undefined;
@@ -36,8 +37,8 @@ export async function serveLoopback(
         await serveStreaming(
           hostname,
           port,
-          (request, client) =>
-            connectedUser(client, { hostname, port }) === 0 ? answer(request) : notRoot(),
+          answer,
+          { admits: (client) => userOf(client, { hostname, port }) === 0, refuse: notRoot },
         ),
       );
     } catch (error) {
@@ -60,7 +61,10 @@ export async function serveLoopback(
 function notRoot(): Response {
   const message =
     "only programs of root, such as the Docker Engine, can use the cluster's registry";
-  return Response.json({ errors: [{ code: "DENIED", message }] }, { status: 403 });
+  return Response.json({ errors: [{ code: "DENIED", message }] }, {
+    status: 403,
+    headers: { connection: "close" },
+  });
 }
 
 /** Connects to the registry of this machine's agent. @throws FleetError unavailable */

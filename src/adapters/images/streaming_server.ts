@@ -1,6 +1,8 @@
 import { createServer } from "node:http";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
+import { Strangers } from "./strangers.ts";
 
 /** Size of the buffer through which a response body is sent. */
 const SEND_BYTES = 1024 * 1024;
@@ -10,6 +12,12 @@ export type StreamingHandler = (
   request: Request,
   client: { readonly hostname: string; readonly port: number },
 ) => Response | Promise<Response>;
+
+/** Decides once for each connection whether its client may use the server. */
+interface Door {
+  admits(client: Parameters<StreamingHandler>[1]): boolean;
+  readonly refuse: () => Response;
+}
 
 export interface StreamingServer {
   /** Stops listening and cancels all transfers. */
@@ -28,12 +36,25 @@ export async function serveStreaming(
   hostname: string,
   port: number,
   handler: StreamingHandler,
+  door?: Door,
 ): Promise<StreamingServer> {
+  const admitted = new WeakSet<Socket>();
+  const strangers = new Strangers();
   // No time limits: a layer can take hours, and engines reuse idle connections for uploads.
   const server = createServer({ requestTimeout: 0, keepAliveTimeout: 0 }, (incoming, outgoing) => {
+    const respond = !door || admitted.has(incoming.socket) ? handler : door.refuse;
     // On failure, drop the connection: it is the only way to tell the client that the response is
     // incomplete.
-    answer(incoming, outgoing, handler).catch(() => outgoing.destroy());
+    answer(incoming, outgoing, respond).catch(() => outgoing.destroy());
+  });
+  server.on("connection", (socket: Socket) => {
+    const client = { hostname: socket.remoteAddress ?? "", port: socket.remotePort ?? 0 };
+    try {
+      if (!door || door.admits(client)) admitted.add(socket);
+      else strangers.add(socket);
+    } catch {
+      socket.destroy();
+    }
   });
   await new Promise<void>((resolve, reject) => {
     server.on("error", reject).listen(port, hostname, resolve);
