@@ -100,7 +100,7 @@ export function services(
 ): Finding[] {
   const found = list.map((service) => {
     const { RunningTasks = 0 } = service.ServiceStatus ?? {};
-    const DesiredTasks = wantedTasks(service);
+    const DesiredTasks = Math.max(wantedTasks(service), nodesWithTask(service, tasks));
     const Name = service.Spec.Name ?? service.ID;
     const pending = tasks.filter((task) =>
       task.ServiceID === service.ID && task.Status.State === "pending" &&
@@ -142,6 +142,18 @@ export function services(
     );
   });
   return found;
+}
+
+/**
+ * The number of nodes on which a global service should run. As in Docker, `DesiredTasks` omits the
+ * nodes where a task waits for its restart.
+ */
+function nodesWithTask({ ID, Spec }: ApiService, tasks: readonly ApiTask[]): number {
+  if (!Spec.Mode?.Global) return 0;
+  const wanted = tasks.filter(({ ServiceID, DesiredState }) =>
+    ServiceID === ID && (DesiredState === "ready" || DesiredState === "running")
+  );
+  return new Set(wanted.map(({ NodeID }) => NodeID)).size;
 }
 
 /**

@@ -289,3 +289,14 @@ Deno.test("a firewall that blocks names, and a unit that forbids setgid bits, ar
   assert.match(problems({ NamesBlocked: true }).join(), /^error: .*resolve names.* -> .*port 53/);
   assert.match(problems({ SetIdForbidden: true }).join(), /^error: .* -> remove RestrictSUIDSGID/);
 });
+
+Deno.test("a global service is not in order while its tasks wait for a restart", () => {
+  const service = {
+    ID: "s1",
+    Spec: { Name: "fleet-proxy", Mode: { Global: {} } },
+    ServiceStatus: { RunningTasks: 0, DesiredTasks: 0 },
+  } as unknown as ApiService;
+  const task = { ServiceID: "s1", NodeID: "n1", DesiredState: "ready", Status: { State: "ready" } };
+  const [finding] = services([service], [task as unknown as ApiTask], NOW);
+  assert.equal(`${finding?.level}: ${finding?.text}`, "warning: 0 of 1 run");
+});

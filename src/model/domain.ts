@@ -1,19 +1,17 @@
 import { FleetError } from "../base/errors.ts";
 import { bool, int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
+import { checkLogins } from "./domain_logins.ts";
 
 const DEFAULT_PORT = 80;
 const MAX_HOST = 253;
 /** A host name, or a wildcard for all names directly below a domain. */
 const HOST = /^(\*\.)?(?!-)[a-z0-9-]{1,63}(\.(?!-)[a-z0-9-]{1,63})*$/;
 const PATH = /^\/[\w.~!$&'()*+;=@%/-]*$/;
-/**
- * Matches a login of the form `name:hash`, with a crypt(3) hash that the proxy can check. The proxy
- * computes a hash at startup and for each request, so the pattern limits how expensive the hash may
- * be (its bcrypt cost or number of rounds).
- */
-const LOGIN =
-  /^[^\s:]{1,100}:\$([156]|2[aby]\$(0[4-9]|1[0-2]))\$(rounds=\d{4,5}\$)?[\w./$]{8,200}$/;
+const MAX_PATH = 1_024;
+export const MAX_DOMAINS = 100;
+
+export { checkLogin } from "./domain_logins.ts";
 
 /** The protocol between proxy and tasks. `h2c` is unencrypted HTTP/2, which gRPC needs. */
 const SCHEMES = ["http", "https", "h2c"] as const;
@@ -57,10 +55,10 @@ export function parseDomain(text: string): Domain {
   }
   const Host = hostName(found[1]!);
   const Port = Number(ports[0] ?? DEFAULT_PORT);
-  if (Port < 1 || Port > 65535) bad(`domain "${text}": ${Port} is not a port`);
-  const Path = found[3]?.replace(/\/+$/, "");
-  if (Path && !isPath(Path)) bad(`domain "${text}": "${Path}" is not a path`);
-  return { Host, ...(Path ? { Path } : {}), Port, ...optionsIn(text, options, Path) };
+  const Path = withoutLastSlashes(found[3] ?? "");
+  const domain = { Host, ...(Path ? { Path } : {}), Port, ...optionsIn(text, options, Path) };
+  checkDomain(domain);
+  return domain;
 }
 
 function optionsIn(text: string, options: readonly string[], path?: string): Partial<Domain> {
@@ -97,24 +95,45 @@ export function hostName(text: string): string {
   return bad(`"${text}" is not a name that browsers can open, such as photos.example.com`);
 }
 
-/** @throws FleetError invalid; the message does not repeat the password's hash */
-export function checkLogin(login: string): void {
-  if (LOGIN.test(login)) return;
-  const name = /^[^\s:]+/.exec(login)?.[0] ?? "";
-  const cost = /^[^\s:]+:\$2[aby]\$(\d\d)\$/.exec(login)?.[1];
-  if (cost !== undefined && !/^(0[4-9]|1[0-2])$/.test(cost)) {
-    bad(
-      `the password of ${name} has the cost ${cost}, and the proxy takes 4 to 12: create it again with htpasswd -nB ${name}`,
-    );
+/**
+ * The one validator for the domains of a service, whichever labels they come from. HAProxy accepts
+ * whatever passes: `tests/lab/domains/proxy_config_test.ts`.
+ * @throws FleetError invalid
+ */
+export function checkServiceDomains(domains: readonly Domain[]): void {
+  if (domains.length > MAX_DOMAINS) bad(`a service has at most ${MAX_DOMAINS} domains`);
+  const seen = new Set<string>();
+  for (const domain of domains) {
+    checkDomain(domain);
+    const name = domainName(domain);
+    if (seen.has(name)) bad(`the service has ${name} twice: remove one`);
+    seen.add(name);
   }
-  bad(
-    /^[^:]+:\$apr1\$/.test(login)
-      ? `the password of ${name} has Apache's own form ($apr1$): create it again with htpasswd -nB ${name}`
-      : `login "${name}": write it as NAME:HASH, as htpasswd -nB NAME prints it`,
-  );
+  checkLogins(domains.map(({ Logins = [] }) => Logins));
+}
+
+function checkDomain(domain: Domain): void {
+  const problem = placeProblem(domain);
+  if (problem !== undefined) bad(`domain ${domain.Host}: ${problem}`);
+}
+
+/** Why the proxy cannot serve a domain's port or path, if it cannot. */
+export function placeProblem({ Path = "/", Port }: Domain): string | undefined {
+  if (!Number.isInteger(Port) || Port < 1 || Port > 65535) {
+    return `${Port} is not a port: use a whole number from 1 to 65535`;
+  }
+  if (Path.length > MAX_PATH) return `its path is too long: use at most ${MAX_PATH} characters`;
+  return isPath(Path) ? undefined : `"${Path}" is not a path: write other characters as %XX`;
 }
 
 export const isPath = (text: string): boolean => PATH.test(text);
+
+/** Takes linear time, which a regular expression for the end of a text does not. */
+export function withoutLastSlashes(path: string): string {
+  let end = path.length;
+  while (path[end - 1] === "/") end--;
+  return path.slice(0, end);
+}
 
 /** The domain as users write it, without its port. */
 export const domainName = ({ Host, Path = "" }: Pick<Domain, "Host" | "Path">): string =>

@@ -5,6 +5,7 @@ import { timeMs } from "./meta.ts";
 import type { Service } from "./service.ts";
 import { clusterOf } from "./view.ts";
 import type { View } from "./view.ts";
+import { hostProblems } from "./servable_domains.ts";
 
 /** A domain as the API shows it. */
 export interface ListedDomain {
@@ -28,10 +29,11 @@ const LATE_MS = 5 * 24 * 3_600_000;
 export function listDomains(view: View, nowMs: number): ListedDomain[] {
   const { Web = {} } = clusterOf(view) ?? {};
   const silence = proxyProblem(view, Web.ServiceID ?? "");
-  const found = [...view.all("service")].flatMap((service) =>
-    (service.Domains ?? []).map((domain): ListedDomain => {
+  const found = [...view.all("service")].flatMap((service) => {
+    const invalid = hostProblems(service.Domains ?? []);
+    return (service.Domains ?? []).map((domain): ListedDomain => {
       const certificate = domain.Plain ? undefined : certificateFor(view, domain.Host);
-      const problem = silence ??
+      const problem = invalid.get(domain.Host) ?? silence ??
         certificateProblem(view, domain.Host, { certificate, isPlain: domain.Plain, nowMs }) ??
         (domain.To === undefined ? taskProblem(view, service) : undefined);
       return {
@@ -44,8 +46,8 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
         ...(certificate?.Until ? { Until: certificate.Until } : {}),
         ...(problem === undefined ? {} : { Problem: problem }),
       };
-    })
-  );
+    });
+  });
   return found.sort((a, b) => a.Name < b.Name ? -1 : 1);
 }
 

@@ -1,5 +1,5 @@
 import { FleetError } from "../base/errors.ts";
-import { checkLogin, domainName, parseDomain } from "./domain.ts";
+import { checkServiceDomains, domainName, parseDomain } from "./domain.ts";
 import type { Domain, Domains } from "./domain.ts";
 import type { Service } from "./service.ts";
 import type { PortConfig, ServiceSpec } from "./service_spec.ts";
@@ -19,7 +19,6 @@ export const DOMAIN_LABEL = "fleet.domain";
  * `openssl passwd -6` create such hashes.
  */
 export const LOGINS_LABEL = "fleet.domain.logins";
-const MAX_DOMAINS = 100;
 /** The HTTP and HTTPS ports, on which the proxy listens. */
 export const WEB_PORTS: readonly number[] = [80, 443];
 
@@ -42,19 +41,23 @@ export function domainsIn(
       : { domains: [], remarks: [] };
   }
   const logins = words(ownLabel(Labels, LOGINS_LABEL) ?? "");
-  for (const login of logins) checkLogin(login);
-  const domains = words(text).map(parseDomain);
-  if (domains.length > MAX_DOMAINS) bad(`a service has at most ${MAX_DOMAINS} domains`);
-  const seen = new Set<string>();
-  for (const domain of domains) {
-    const name = domainName(domain);
-    if (seen.has(name)) bad(`${DOMAIN_LABEL} has ${name} twice`);
-    seen.add(name);
+  const domains = words(text).map(parseDomain)
+    .map((one) => logins.length === 0 ? one : { ...one, Logins: logins });
+  checkServiceDomains(domains);
+  return { domains, remarks: [] };
+}
+
+/**
+ * The domains that `read` finds in a stored spec, or none if its labels are invalid. An older
+ * version accepted more, and such a service must still be repaired or rolled back.
+ */
+export function domainsIfValid(read: () => Domains): readonly Domain[] {
+  try {
+    return read().domains;
+  } catch (error) {
+    if (error instanceof FleetError) return [];
+    throw error;
   }
-  return {
-    domains: logins.length === 0 ? domains : domains.map((one) => ({ ...one, Logins: logins })),
-    remarks: [],
-  };
 }
 
 /**

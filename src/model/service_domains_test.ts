@@ -143,3 +143,43 @@ Deno.test("a prefix for Traefik to strip that is not the path of the rule causes
   assert.deepEqual(remarks("Host(`a.lan`)", "/api"), ignored);
   assert.deepEqual(remarks("Host(`a.lan`) && PathPrefix(`/api`)", "/api/,/other"), []);
 });
+
+Deno.test("fleet's and Traefik's labels have the same limits", () => {
+  const many = (count: number, of: (i: number) => string) =>
+    Array.from({ length: count }, (_, i) => of(i));
+  const refused = (
+    reason: RegExp,
+    { hosts = ["a.lan"], path = "/", port = "80", logins = [`ann:${HASH}`] },
+  ) => {
+    const own = hosts.map((host) => `${host}${path}:${port}`).join(" ");
+    assert.throws(
+      () => read({ "fleet.domain": own, "fleet.domain.logins": logins.join(" ") }),
+      reason,
+    );
+    const { domains, remarks } = read({
+      ...Object.fromEntries(hosts.flatMap((host, i) => [
+        [`traefik.http.routers.r${i}.rule`, `Host("${host}") && PathPrefix("${path}")`],
+        [`traefik.http.routers.r${i}.middlewares`, "who"],
+      ])),
+      "traefik.http.middlewares.who.basicauth.users": logins.join(),
+      "traefik.port": port,
+    });
+    assert.deepEqual(domains, []);
+    assert.match(remarks.join(), reason);
+  };
+  refused(/port/, { port: "80.5" });
+  refused(/at most 100 domains/, { hosts: many(101, (i) => `h${i}.lan`) });
+  refused(/at most 1024 characters/, { path: `/${"a".repeat(70_000)}` });
+  refused(/NAME:HASH/, { logins: [`a\0n:${HASH}`] });
+  refused(/NAME:HASH/, { logins: ["ann:$2y$05$tooshort"] });
+  refused(/lower cost/, { logins: many(33, (i) => `u${i}:${HASH.replace("05", "12")}`) });
+});
+
+Deno.test("an error about a login repeats neither a hash nor a password", () => {
+  for (const login of [HASH, `ann${HASH}`, "hunter2", "ann:hunter2", `${HASH}:ann`]) {
+    assert.throws(
+      () => read({ "fleet.domain": "a.lan", "fleet.domain.logins": login }),
+      ({ message }: Error) => !/hunter2|ixIVo/.test(message),
+    );
+  }
+});

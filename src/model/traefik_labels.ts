@@ -1,5 +1,5 @@
 import { messageOf } from "../base/errors.ts";
-import { checkLogin, domainName, hostName, isPath } from "./domain.ts";
+import { checkLogin, checkServiceDomains, domainName, hostName, isPath } from "./domain.ts";
 import type { Domain, Domains } from "./domain.ts";
 
 type Labels = Readonly<Record<string, string>>;
@@ -41,6 +41,11 @@ export function traefikDomains(labels: Labels): Domains {
     }
   }
   const domains = [...found.values()];
+  try {
+    checkServiceDomains(domains);
+  } catch (error) {
+    return { domains: [], remarks: [...remarks, `its names are not served: ${messageOf(error)}`] };
+  }
   // Traefik matches path prefixes as plain text, so requiring a login for /a also protects /ab.
   // fleet's proxy would leave /ab unprotected. So if only some paths of a host require a login,
   // serve none of the service's domains.
@@ -96,7 +101,7 @@ function domainsOf(all: Labels, { name, rule }: Router, remarks: string[]): Doma
       ? undefined
       : all[`traefik.http.services.${service}.loadbalancer.server.${key}`];
   const port = Number(server("port") ?? all["traefik.port"] ?? 80);
-  if (!(port >= 1 && port <= 65535)) throw new Error(`its port is not a number`);
+  if (Number.isNaN(port)) throw new Error(`its port is not a number`);
   const scheme = server("scheme")?.toLowerCase();
   const entries = (of("entrypoints") ?? "").toLowerCase().split(",").map((entry) => entry.trim());
   const odd = entries.find((entry) => !ENTRIES.includes(entry));

@@ -4,6 +4,9 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { proxyFiles, STRUCTURE } from "../../core/web/haproxy_config.ts";
 import type { ProxyFiles } from "../../core/web/haproxy_config.ts";
 import { requestsByService, serverCommands } from "../../core/web/running.ts";
+import { SiteFilter } from "../../core/web/site_filter.ts";
+import { Starts } from "../../core/web/starts.ts";
+import type { WebAssignment } from "../../model/session.ts";
 import { PROXY_FOLDER, PROXY_SOCKETS } from "../../model/proxy_folder.ts";
 import type { ProxyTask, WebState } from "../../core/web/state.ts";
 import type { EngineApi } from "../docker/engine.ts";
@@ -49,6 +52,8 @@ export class Haproxy {
    * Names of the configurations that are being checked; their files must stay until the check ends.
    */
   readonly #checked: string[] = [];
+  readonly #filter = new SiteFilter();
+  readonly #starts = new Starts();
 
   constructor(options: HaproxyOptions) {
     this.#options = options;
@@ -57,21 +62,19 @@ export class Haproxy {
   async apply(task: ProxyTask, state: WebState, signal: AbortSignal): Promise<void> {
     const folder = this.#options.folderOf(task.taskId);
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
-    const files = this.#files(state);
     const runs = await runningStructure(folder);
     await this.#certificates(folder, state.certificates, runs !== undefined);
-    if (runs === undefined) {
-      // If HAProxy has already refused this configuration, write it without the user's custom
-      // settings (`web.config`), so that a new proxy task can still start. Custom settings that
-      // used to be valid can become invalid when a domain is added.
-      const isRefused = [...this.#refused.values()].some(({ name }) => name === files.name);
-      const { config: _, ...web } = state.web;
-      return await write(folder, isRefused ? this.#files({ ...state, web }) : files, "haproxy.cfg");
-    }
+    if (runs === undefined) return await this.#prepare(folder, task, state);
+    // A new task can have another version of HAProxy.
+    if (this.#starts.noteRunning(task.taskId)) this.#filter.forget();
+    let files = this.#files(state);
     let refusal: unknown;
-    if (runs === files.name) await write(folder, files, "haproxy.cfg");
-    else {
-      await this.#change(folder, task, files, signal).catch((error: unknown) => refusal = error);
+    if (runs === files.name) {
+      await write(folder, files, "haproxy.cfg");
+      this.#starts.noteGood(files.web);
+    } else {
+      await this.#change(folder, task, state, signal).catch((error: unknown) => refusal = error);
+      files = this.#files(state);
     }
     // Update the running HAProxy's backend servers, even if it refused the new configuration.
     const commands = serverCommands(files.backends, await ask(folder, "show servers state"));
@@ -81,34 +84,70 @@ export class Haproxy {
     if (refusal !== undefined) throw refusal;
     const kept = new Set([files.name, ...[...state.certificates.keys()].map(fileOf)]);
     await tidy(folder, (file) => kept.has(file) || this.#checked.includes(file));
+    const problem = this.#filter.problem(state.web.sites);
+    if (problem !== undefined) throw new FleetError("invalid", problem);
+  }
+
+  /** Writes the configuration that a task starts with. */
+  async #prepare(folder: string, { taskId }: ProxyTask, state: WebState): Promise<void> {
+    const wanted = this.#files(state).name;
+    const isRefused = [...this.#refused.values()].some(({ name }) => name === wanted);
+    const web = this.#starts.choose(taskId, state.web.proxy, isRefused ? undefined : state.web);
+    await write(folder, this.#files({ ...state, web }), "haproxy.cfg");
   }
 
   /**
-   * @throws FleetError if HAProxy refuses the new configuration; the last good configuration
-   * remains in use
+   * Reloads HAProxy with all the sites that it accepts.
+   * @throws FleetError if HAProxy refuses something else, such as users' additions; the last good
+   * configuration remains in use
    */
   async #change(
     folder: string,
     task: ProxyTask,
-    files: Named,
+    state: WebState,
     signal: AbortSignal,
   ): Promise<void> {
+    const { name } = this.#files(state);
     const known = this.#refused.get(task.taskId);
-    if (known?.name === files.name) throw known.error;
-    await write(folder, files, "next.cfg");
-    const reason = await this.#refusal(task, "next.cfg", signal);
+    if (known?.name === name) throw known.error;
+    const { config, ...plain } = state.web;
+    const filesOf = (web: WebAssignment) => this.#files({ ...state, web });
+    const trial = async (web: WebAssignment) => {
+      await write(folder, filesOf(web), "next.cfg");
+      return await this.#refusal(task, "next.cfg", signal);
+    };
+    let reason = await trial(state.web);
+    const hasBadSites = reason !== undefined &&
+      await this.#filter.search(plain.sites, (sites) => trial({ ...plain, sites }));
+    if (hasBadSites) reason = await trial(state.web);
     if (reason === undefined) {
       this.#refused.delete(task.taskId);
-      await Deno.rename(`${folder}/next.cfg`, `${folder}/haproxy.cfg`);
-      return await this.#reload(folder, files.name, signal);
+      return await this.#use(folder, filesOf(state.web), signal);
     }
+    // A proxy that had to start without sites has nothing to keep.
+    const isEmpty =
+      await runningStructure(folder) === filesOf({ proxy: plain.proxy, sites: [] }).name;
+    const isPlain = isEmpty && Boolean(config) && await trial(plain) === undefined;
+    if (isPlain) await this.#use(folder, filesOf(plain), signal);
     const error = new FleetError(
       "invalid",
-      `the proxy keeps its last good configuration, because it refuses the new one: ${reason}`,
+      isPlain
+        ? `the proxy runs without your additions (${reason}): correct them with fleet domain set --config`
+        : `the proxy keeps its last good configuration, because it refuses the new one: ${reason}`,
     );
     if (this.#refused.size >= MAX_TASKS) this.#refused.clear();
-    this.#refused.set(task.taskId, { name: files.name, error });
+    // Sites that the search has left out change the name, so the next pass searches on.
+    this.#refused.set(task.taskId, { name, error });
     throw error;
+  }
+
+  /** Makes HAProxy run a configuration that it has accepted. */
+  async #use(folder: string, files: Named, signal: AbortSignal): Promise<void> {
+    await write(folder, files, "haproxy.cfg");
+    if (await runningStructure(folder) !== files.name) {
+      await this.#reload(folder, files.name, signal);
+    }
+    this.#starts.noteGood(files.web);
   }
 
   async check(
@@ -136,7 +175,8 @@ export class Haproxy {
     return requestsByService(this.#files(state).backends, shown);
   }
 
-  #files({ web, certificates, servers }: WebState, isTrial = false): Named {
+  #files({ web: told, certificates, servers }: WebState, isTrial = false): Named {
+    const web = { ...told, sites: this.#filter.served(told.sites) };
     const files = proxyFiles({
       isTrial,
       web,
@@ -146,7 +186,7 @@ export class Haproxy {
       hasIPv6: this.#options.hasIPv6(),
     });
     const name = createHash("sha256").update(files.structure).digest("hex").slice(0, 16);
-    return { ...files, name, config: files.config.replaceAll(STRUCTURE, name) };
+    return { ...files, name, web, config: files.config.replaceAll(STRUCTURE, name) };
   }
 
   /**
@@ -224,6 +264,7 @@ async function replaceCertificate(folder: string, id: string, pem: string): Prom
 interface Named extends ProxyFiles {
   /** The hash of `structure`, the part of the configuration that can only change with a reload. */
   readonly name: string;
+  readonly web: WebAssignment;
 }
 
 const fileOf = (id: string): string => `certificate-${id}.pem`;
@@ -284,6 +325,8 @@ function reasonIn(output: string): string {
   const alert = output.split("\n").find((line) => line.includes("[ALERT]")) ?? output;
   return messageOf(
     alert.replace(/^.*?\[ALERT\]\s*/, "").replace(/^\(\d+\)\s*:\s*(config\s*:\s*)?/, "")
-      .replace(/\[?\/run\/fleet\/\w+\.cfg[:\]]*/g, "line ").trim(),
+      .replace(/\[?\/run\/fleet\/\w+\.cfg[:\]]*/g, "line ")
+      // Viewers read this reason, and HAProxy quotes the hashes that it refuses.
+      .replace(/\$\d\w?\$[\w./$=]+/g, "…").trim(),
   );
 }

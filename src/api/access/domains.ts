@@ -1,7 +1,12 @@
 import { FleetError } from "../../base/errors.ts";
 import { domainName } from "../../model/domain.ts";
 import { isSwarmCronjob } from "../../model/schedule.ts";
-import { DOMAIN_LABEL, domainsIn, replacesProxy } from "../../model/service_domains.ts";
+import {
+  DOMAIN_LABEL,
+  domainsIfValid,
+  domainsIn,
+  replacesProxy,
+} from "../../model/service_domains.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { coversStack } from "../../model/user.ts";
 import type { Person } from "../../model/user.ts";
@@ -24,7 +29,8 @@ export function checkDomains(
 ): void {
   const namesOf = (one: ServiceSpec) => domainsIn(one, { traefik: true }).domains;
   const stored = view.byName("service", before?.Name ?? "") ?? {};
-  const had = new Set(before ? namesOf(withCheckedDomains(before, stored)).map(domainName) : []);
+  const old = withCheckedDomains(before ?? {}, stored);
+  const had = new Set(domainsIfValid(() => domainsIn(old, { traefik: true })).map(domainName));
   // If the leader ignores the label's other spelling, the labels for Traefik apply instead.
   const wanted = [spec, withCheckedDomains(spec, stored)].flatMap(namesOf)
     .filter((domain) => !had.has(domainName(domain)));

@@ -5,6 +5,10 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { wildcardFor } from "../../model/listed_domain.ts";
 import { authorityOf } from "../../model/certificate.ts";
+import type { Domain } from "../../model/domain.ts";
+import { servable } from "../../model/servable_domains.ts";
+import type { Service } from "../../model/service.ts";
+import { DATA_LEVEL } from "../../model/volume.ts";
 
 /** The assignments computed from the store at the Raft index `index`. All sessions share them. */
 interface Shared {
@@ -31,7 +35,10 @@ export function addWeb(
     known = { index: view.index, assignments: webAssignments(view, proxy) };
     cache.set(view, known);
   }
-  for (const item of known.assignments) set.set(`${item.kind}/${item.id}`, item);
+  const level = view.get("node", ownTasks[0]?.NodeID ?? "")?.Description?.Volumes?.Level ?? 0;
+  for (const item of known.assignments) {
+    set.set(`${item.kind}/${item.id}`, level < DATA_LEVEL ? forOlderNode(item) : item);
+  }
 }
 
 function webAssignments(view: View, proxy: string): Assignment[] {
@@ -63,9 +70,25 @@ function webAssignments(view: View, proxy: string): Assignment[] {
 const hasCertificate = (view: View, host: string): boolean =>
   (view.byName("certificate", host) ?? wildcardFor(view, host))?.Chain !== undefined;
 
+const checked = new WeakMap<Service, readonly Domain[]>();
+
+/** Older nodes give HAProxy whatever they get, so bad domains stay here. */
+function domainsOf(service: Service): readonly Domain[] {
+  if (!service.Domains) return [];
+  if (!checked.has(service)) checked.set(service, servable(service.Domains));
+  return checked.get(service)!;
+}
+
+/** An older node names a section after each site, and has a section `nothing` of its own. */
+function forOlderNode(item: Assignment): Assignment {
+  const clashes = ({ Host, Path }: WebSite) => Host === "nothing" && Path === undefined;
+  if (item.kind !== "web" || !item.web.sites.some(clashes)) return item;
+  return { ...item, web: { ...item.web, sites: item.web.sites.filter((site) => !clashes(site)) } };
+}
+
 function sitesOf(view: View): WebSite[] {
   return [...view.all("service")].sort((a, b) => a.ID < b.ID ? -1 : 1).flatMap((service) =>
-    (service.Domains ?? []).filter(({ Host, Plain }) => Plain || hasCertificate(view, Host)).map((
+    domainsOf(service).filter(({ Host, Plain }) => Plain || hasCertificate(view, Host)).map((
       domain,
     ) => ({
       ...domain,

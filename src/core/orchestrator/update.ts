@@ -1,5 +1,5 @@
 import { clusterOf } from "../../model/view.ts";
-import { freeDomains, isOnHost } from "../../model/service_domains.ts";
+import { domainsIfValid, freeDomains, isOnHost } from "../../model/service_domains.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
 import { updateConfigOf } from "../../model/defaults.ts";
 import { restartPolicyOf } from "../../model/defaults.ts";
@@ -172,7 +172,7 @@ function rollBack(draft: Draft, spec: Service["Spec"], message: string): void {
   // exists.
   const isServed = view.get("service", clusterOf(view)?.Web?.ServiceID ?? "") !== undefined &&
     !isOnHost(view, spec);
-  const domains = isServed ? freeDomains(view, spec, rest.ID).domains : [];
+  const domains = isServed ? domainsIfValid(() => freeDomains(view, spec, rest.ID)) : [];
   draft.changeService({
     ...rest,
     Spec: keepScaled(spec, rest.Spec),

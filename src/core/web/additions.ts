@@ -41,7 +41,7 @@ function placeIn({ head, lines }: Section): number {
   return Math.max(0, lines.findIndex((line) => !/^\s*(bind\b|#)/.test(line)));
 }
 
-function sectionsOf(text: string): Section[] {
+export function sectionsOf(text: string): Section[] {
   const found: Section[] = [];
   for (const line of text.replace(/\r/g, "").trimEnd().split("\n")) {
     const plain = line.trim().replace(/\s+/g, " ");

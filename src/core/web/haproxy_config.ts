@@ -4,6 +4,7 @@ import { PROXY_SOCKETS } from "../../model/proxy_folder.ts";
 import type { WebAssignment, WebSite } from "../../model/session.ts";
 import { withAdditions } from "./additions.ts";
 import type { WebServer } from "./state.ts";
+import { backendNames, loginListNames } from "./section_names.ts";
 
 export interface WebCertificate {
   /** The file's name in the proxy's folder. */
@@ -49,9 +50,9 @@ export interface BackendServer extends WebServer {
 /**
  * Placeholder for the hash of {@link ProxyFiles.structure}. The running proxy reports the hash of
  * the configuration that it has loaded. If the reported hash differs from the new one, the proxy
- * must reload.
+ * must reload. No path or login can contain it, because of the colons.
  */
-export const STRUCTURE = "@STRUCTURE@";
+export const STRUCTURE = "@:STRUCTURE:@";
 
 /** HAProxy's configuration for the cluster's domains. */
 export function proxyFiles(state: ProxyState): ProxyFiles {
@@ -64,22 +65,27 @@ export function proxyFiles(state: ProxyState): ProxyFiles {
   const sorted = [...sites].sort((a, b) =>
     (b.Path ?? "").length - (a.Path ?? "").length || compareText(domainName(a), domainName(b))
   );
+  const names = backendNames(sorted, config);
+  const lists = loginListNames(names, config);
   const backends = sorted.map((site) => ({
-    name: backendName(site),
+    name: names.get(site)!,
     site,
     servers: site.To === undefined ? serversOf(site, state) : [],
   }));
   const map = (isWild: boolean) =>
     sorted.filter(({ Host, Path }) => Path === undefined && Host.startsWith("*.") === isWild)
-      .map((site) => `${site.Host.replace(/^\*\./, "")} ${backendName(site)}\n`).join("");
+      .map((site) => `${site.Host.replace(/^\*\./, "")} ${names.get(site)}\n`).join("");
   const hosts = map(false);
   const wildcards = map(true);
   const list = certificates.map(({ file }) => `${folder}/${file}\n`).join("");
   const text = withAdditions(
     [
       ...globals(folder),
-      ...frontends({ ...state, folder: own }, sorted),
-      ...backends.flatMap(({ site, name }) => backendLines(site, name)),
+      ...frontends({ ...state, folder: own }, names),
+      ...backends.flatMap(({ site, name }) => [
+        ...(lists.get(site) === `logins-${name}` ? loginLines(site, lists.get(site)!) : []),
+        ...backendLines(site, name, lists.get(site)!),
+      ]),
     ].join("\n") + "\n",
     config,
     state.isTrial,
@@ -131,14 +137,14 @@ function globals(folder: string): string[] {
 
 function frontends(
   { web: { thumbprint }, certificates, folder, hasIPv6 }: ProxyState,
-  sites: readonly WebSite[],
+  names: ReadonlyMap<WebSite, string>,
 ): string[] {
   const bind = (port: number, options = "") => [
     `  bind :${port}${options}`,
     ...(hasIPv6 ? [`  bind :::${port} v6only${options}`] : []),
   ];
   const token = "{ path -m reg ^/\\.well-known/acme-challenge/[A-Za-z0-9_-]+$ }";
-  const { acls, condition } = answeredChallenges(sites, token);
+  const { acls, condition } = answeredChallenges([...names.keys()], token);
   // Strip the port from the host name, and the trailing dot that DNS allows.
   const host = "  http-request set-var(txn.host) req.hdr(host),field(1,:),rtrim(.),lower";
   return [
@@ -149,14 +155,14 @@ function frontends(
     ...(thumbprint === undefined ? [] : [
       `  http-request return status 200 content-type text/plain lf-string "%[path,field(4,/)].${thumbprint}" if ${condition}`,
     ]),
-    ...rules("http", folder, sites),
+    ...rules("http", folder, names),
     "",
     // HAProxy refuses to start if this frontend has no certificate.
     ...(certificates.length === 0 ? [] : [
       "frontend https",
       ...bind(443, ` ssl strict-sni crt-list ${folder}/certificates alpn h2,http/1.1`),
       host,
-      ...rules("https", folder, sites),
+      ...rules("https", folder, names),
       "",
     ]),
     "backend nothing",
@@ -197,9 +203,9 @@ function answeredChallenges(
 /** The host without its first label, to look up wildcards: `example.com` for `a.example.com`. */
 const PARENT = "var(txn.host),field(2,.,0)";
 
-function rules(scheme: string, folder: string, sites: readonly WebSite[]): string[] {
+function rules(scheme: string, folder: string, names: ReadonlyMap<WebSite, string>): string[] {
   const isWild = ({ Host }: WebSite) => Host.startsWith("*.");
-  const withPath = sites.filter(({ Path }) => Path !== undefined)
+  const withPath = [...names.keys()].filter(({ Path }) => Path !== undefined)
     .sort((a, b) => Number(isWild(a)) - Number(isWild(b)));
   const lookUp = (what: string, map: string) => [
     `  http-request set-var(txn.site) ${what},map_str(${folder}/${map}.map) if !{ var(txn.site) -m found }`,
@@ -212,7 +218,7 @@ function rules(scheme: string, folder: string, sites: readonly WebSite[]): strin
       `{ path ${quoted(site.Path!)} }`,
       `{ path_beg ${quoted(`${site.Path}/`)} }`,
     ];
-    return `  use_backend ${backendName(site)} if ${isHost} ${path} or ${isHost} ${below}`;
+    return `  use_backend ${names.get(site)} if ${isHost} ${path} or ${isHost} ${below}`;
   };
   return [
     "  http-request del-header Forwarded",
@@ -231,7 +237,21 @@ function rules(scheme: string, folder: string, sites: readonly WebSite[]): strin
   ];
 }
 
-function backendLines(site: WebSite, name: string): string[] {
+function loginLines({ Logins = [] }: WebSite, list: string): string[] {
+  if (Logins.length === 0) return [];
+  return [
+    `userlist ${list}`,
+    ...Logins.map((login) => {
+      const at = login.indexOf(":");
+      // musl, the proxy's C library, does not support bcrypt's $2b$ prefix. $2y$ is equivalent.
+      const hash = login.slice(at + 1).replace(/^\$2b/, () => "$2y");
+      return `  user ${quoted(login.slice(0, at))} password ${quoted(hash)}`;
+    }),
+    "",
+  ];
+}
+
+function backendLines(site: WebSite, name: string, logins: string): string[] {
   const { Plain, Logins = [], Path = "", Strip, To } = site;
   // `redirect scheme` would keep the port of the HTTP request, so use `redirect prefix`.
   const secure = Plain
@@ -244,18 +264,7 @@ function backendLines(site: WebSite, name: string): string[] {
       "",
     ];
   }
-  const logins = `logins-${name}`;
   return [
-    ...(Logins.length === 0 ? [] : [
-      `userlist ${logins}`,
-      ...Logins.map((login) => {
-        const at = login.indexOf(":");
-        // musl, the proxy's C library, does not support bcrypt's $2b$ prefix. $2y$ is equivalent.
-        const hash = login.slice(at + 1).replace(/^\$2b/, () => "$2y");
-        return `  user ${quoted(login.slice(0, at))} password ${quoted(hash)}`;
-      }),
-      "",
-    ]),
     `backend ${name}`,
     serversMark(name, site),
     "  balance leastconn",
@@ -305,13 +314,6 @@ function withServers(
         .map(({ name, line }) => `  server ${name} ${line}`),
     ].join("\n"));
 }
-
-/**
- * The name of a site's `backend` section. Characters that HAProxy does not allow in the name are
- * replaced by their hex codes, so that the name stays unique for each domain.
- */
-const backendName = (site: WebSite): string =>
-  domainName(site).replace(/[^\w.-]/g, (letter) => `:${letter.charCodeAt(0).toString(16)}`);
 
 /** Wraps text in single quotes, inside which HAProxy treats only the quote itself as special. */
 const quoted = (text: string): string => `'${text.replace(/'/g, "'\\''")}'`;
