@@ -86,8 +86,9 @@ function optionsIn(text: string, options: readonly string[], path?: string): Par
  */
 export function hostName(text: string): string {
   let host = text.toLowerCase().replace(/\.$/, "");
+  // Punycode takes quadratic time, so a name that is too long anyway is not converted.
   // deno-lint-ignore no-control-regex
-  if (/[^\x00-\x7f]/.test(host) && !/[\s/?#@\\:]/.test(host)) {
+  if (host.length <= MAX_HOST && /[^\x00-\x7f]/.test(host) && !/[\s/?#@\\:]/.test(host)) {
     host = URL.parse(`http://${host.replace(/^\*\./, "")}`)?.hostname ?? host;
     if (text.startsWith("*.")) host = `*.${host}`;
   }

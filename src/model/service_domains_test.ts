@@ -183,3 +183,15 @@ Deno.test("an error about a login repeats neither a hash nor a password", () => 
     );
   }
 });
+
+Deno.test("huge labels for Traefik are refused in a short remark", () => {
+  const said = (rule: string, length = 1) =>
+    read(
+      Object.fromEntries(
+        Array.from({ length }, (_, i) => [`traefik.http.routers.r${i}.rule`, rule]),
+      ),
+    ).remarks.join();
+  assert.match(said("(".repeat(100_000)), /its rule is too long/);
+  assert.match(said("Host(`a.lan`)", 20_000), /at most 1000 labels/);
+  assert.equal(said(`PathPrefix("${"/".repeat(1_000_000)}?")`).length, 500);
+});

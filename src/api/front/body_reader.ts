@@ -7,6 +7,7 @@ const MAX_CHUNK_LINE = 1_024;
 const MAX_TRAILERS = 100;
 const READ_BYTES = 64 * 1024;
 const NOTHING = new Uint8Array(0);
+const latin1 = new TextDecoder("latin1");
 
 /** The body is larger than fleet's routes accept. Only this error becomes status 413. */
 export class BodyTooLargeError extends FleetError {
@@ -101,9 +102,9 @@ export class BodyReader {
   async #line(): Promise<string> {
     for (;;) {
       const end = this.#buffer.indexOf(10);
-      if (end >= 0) {
-        const line = new TextDecoder("latin1").decode(this.#buffer.subarray(0, end));
-        this.#buffer = this.#buffer.slice(end + 1);
+      if (end >= 0 && end <= MAX_CHUNK_LINE) {
+        const line = latin1.decode(this.#buffer.subarray(0, end));
+        this.#buffer = this.#buffer.subarray(end + 1);
         if (!line.endsWith("\r")) {
           throw new FleetError("invalid", "bad HTTP request: malformed chunk");
         }
@@ -129,7 +130,7 @@ export class BodyReader {
   async #takeInto(out: Uint8Array): Promise<void> {
     let done = Math.min(this.#buffer.length, out.length);
     out.set(this.#buffer.subarray(0, done));
-    this.#buffer = this.#buffer.slice(done);
+    this.#buffer = this.#buffer.subarray(done);
     while (done < out.length) {
       const n = await this.#from.read(out.subarray(done, Math.min(done + READ_BYTES, out.length)));
       if (n === null) throw new FleetError("invalid", "bad HTTP request: the body was cut off");

@@ -401,3 +401,24 @@ Deno.test("a light response passes Hono's middleware, and keeps its headers for 
     assert.equal(client.said.split("\r\n\r\n")[1], body);
   }
 });
+
+Deno.test("odd versions and long lines are refused, also when they arrive in one piece", async () => {
+  const chunked = "POST /swarm/init HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
+  const requests = [
+    "POST /v1.30.0/swarm/init HTTP/1.1\r\n\r\n",
+    "POST /v.1/%73warm/init HTTP/1.1\r\n\r\n",
+    `${chunked}1;${"x".repeat(2_000)}\r\nx\r\n0\r\n\r\n`,
+    `GET /swarm HTTP/1.1\r\nA: ${"x".repeat(66_000)}\r\n\r\n`,
+  ];
+  const statuses: string[] = [];
+  for (const request of requests) {
+    const client = new FakeClient([request]);
+    await serveConnection(client, {
+      app: () => new Response("ok"),
+      dialEngine: () => Promise.resolve(new FakeClient(["HTTP/1.1 200 OK\r\n\r\n"])),
+      logger: silentLogger,
+    });
+    statuses.push(client.said.split(" ")[1]!);
+  }
+  assert.deepEqual(statuses, requests.map(() => "400"));
+});

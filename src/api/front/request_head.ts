@@ -1,5 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
-import { pathOf } from "./route_choice.ts";
+import { hidesClusterPath, pathOf } from "./route_choice.ts";
 
 /**
  * Size limit for a request's line and headers. No real client sends this much, so a longer head is
@@ -44,6 +44,7 @@ export function headEnd(bytes: Uint8Array, seen = 0): number {
  * @throws FleetError invalid
  */
 export function parseHead(bytes: Uint8Array): RequestHead {
+  if (bytes.length > MAX_HEAD_BYTES) bad("the head is too long");
   const text = oneCharPerByte(bytes);
   const start = REQUEST_LINE.exec(text);
   if (!start) bad("malformed request line");
@@ -119,10 +120,11 @@ function originForm(target: string): string {
  */
 function checkedTarget(target: string): string {
   if (!target.startsWith("/") && target !== "*") bad("malformed target");
+  if (hidesClusterPath(target)) bad("malformed API version: write it like /v1.41");
   if (!target.includes("%")) return target;
   const path = pathOf(target);
   const [, first = "", second = ""] = path.split("/");
-  if (first.includes("%") || (/^v\d/.test(first) && second.includes("%"))) bad("malformed path");
+  if (first.includes("%") || (/^v[\d.]/.test(first) && second.includes("%"))) bad("malformed path");
   try {
     decodeURIComponent(path);
   } catch {

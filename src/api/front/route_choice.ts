@@ -35,6 +35,16 @@ export function isClusterPath(path: string): boolean {
 }
 
 /**
+ * Whether a path of the cluster follows a version that only the engine takes for one, as in
+ * `/v1.30.0/swarm/init`. The engine would act on its own swarm mode.
+ */
+export function hidesClusterPath(target: string): boolean {
+  const odd = /^\/v(?!\d+\.\d+\/)[\d.]+(?=\/)/.exec(target)?.[0];
+  return odd !== undefined && !isRegistryRoute(target) &&
+    isClusterPath(pathOf(target).slice(odd.length));
+}
+
+/**
  * Whether a request is for the cluster's image registry, which is reached over a separate
  * connection.
  */

@@ -12,6 +12,8 @@ export const MAX_MANIFEST_BYTES = 4 * 1024 * 1024;
  * An index usually has two manifests per platform: the image and its attestation.
  */
 const MAX_REFERENCES = 1_000;
+/** An error repeats at most this many characters of the input. */
+const MAX_SHOWN = 100;
 
 const INDEX_TYPES: ReadonlySet<string> = new Set([
   "application/vnd.oci.image.index.v1+json",
@@ -48,7 +50,9 @@ export function readManifest(bytes: Uint8Array, contentType: string): ManifestPa
   const type = contentType.split(";", 1)[0]!.trim();
   const mediaType = type !== "" && type !== "application/json"
     ? type
-    : String(manifest.mediaType ?? "");
+    : typeof manifest.mediaType === "string"
+    ? manifest.mediaType
+    : "";
   if (INDEX_TYPES.has(mediaType)) {
     const manifests = descriptors(manifest.manifests, "manifests");
     return { mediaType, blobs: [], manifests: onceEach(manifests) };
@@ -56,7 +60,9 @@ export function readManifest(bytes: Uint8Array, contentType: string): ManifestPa
   if (!MANIFEST_TYPES.has(mediaType)) {
     throw new FleetError(
       "invalid",
-      `manifests of type "${mediaType}" are not supported: push the image with Docker 20.10 or newer`,
+      `manifests of type "${
+        mediaType.slice(0, MAX_SHOWN)
+      }" are not supported: push the image with Docker 20.10 or newer`,
     );
   }
   const blobs = [
@@ -82,7 +88,8 @@ function descriptors(value: unknown, what: string): Blob[] {
   }
   return value.map((part) => {
     const { digest, size } = (part ?? {}) as { digest?: unknown; size?: unknown };
-    if (typeof digest !== "string" || !isDigest(digest) || !Number.isSafeInteger(size)) {
+    const hasSize = Number.isSafeInteger(size) && (size as number) >= 0;
+    if (typeof digest !== "string" || !isDigest(digest) || !hasSize) {
       throw new FleetError("invalid", `the manifest's ${what} have no valid digest and size`);
     }
     return { Digest: digest, Size: size as number };

@@ -1,0 +1,78 @@
+import { checkLogin, withoutLastSlashes } from "./domain.ts";
+
+/** Middlewares that change how a page is delivered, but not who can see it. */
+const HARMLESS = new Set(["buffering", "compress", "headers", "inflightreq", "ratelimit", "retry"]);
+
+const HARMLESS_KEYS =
+  /^(redirectscheme\.(scheme|permanent|port)|basicauth\.(realm|removeheader|headerfield)|stripprefix\.forceslash)$/;
+
+const MAX_PREFIXES = 100;
+/** The most characters of middlewares that a service's routers use, counted for each use. */
+const MAX_CHARS = 1_000_000;
+
+interface Effects {
+  secure: boolean;
+  strip: string[];
+  logins: string[];
+}
+
+const itemsOf = (list: string) => list.split(",").map((item) => item.trim());
+
+/** The middlewares that the Traefik labels of one service define. */
+export class Middlewares {
+  readonly #settings = new Map<string, (readonly [key: string, value: string])[]>();
+  readonly #remarks: Set<string>;
+  #chars = 0;
+
+  constructor(labels: Readonly<Record<string, string>>, remarks: Set<string>) {
+    this.#remarks = remarks;
+    for (const [label, value] of Object.entries(labels)) {
+      const [, name, key = ""] = /^traefik\.http\.middlewares\.([^.]*)\.([^]*)/.exec(label) ?? [];
+      if (name === undefined) continue;
+      if (!this.#settings.has(name)) this.#settings.set(name, []);
+      this.#settings.get(name)!.push([key, value]);
+    }
+  }
+
+  /** What a router's list of middlewares does. @throws Error if fleet cannot do the same */
+  effectsOf(list: string): Effects {
+    const found: Effects = { secure: false, strip: [], logins: [] };
+    // A set protects from an endless loop: a chain of middlewares can contain itself.
+    const queue = new Set(itemsOf(list));
+    const seen = new Set<string>();
+    for (const full of queue) {
+      const name = full.toLowerCase().split("@")[0]!;
+      if (full === "" || seen.has(name)) continue;
+      seen.add(name);
+      const settings = this.#settings.get(name);
+      if (!settings) throw new Error(`its middleware ${full} is defined elsewhere`);
+      for (const [key, value] of settings) {
+        this.#chars += key.length + value.length;
+        if (this.#chars > MAX_CHARS) throw new Error("the service's middlewares are too long");
+        if (key === "chain.middlewares") itemsOf(value).forEach((next) => queue.add(next));
+        else this.#add(found, name, key, value);
+      }
+    }
+    return found;
+  }
+
+  #add(found: Effects, name: string, key: string, value: string): void {
+    const kind = key.split(".", 1)[0]!;
+    if (key === "basicauth.users") {
+      for (const login of itemsOf(value)) {
+        checkLogin(login);
+        found.logins.push(login);
+      }
+    } else if (key === "stripprefix.prefixes") {
+      found.strip = found.strip.concat(itemsOf(value).map(withoutLastSlashes).filter(Boolean));
+      if (found.strip.length > MAX_PREFIXES) {
+        throw new Error(`it strips more than ${MAX_PREFIXES} prefixes`);
+      }
+    } else if (key === "redirectscheme.scheme" && value === "https") found.secure = true;
+    else if (HARMLESS.has(kind)) {
+      this.#remarks.add(`Traefik's middleware ${name} (${kind}) is ignored`);
+    } else if (!HARMLESS_KEYS.test(key)) {
+      throw new Error(`its middleware ${name} (${kind}) is not understood`);
+    }
+  }
+}
