@@ -2,6 +2,9 @@ import assert from "node:assert/strict";
 import { TestCluster } from "../../../tests/support/test_cluster.ts";
 import { listDomains } from "../../model/listed_domain.ts";
 import { planCertificates } from "../web/certificate_plan.ts";
+import type { Assignment } from "../../model/session.ts";
+import type { Task } from "../../model/task.ts";
+import { addWeb } from "../dispatcher/web_assignments.ts";
 
 const TASK = { ContainerSpec: { Image: "app:1" } };
 const spec = (Name: string, Labels: Record<string, string>, more = {}) => ({
@@ -216,4 +219,25 @@ Deno.test("the proxy reaches the tasks of a service that gets its first domain d
   // Adding the domain does not change the rollback target, which is still the spec from before the
   // update.
   assert.equal(cluster.service("a").PreviousSpec?.TaskTemplate?.ContainerSpec?.Image, "app:1");
+});
+
+Deno.test("bad domains that an older manager stored are reported, and reach no older node", () => {
+  const cluster = world();
+  cluster.perform("service.create", { spec: spec("a", { "fleet.domain": "a.lan" }) });
+  const login = `ann:$2y$05$${"a".repeat(53)}`;
+  const Domains = [
+    { Host: "a.lan", Logins: [login, `\0${login}`] },
+    { Host: "b.lan", Logins: [`\0${login}`] },
+    { Host: "c.lan", Path: `/${"x".repeat(70_000)}` },
+    { Host: "nothing" },
+  ].map((domain) => ({ ...domain, Port: 80, Plain: true }));
+  cluster.write((tx) => tx.update("service", { ...tx.byName("service", "a")!, Domains }));
+  const ServiceID = cluster.store.byName("service", "fleet-proxy")!.ID;
+  const task = { ServiceID, NodeID: "n1", DesiredState: "running", Status: { State: "running" } };
+  const set = new Map<string, Assignment>();
+  addWeb(set, cluster.store, [task as Task]);
+  const sites = [...set.values()].flatMap((item) => item.kind === "web" ? item.web.sites : []);
+  assert.deepEqual(sites.map(({ Host, Logins }) => [Host, Logins]), [["a.lan", [login]]]);
+  const problems = listDomains(cluster.store, 0).map(({ Problem }) => Problem).join();
+  assert.match(problems, /none of its logins is valid.*its path is too long/);
 });

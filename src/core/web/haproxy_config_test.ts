@@ -209,3 +209,24 @@ Deno.test("an exact name that has only paths takes precedence over a wildcard's 
     ":2a.lan:2fapi",
   ]);
 });
+
+Deno.test("a site never gets the name of another section, and additions still find their site", () => {
+  const more = "listen stats.lan\n  bind :9000\nbackend mine\n  server a 10.9.9.9:80\n" +
+    "backend photos\n  http-request deny\nbackend nothing\n  option httpclose\n";
+  const { backends, config } = files(
+    ["nothing", "http", "stats.lan", "mine", "photos"].map((name) => site(name)),
+    [],
+    more,
+  );
+  assert.deepEqual(backends.map(({ name }) => name).filter((name) => !/^site::/.test(name)), [
+    "photos",
+  ]);
+  assert(section(config, "backend photos").includes("http-request deny"));
+});
+
+Deno.test("sites with the same logins share one list", () => {
+  const Logins = ["ann:$2y$05$abcdefgh"];
+  const { config } = files([site("a.lan", { Logins }), site("b.lan", { Logins })]);
+  assert.deepEqual(config.match(/^userlist .*/gm), ["userlist logins-a.lan"]);
+  assert.match(section(config, "backend b.lan").join(), /http_auth\(logins-a\.lan\)/);
+});
