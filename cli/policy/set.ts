@@ -14,6 +14,7 @@ interface Flags {
   readonly imageGc?: number;
   readonly volumes?: VolumePolicy;
   readonly hostAccess?: "administrators" | "deployers";
+  readonly viewerEnv?: "values" | "names";
 }
 
 export const verb: Verb<Flags> = {
@@ -45,6 +46,11 @@ export const verb: Verb<Flags> = {
         "Accounts that may deploy services with access to their hosts: administrators or deployers",
         choice("administrators", "deployers"),
       )
+      .value(
+        "--viewer-env <word>",
+        "What viewers and read-only sessions see of environment variables: values or names",
+        choice("values", "names"),
+      )
       .flag("--privileged", "Allow privileged containers in services")
       .flag("--devices", "Allow services to use devices of their hosts")
       .addHelpText(
@@ -73,6 +79,7 @@ export const verb: Verb<Flags> = {
         ...(flags.devices === undefined ? {} : { Devices: flags.devices }),
         ...(flags.volumes === undefined ? {} : { Volumes: flags.volumes }),
         ...(flags.hostAccess === undefined ? {} : { HostAccess: flags.hostAccess }),
+        ...(flags.viewerEnv === undefined ? {} : { ViewerEnv: flags.viewerEnv }),
         ...(cleanup === undefined ? {} : { ImageCleanup: cleanup }),
       },
     });

@@ -25,6 +25,7 @@ export async function showPolicy({ client, env }: VerbContext): Promise<void> {
       .line("Privileged containers", allowed(policy.Privileged))
       .line("Devices of hosts", allowed(policy.Devices))
       .line("Host access", `for ${policy.HostAccess}`)
+      .line("Viewers see", `${policy.ViewerEnv ?? "values"} of environment variables`)
       .line(
         "Volumes",
         policy.Volumes === "stay"

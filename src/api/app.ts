@@ -47,6 +47,7 @@ import { EngineWords } from "./engine_words.ts";
 import { inManagersWords } from "./manager_words.ts";
 import type { LocalNetworks } from "./local_networks.ts";
 import { withoutFolder } from "./folder_segment.ts";
+import { VIEWER_HEADER, withinSight } from "./sight/hide.ts";
 
 export interface AppOptions {
   /** The name under which the audit log records the user. */
@@ -86,7 +87,11 @@ export function createApp(
     } catch (error) {
       return words.sign(errorResponse(error));
     }
-    return words.sign(await app.fetch(request));
+    const response = await app.fetch(request);
+    const role = request.headers.has(VIEWER_HEADER) ? "viewer" : options.person?.role;
+    if (role === undefined || request.method !== "GET") return words.sign(response);
+    const asked = { backend: node, role, path: routePath(request) };
+    return words.sign(await withinSight(response, asked).catch(errorResponse));
   };
 }
 

@@ -41,7 +41,7 @@ export function checkedLabels(view: View, spec: ServiceSpec, before?: Service): 
 }
 
 /** The manager that receives a request checks the person's rights, so each must know the labels. */
-const hasOlderManager = (view: View): boolean =>
+export const hasOlderManager = (view: View): boolean =>
   [...view.all("node")].some(({ Role, Description }) =>
     Role === "manager" && Description && (Description.Volumes?.Level ?? 0) < DATA_LEVEL
   );

@@ -215,6 +215,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         ]);
         await page.waitForSelector(".update:has-text('completed')", { timeout: TIMEOUT_MS });
         await page.click("text=Roll back…");
+        await page.click(".diff >> text=Show values");
         await page.waitForSelector(".diff:has-text('A=1')");
         await page.click("dialog button.danger");
         await page.waitForSelector(".update:has-text('rollback completed')", {

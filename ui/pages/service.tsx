@@ -5,6 +5,7 @@ import { Bar, Empty, Facts, Labels, Name, WhenLoaded } from "../parts/basics.tsx
 import { Chart } from "../parts/chart.tsx";
 import { DayCharts } from "../parts/day_charts.tsx";
 import { TaskTable } from "../parts/task_table.tsx";
+import { Variables } from "../parts/variables.tsx";
 import { store } from "../store.ts";
 import { counts } from "../task_counts.ts";
 import { SERVICE_ACTIONS, ServiceChange } from "./service_changes.tsx";
@@ -241,16 +242,8 @@ function Container({ spec }: { spec: ServiceSpec }) {
     <Facts
       rows={{
         "Command": <code>{[...container?.Command ?? [], ...container?.Args ?? []].join(" ")}</code>,
-        "Environment": (container?.Env ?? []).length > 0
-          ? (
-            <ul class="plain">
-              {container!.Env!.map((line) => (
-                <li key={line}>
-                  <code>{line}</code>
-                </li>
-              ))}
-            </ul>
-          )
+        "Environment": container?.Env?.length
+          ? <Variables key={spec.Name} of={container.Env} />
           : "",
         "Mounts": mounts.length > 0
           ? (

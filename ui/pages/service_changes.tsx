@@ -6,6 +6,8 @@ import { send } from "../api.ts";
 import { mergedLines } from "../merged_lines.ts";
 import { Dialog, VERBATIM, Warnings } from "../parts/basics.tsx";
 import { SpecDifference } from "../parts/spec_difference.tsx";
+import { useValuesShown } from "../parts/variables.tsx";
+import { withoutValue } from "../../src/model/hidden_values.ts";
 import { fieldsOf, withFields } from "../spec_fields.ts";
 import type { SpecFields } from "../spec_fields.ts";
 
@@ -245,6 +247,8 @@ function Change(props: Props) {
   // editing it.
   const [typed, setTyped] = useState<{ readonly [K in keyof SpecFields]?: Typed }>({});
   const newest = fieldsOf(full.Spec);
+  const [isShown, showValues] = useValuesShown();
+  const hidesEnv = !isShown && newest.env !== "" && !typed.env;
   const fields = { ...newest };
   for (const [name, , , rows] of FIELDS) {
     const { opened, text } = typed[name] ?? {};
@@ -278,6 +282,16 @@ function Change(props: Props) {
     >
       <div class="form">
         {FIELDS.map(([name, label, example, rows]) => {
+          if (name === "env" && hidesEnv) {
+            const names = newest.env.split("\n").map(withoutValue).join("\n");
+            return (
+              <div class="field whole" key={name}>
+                Environment: show its values to change it
+                <textarea aria-label="Environment" rows={rows} readOnly value={names} />
+                <div>{showValues}</div>
+              </div>
+            );
+          }
           const common = {
             value: typed[name]?.text ?? newest[name],
             placeholder: example,

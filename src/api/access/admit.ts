@@ -5,6 +5,7 @@ import type { Backend } from "../backend.ts";
 import { header } from "../front/request_head.ts";
 import type { RequestHead } from "../front/request_head.ts";
 import { apiPath } from "../front/route_choice.ts";
+import { asViewer } from "../sight/hide.ts";
 import { actionOf } from "./actions.ts";
 import { refusal } from "./changes.ts";
 import { checkRequest } from "./guard.ts";
@@ -40,7 +41,7 @@ export async function admit(
   head: RequestHead,
 ): Promise<App> {
   const path = apiPath(head.target);
-  const { actor, person } = await clientOf(backend, name, head, path);
+  const { actor, person, isUnknown } = await clientOf(backend, name, head, path);
   proven();
   if (person) {
     checkRequest(person, head.method, path);
@@ -53,7 +54,7 @@ export async function admit(
   const again = () =>
     token === undefined ? clientOfCertificate(backend, name!) : clientOfToken(backend, token);
   admitted?.(() => isStanding(again, person));
-  return api(actor, person);
+  return isUnknown ? asViewer(api(actor), backend, path) : api(actor, person);
 }
 
 async function clientOf(
@@ -61,7 +62,7 @@ async function clientOf(
   name: string | undefined,
   head: RequestHead,
   path: string,
-): Promise<Client> {
+): Promise<Client & { readonly isUnknown?: true }> {
   const token = tokenIn(header(head, "authorization"));
   if (token !== undefined) return await clientOfToken(backend, token);
   if (name === undefined) {
@@ -79,7 +80,7 @@ async function clientOf(
     // cannot read the accounts until it is unlocked.
     const isHarmless = actionOf(head.method, path)?.reach.viewer === "all" ||
       (head.method === "POST" && path === "/swarm/unlock");
-    if (isHarmless) return { actor: `certificate ${name}` };
+    if (isHarmless) return { actor: `certificate ${name}`, isUnknown: true };
     throw new FleetError(
       "unavailable",
       `nobody can tell what ${name} may do: ${

@@ -32,6 +32,7 @@ import type { WebSocketUpgrade } from "./terminal.ts";
 import { openTunnel } from "./tunnel.ts";
 import { usageOf } from "./usage.ts";
 import { withoutFolder } from "../folder_segment.ts";
+import { VIEWER_HEADER } from "../sight/hide.ts";
 
 /** A static file of the dashboard, already compressed. */
 export interface UiAsset {
@@ -208,7 +209,10 @@ export function createUi(options: UiOptions): {
     }
     // Pass on the registry login header, which an API client can send for a private image.
     const login = c.req.header(REGISTRY_LOGIN);
-    const sent = login === undefined ? {} : { [REGISTRY_LOGIN]: login };
+    const sent = {
+      ...(login === undefined ? {} : { [REGISTRY_LOGIN]: login }),
+      ...(session.person || session.role === "operator" ? {} : { [VIEWER_HEADER]: "1" }),
+    };
     const response = await options.api(userOf(session), session.person)(
       new Request(`http://fleet${target}${url.search}`, {
         method: c.req.method,

@@ -13,6 +13,7 @@ import type { ModeName, Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import type { Volume } from "../../model/volume.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
+import { withoutLogins } from "../../model/hidden_values.ts";
 
 /**
  * A node as the dashboard shows it. The dashboard receives one small row for each object in the
@@ -274,7 +275,8 @@ function nodeRow(node: Node): NodeRow {
 function serviceRow(service: Service): ServiceRow {
   const { Spec: spec, UpdateStatus: update } = service;
   const template = spec.TaskTemplate;
-  const labels = spec.Labels ?? {};
+  // All sessions get the same rows.
+  const labels = withoutLogins(spec.Labels ?? {});
   const [updateWarning] = startFirstWarnings(spec);
   const [rollbackWarning] = startFirstWarnings(service.PreviousSpec ?? {}, ["rollback"]);
   return {

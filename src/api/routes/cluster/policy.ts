@@ -53,6 +53,7 @@ function settings(view: View): Required<Policy> {
     ImageCleanup: 0,
     Volumes: "anywhere",
     HostAccess: "administrators",
+    ViewerEnv: "values",
     ...clusterOf(view)?.Policy,
   };
 }

@@ -27,6 +27,7 @@ import {
   versionOf,
 } from "../query.ts";
 import { read } from "../read.ts";
+import { withStoredLogins } from "../../sight/restore.ts";
 
 /** The first API version whose service lists include task counts. */
 const STATUS_VERSION = "1.41";
@@ -111,7 +112,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     const updated = await backend.call("service.update", {
       id: service.ID,
       version,
-      spec,
+      spec: withStoredLogins(spec, service.Spec),
       registryAuthFrom: from,
       ...(rollback === "previous" ? { rollback } : {}),
       ...(order ? { order } : {}),

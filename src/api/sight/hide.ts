@@ -1,0 +1,65 @@
+/** Removes the values from the API's answers that a person may not see. */
+import { withoutLogins, withoutValue } from "../../model/hidden_values.ts";
+import type { Role } from "../../model/roles.ts";
+import { clusterOf } from "../../model/view.ts";
+import type { Backend } from "../backend.ts";
+import { errorResponse } from "../error_status.ts";
+
+/** Marks requests of read-only sessions, which have no account. It can only hide more. */
+export const VIEWER_HEADER = "fleet-viewer";
+
+const WITH_SPECS = /^\/(services|tasks)(\/[^/]+)?$/;
+/** The engine's events have a container's labels as their attributes. */
+const LABEL_FIELDS = ["Labels", "Attributes"];
+
+/**
+ * Hides the hashes of logins from viewers and maintainers, and the values of environment variables
+ * from viewers if the policy says so. Deployers can read both in compose files anyway.
+ */
+export async function withinSight(
+  response: Response,
+  { backend, role, path }: {
+    readonly backend: Backend;
+    readonly role: Role;
+    readonly path: string;
+  },
+): Promise<Response> {
+  if ((role !== "viewer" && role !== "maintainer") || response.status !== 200) return response;
+  const headers = new Headers([...response.headers]);
+  headers.delete("content-length");
+  if (path === "/events") return new Response(response.body?.pipeThrough(events()), { headers });
+  if (!WITH_SPECS.test(path)) return response;
+  const hidesEnv = role === "viewer" &&
+    (await backend.read((view) => clusterOf(view)?.Policy?.ViewerEnv)).value === "names";
+  return new Response(hidden(await response.text(), hidesEnv), { headers });
+}
+
+type App = (request: Request) => Promise<Response>;
+
+/** Wraps the API for one request to `path` of a client whose role is unknown. */
+export function asViewer(app: App, backend: Backend, path: string): App {
+  const asked = { backend, role: "viewer", path: path.replace(/\/$/, "") } as const;
+  return async (request) => await withinSight(await app(request), asked).catch(errorResponse);
+}
+
+/** Each chunk of the stream of events is one line. */
+function events(): TransformStream<Uint8Array, Uint8Array> {
+  const [decoder, encoder] = [new TextDecoder(), new TextEncoder()];
+  return new TransformStream({
+    transform: (line, out) => out.enqueue(encoder.encode(hidden(decoder.decode(line), false))),
+  });
+}
+
+const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
+
+function hidden(json: string, hidesEnv: boolean): string {
+  if (json.trim() === "") return json;
+  const shown = JSON.parse(json, (field, value, read?: { source: string }) => {
+    // Times in nanoseconds have more digits than a number keeps.
+    if (typeof value === "number" && !Number.isSafeInteger(value)) return rawJSON(read!.source);
+    if (typeof value !== "object" || value === null) return value;
+    if (LABEL_FIELDS.includes(field)) return withoutLogins(value);
+    return hidesEnv && field === "Env" && Array.isArray(value) ? value.map(withoutValue) : value;
+  });
+  return `${JSON.stringify(shown)}\n`;
+}

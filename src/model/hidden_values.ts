@@ -1,0 +1,20 @@
+type Labels = Readonly<Record<string, string>>;
+
+/** Stands for a value that is not shown. */
+export const HIDDEN = "(hidden)";
+
+/** The names of labels with hashes of passwords: fleet's, Traefik's and Caddy's. */
+const LOGINS =
+  /^(io\.)?fleet\.domain\.logins$|(basic|digest)auth\.users(\[\d+\])?$|\.auth\.(basic|digest)(\.users)?$|^caddy.*basic_?auth\./i;
+
+export const holdsLogins = (label: string): boolean => LOGINS.test(label);
+
+export function withoutLogins(labels: Labels): Labels {
+  if (!Object.keys(labels).some(holdsLogins)) return labels;
+  return Object.fromEntries(
+    Object.entries(labels).map(([name, value]) => [name, holdsLogins(name) ? HIDDEN : value]),
+  );
+}
+
+/** Hides the value in `NAME=value`. */
+export const withoutValue = (variable: string): string => variable.replace(/=[^]*/, `=${HIDDEN}`);
