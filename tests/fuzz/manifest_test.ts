@@ -6,7 +6,7 @@ import { tryCases } from "./support/cases.ts";
 import type { Draw } from "./support/cases.ts";
 
 const TYPES = ["manifest", "index"].map((kind) => `application/vnd.oci.image.${kind}.v1+json`);
-const ODD = [null, true, -1, 0.5, 2 ** 53, "", "../x", [], [null], {}, { toString: 1 }];
+const ODD: unknown[] = [null, true, -1, 0.5, 2 ** 53, "", "../x", [], [null], {}, { toString: 1 }];
 const WORDS = [...'[]{}",-\\', '{"a":', "null,", "1e999", '"__proto__":{},'];
 
 function manifest(draw: Draw) {

@@ -8,7 +8,7 @@ import { ownerOf, ownersWithWayOut } from "./confined.ts";
 import type { DesiredNetwork, Remote } from "./desired_network.ts";
 import { ESP_OVERHEAD } from "./esp.ts";
 import type { Picture } from "./picture.ts";
-import { openingsOn } from "./openings.ts";
+import { companionsOn, openingsOn } from "./openings.ts";
 import type { Opening } from "./openings.ts";
 
 /** Bytes that VXLAN over IPv4 adds to each frame: outer Ethernet, IP, UDP and VXLAN headers. */
@@ -32,6 +32,8 @@ export interface DesiredState {
   readonly published: readonly PublishedServer[];
   /** Absent while the node is not on the mesh's network. */
   readonly openings?: readonly Opening[];
+  /** Groups of tasks that may talk to each other on the mesh's network. */
+  readonly companions?: readonly (readonly string[])[];
   /** Data path addresses of the nodes that share a network with this node, sorted. */
   readonly peers: readonly string[];
   readonly facts: NodeFacts;
@@ -86,6 +88,7 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
     balancers: desiredBalancers(picture, networks),
     published: desiredPublished(picture, networks, facts),
     ...(mesh ? { openings: openingsOn(picture, mesh.id) } : {}),
+    ...(mesh ? { companions: companionsOn(picture, mesh.id, facts.nodeId) } : {}),
     peers: [...peers].sort(),
     facts,
   };

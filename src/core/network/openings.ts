@@ -35,3 +35,21 @@ export function openingsOn(picture: Picture, networkId: string): Opening[] {
   return [...found].sort(([a], [b]) => compareText(a, b))
     .map(([, opening]) => ({ ...opening, addresses: [...new Set(opening.addresses)].sort() }));
 }
+
+/**
+ * Groups of addresses on the mesh's network whose tasks share another network, with a member on
+ * this node. They reach each other anyway, and may use these addresses without knowing it: the
+ * engine resolves the names of its own containers on whichever network comes first.
+ */
+export function companionsOn(picture: Picture, meshId: string, here: string): string[][] {
+  const members = [...picture.endpoints.values()].flatMap(({ nodeId, addresses }) => {
+    const address = addresses.find(({ networkId }) => networkId === meshId)?.address;
+    if (address === undefined) return [];
+    return addresses.filter(({ networkId }) => networkId !== meshId)
+      .map(({ networkId }) => ({ networkId, nodeId, address }));
+  });
+  return [...Map.groupBy(members, ({ networkId }) => networkId).values()]
+    .filter((group) => group.length > 1 && group.some(({ nodeId }) => nodeId === here))
+    .map((group) => group.map(({ address }) => address).sort())
+    .sort((a, b) => compareText(a.join(), b.join()));
+}

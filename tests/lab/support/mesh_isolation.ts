@@ -19,18 +19,23 @@ const tryPorts = (address: string, ports: Readonly<Record<string, number>>) =>
  * cluster with the network image and the proxy's image.
  */
 export async function checkMeshIsolation(lab: FleetLab): Promise<void> {
-  await create(lab, "bank", [], [
-    ...["--constraint", "node.hostname==h1"],
+  // The name sorts after `ingress`, so the engine resolves host names to addresses of the mesh.
+  await lab.docker("h1", "network", "create", "--driver", "overlay", "vault");
+  await create(lab, "bank", ["vault"], [
+    ...["--constraint", "node.hostname==h1", "--hostname", "safe"],
     ...["--label", `fleet.domain=bank.lan:${PORTS.domain},http-only`],
     ...["--publish", `18001:${PORTS.published}`],
     ...["--publish", `published=18002,target=${PORTS.hostMode},mode=host`],
   ], ["sh", "-c", SERVE]);
-  await create(lab, "other", [], [
-    ...["--mode", "global", "--constraint", "node.hostname!=h3"],
-    ...["--label", "fleet.domain=other.lan:8000,http-only"],
-  ], ["sh", "-c", SERVE]);
+  for (const [name, ...networks] of [["other"], ["teller", "vault"]] as const) {
+    await create(lab, name, networks, [
+      ...["--mode", "global", "--constraint", "node.hostname!=h3"],
+      ...["--label", `fleet.domain=${name}.lan:8000,http-only`],
+    ], ["sh", "-c", SERVE]);
+  }
   await lab.converged("bank", 1);
   await lab.converged("other", HOSTS.length);
+  await lab.converged("teller", HOSTS.length);
   const [bank] = await lab.containers("bank");
   const format = "{{.NetworkSettings.Networks.ingress.IPAddress}}";
   const address = (await lab.host("h1").docker(["inspect", "-f", format, bank!.id])).stdout.trim();
@@ -46,6 +51,9 @@ export async function checkMeshIsolation(lab: FleetLab): Promise<void> {
   await reaches("h1", "http://127.0.0.1:18002/");
   const found = await Promise.all(HOSTS.map(async (host) => {
     await reaches(host, `http://${address}:${PORTS.domain}/`);
+    for (const name of ["safe", address]) {
+      await insideMust(lab, "teller", host, `curl -f -m 5 ${name}:${PORTS.undeclared}`);
+    }
     for (const node of HOSTS.map((name) => lab.host(name).address)) {
       const both = `curl -f -m 5 -H 'Host: bank.lan' ${node} && curl -f -m 5 ${node}:18001`;
       await insideMust(lab, "other", host, both);
@@ -61,5 +69,5 @@ export async function checkMeshIsolation(lab: FleetLab): Promise<void> {
     return { host, task, node };
   }));
   assert.deepEqual(found, HOSTS.map((host) => ({ host, task: "", node: "" })));
-  await lab.fleet("h1", "service", "rm", "bank", "other");
+  await lab.fleet("h1", "service", "rm", "bank", "other", "teller");
 }

@@ -16,7 +16,7 @@ export const BRIDGE_CHAINS = ["separate", "preserve"] as const;
 /** An idempotent script with all of fleet's rules for bridges; undefined if the node needs none. */
 export function nftBridgeRules(state: DesiredState): string | undefined {
   const preserve = nftBridgeScript(state);
-  const rules = state.networks.flatMap(betweenTasks);
+  const rules = betweenTasks(state);
   if (rules.length === 0) return preserve;
   const chain = `bridge ${TABLE} separate`;
   return (preserve ?? NO_BRIDGE_RULES) + [

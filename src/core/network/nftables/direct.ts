@@ -48,7 +48,7 @@ export const RENEW_DIRECT_RULES = [
  * All other frames still use the bridge:
  * - frames for virtual addresses or the outside
  * - frames from clients of a published port that preserves the client's address
- * - frames between tasks on the mesh's network, which the bridge drops (`separation.ts`)
+ * - frames between tasks on the mesh's network, which the bridge checks (`separation.ts`)
  * - everything that is not IPv4
  *
  * Both directions of a connection must take the same path, so the rules also check the sender. A

@@ -1,9 +1,8 @@
-/** Tasks of all stacks share the mesh's network. These rules let them talk to nodes only. */
+/** Tasks of all stacks share the mesh's network. These rules keep them apart. */
 import { intToIPv4, parseCidr } from "../../../base/cidr.ts";
 import { macOf } from "../../../model/network.ts";
 import { OWN_MARKS } from "../balancing/ipvs.ts";
 import type { DesiredState } from "../desired.ts";
-import type { DesiredNetwork } from "../desired_network.ts";
 
 const setOf = (items: readonly (string | number)[]) => `{ ${items.join(", ")} }`;
 
@@ -12,14 +11,18 @@ const setOf = (items: readonly (string | number)[]) => `{ ${items.join(", ")} }`
  * task can still use published ports. They recognise the network by its addresses, because not
  * every kernel can match a bridge's name.
  */
-export function betweenTasks({ subnet, vxlan, nodes, vips }: DesiredNetwork): string[] {
-  if (!nodes) return [];
+export function betweenTasks({ networks, companions = [] }: DesiredState): string[] {
+  const mesh = networks.find(({ ingress }) => ingress);
+  if (!mesh?.nodes) return [];
+  const { subnet, vxlan, nodes, vips } = mesh;
   const { first, length } = parseCidr(subnet)!;
   const mask = macOf(intToIPv4(2 ** 32 - 2 ** (32 - length))).replace("02:42", "ff:ff");
   const inNetwork = `& ${mask} == ${macOf(intToIPv4(first))}`;
   const toTask = `ip daddr ${subnet} ip daddr != ${setOf([...nodes, ...vips])}`;
   const toOthers = `ether daddr != ${setOf(nodes.map(macOf))}`;
   return [
+    ...companions.map((group) => setOf(group.map(macOf)))
+      .map((macs) => `ether daddr ${inNetwork} ether daddr ${macs} ether saddr ${macs} accept`),
     `iifname "veth*" ${toTask} drop`,
     // A task also accepts IPv6, broadcasts, and packets for its addresses on other networks.
     `iifname "veth*" ether daddr ${inNetwork} ${toOthers} drop`,
