@@ -48,13 +48,14 @@ export function findInner(namespace: string, inner: number): number | undefined 
 }
 
 /**
- * A process's pid in its own pid namespace; undefined if the process runs in the machine's pid
- * namespace.
+ * A process's pid in a host's pid namespace; undefined for processes of the machine and of
+ * containers. A container on the host's network has a pid 1, too.
  */
 function innerPid(pid: number): number | undefined {
-  const status = textOrEmpty(`/proc/${pid}/status`);
-  const numbers = /^NSpid:\s+(.+)$/m.exec(status)?.[1]?.split(/\s+/) ?? [];
-  return numbers.length > 1 ? Number(numbers.at(-1)) : undefined;
+  const numbersOf = (process: number | "self") =>
+    /^NSpid:\s+(.+)$/m.exec(textOrEmpty(`/proc/${process}/status`))?.[1]?.split(/\s+/) ?? [];
+  const numbers = numbersOf(pid);
+  return numbers.length === numbersOf("self").length + 1 ? Number(numbers.at(-1)) : undefined;
 }
 
 /**
