@@ -4,8 +4,8 @@ import { serveConnection } from "../../src/api/front/front.ts";
 import { isClusterPath } from "../../src/api/front/route_choice.ts";
 import type { Duplex } from "../../src/base/duplex.ts";
 import { silentLogger } from "../../src/base/log.ts";
-import { tryCases } from "./support/cases.ts";
-import type { Draw } from "./support/cases.ts";
+import { fuzzTexts } from "../support/fuzzed_text.ts";
+import type { Dice } from "../support/fuzzed_text.ts";
 
 const REQUESTS = [
   "GET /v1.41/services?filters=%7B%7D HTTP/1.1\r\nHost: f\r\n\r\n",
@@ -16,7 +16,7 @@ const REQUESTS = [
   "GET /images/json HTTP/1.1\r\n\r\n",
 ];
 const WORDS = [
-  ..."\r\n\t :;/.%?#0f",
+  ..."\r\n\t :;/.%?#0f\0\x7f\x85\xa0\xff",
   ...["\r\n", "%2f", "%73", "1\r\nx\r\n", "A: b\r\n", "Content-Length: 9\r\n"],
   "Transfer-Encoding: chunked\r\n",
 ];
@@ -73,14 +73,15 @@ async function served(text: string, pieceBytes: number): Promise<string[]> {
   return [...seen, engine.got];
 }
 
-function connection(draw: Draw) {
-  const request = () => draw.mutated(draw.oneOf(REQUESTS), WORDS);
-  const text = Array.from({ length: 1 + draw.below(3) }, request).join("");
-  return { pieceBytes: 1 + draw.below(40) + Math.floor(text.length / 1_000), text };
+function connection(dice: Dice) {
+  const request = () =>
+    dice.below(3) ? dice.mutated(dice.pick(REQUESTS), WORDS) : dice.pick(REQUESTS);
+  const text = Array.from({ length: 1 + dice.below(3) }, request).join("");
+  return { pieceBytes: 1 + dice.below(40) + Math.floor(text.length / 1_000), text };
 }
 
 Deno.test("any bytes give the same requests, however they are split, and none about the cluster reaches the engine", () =>
-  tryCases(connection, async ({ text, pieceBytes }) => {
+  fuzzTexts(1_000, connection, async ({ text, pieceBytes }) => {
     const [whole, split] = [await served(text, Infinity), await served(text, pieceBytes)];
     assert(whole.join() === split.join(), `${whole.length} requests, or ${split.length} in pieces`);
   }));

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { checkServiceDomains, Domain } from "../../src/model/domain.ts";
 import { traefikDomains } from "../../src/model/traefik_labels.ts";
 import { is } from "valibot";
-import { tryCases } from "./support/cases.ts";
-import type { Draw } from "./support/cases.ts";
+import { fuzzTexts } from "../support/fuzzed_text.ts";
+import type { Dice } from "../support/fuzzed_text.ts";
 
 const LABELS = Object.entries({
   "http.routers.r#.rule": "(Host(`a#.lan`, `bü.lan`) || Host(`*.c.lan`)) && PathPrefix(`/x/`)",
@@ -21,14 +21,14 @@ const LABELS = Object.entries({
 const OLD_RULE = ["frontend.rule", "Host:d.lan,e.lan;PathPrefix:/x"] as const;
 const WORDS = [..."()`\"'/,;:.! \0ü", "||", "&&", "Host(`z`)||", ",`z`", ".5", ",h", "__proto__"];
 
-function labels(draw: Draw): Record<string, string> {
-  const chosen = [...LABELS, OLD_RULE].filter(() => draw.below(20) > 0)
+function labels(dice: Dice): Record<string, string> {
+  const chosen = [...LABELS, OLD_RULE].filter(() => dice.below(20) > 0)
     .map((pair) =>
-      pair.map((text, i) => draw.below(i ? 5 : 40) ? text : draw.mutated(text, WORDS))
+      pair.map((text, i) => dice.below(i ? 5 : 40) ? text : dice.mutated(text, WORDS))
     );
   // One change of the cluster has at most 1.5 MiB.
   const room = 1_500_000 / (1 + chosen.filter(([name]) => name!.includes("#")).join().length);
-  const routers = Math.min(room, draw.below(50) === 0 ? draw.oneOf([50, 150, 3_000]) : 2);
+  const routers = Math.min(room, dice.below(50) === 0 ? dice.pick([50, 150, 3_000]) : 2);
   const found: Record<string, string> = {};
   for (const [name = "", value = ""] of chosen) {
     for (let i = 0; i < (name.includes("#") ? routers : 1); i++) {
@@ -39,7 +39,7 @@ function labels(draw: Draw): Record<string, string> {
 }
 
 Deno.test("any labels for Traefik quickly give valid domains or short remarks", () =>
-  tryCases(labels, (input) => {
+  fuzzTexts(300, labels, async (input) => {
     const { domains, remarks } = traefikDomains(input);
     checkServiceDomains(domains);
     for (const domain of domains) assert(is(Domain, domain));
