@@ -1,5 +1,5 @@
 /** Removes the values from the API's answers that a person may not see. */
-import { withoutLogins, withoutValue } from "../../model/hidden_values.ts";
+import { HIDDEN, holdsLogins, withoutLogins, withoutValue } from "../../model/hidden_values.ts";
 import type { Role } from "../../model/roles.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
@@ -8,9 +8,11 @@ import { errorResponse } from "../error_status.ts";
 /** Marks requests of read-only sessions, which have no account. It can only hide more. */
 export const VIEWER_HEADER = "fleet-viewer";
 
-const WITH_SPECS = /^\/(services|tasks)(\/[^/]+)?$/;
+const WITH_SPECS = /^\/(services|tasks|fleet\/repos)(\/[^/]+)?$/;
 /** The engine's events have a container's labels as their attributes. */
 const LABEL_FIELDS = ["Labels", "Attributes"];
+/** A repository lists changes as the lines of a plan. */
+const PLAN_FIELDS = ["Waiting", "Changed"];
 
 /**
  * Hides the hashes of logins from viewers and maintainers, and the values of environment variables
@@ -59,7 +61,18 @@ function hidden(json: string, hidesEnv: boolean): string {
     if (typeof value === "number" && !Number.isSafeInteger(value)) return rawJSON(read!.source);
     if (typeof value !== "object" || value === null) return value;
     if (LABEL_FIELDS.includes(field)) return withoutLogins(value);
+    if (PLAN_FIELDS.includes(field) && Array.isArray(value)) {
+      return value.map((line) => planLine(line, hidesEnv));
+    }
     return hidesEnv && field === "Env" && Array.isArray(value) ? value.map(withoutValue) : value;
   });
   return `${JSON.stringify(shown)}\n`;
+}
+
+/** A plan shortens its values and may cut their names off, so the field decides for the line. */
+function planLine(line: string, hidesEnv: boolean): string {
+  const [start, field = ""] = /^ +(\S+): /.exec(line) ?? [];
+  const [labels, label] = /^(?:ContainerSpec\.)?Labels(?:\.(.+))?$/.exec(field) ?? [];
+  const hides = labels ? label === undefined || holdsLogins(label) : hidesEnv && field === "Env";
+  return hides ? start + HIDDEN : line;
 }
