@@ -49,7 +49,9 @@ export function declaredChain({ networks, openings = [] }: DesiredState): string
     ...openings.map(({ protocol, ports, addresses }) =>
       `    ip daddr ${setOf(addresses)} ${protocol} dport ${setOf(ports)} accept`
     ),
-    `    ip daddr ${subnet} ip daddr != ${setOf(nodes)} meta l4proto { tcp, udp, sctp } drop`,
+    // A reset lets a proxy that still knows a removed task try another one at once.
+    `    ip daddr ${subnet} ip daddr != ${setOf(nodes)} meta l4proto tcp reject with tcp reset`,
+    `    ip daddr ${subnet} ip daddr != ${setOf(nodes)} meta l4proto { udp, sctp } drop`,
     "  }",
   ];
 }
