@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { checkChange } from "../../src/api/access/changes.ts";
+import { checkName } from "../../src/api/access/own_files.ts";
 import { answerConnection } from "../../src/base/http/answer.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { personOf } from "../../src/model/user.ts";
@@ -11,9 +12,17 @@ import type { Answer } from "./accounts_world.ts";
 const BIND = { Type: "bind", Source: "/etc", Target: "/host" };
 const DATA = { Type: "volume", Source: "shop_data", Target: "/data" };
 const BOUND = { DriverConfig: { Options: { type: "none", o: "bind", device: "/etc" } } };
+const DIGEST = `sha256:${"a".repeat(64)}`;
 const BACK = "&rollback=previous";
 const set = (container: object) => (spec: ServiceSpec) => withContainer(spec, container);
 const same = set({});
+const secrets = (...ids: string[]) => ({
+  Secrets: ids.map((id) => ({
+    SecretID: id,
+    SecretName: "key",
+    File: { Name: id, UID: "0", GID: "0", Mode: 256 },
+  })),
+});
 
 async function gives(expected: number, answer: Promise<Answer>, why = /^/): Promise<void> {
   const { status, text } = await answer;
@@ -27,7 +36,11 @@ async function shop(container: Record<string, unknown> = {}) {
   await made.root("POST", "/services/create", specOf("shop_web", "shop", container));
   const change = (role: Parameters<typeof made.update>[0], edit = same, query = "") =>
     made.update(role, "shop_web", edit, query);
-  return { ...made, change };
+  const storeImage = (Name: string, Tags: string[]) => {
+    const object = { ID: Name, Name, Tags, Digest: DIGEST, Blobs: [], Manifests: [], Nodes: [] };
+    made.store.apply(made.store.index + 1, [{ table: "image", op: "create", object }] as never);
+  };
+  return { ...made, change, storeImage };
 }
 
 Deno.test("a deployer cannot drop a service's host access to change what it runs", async () => {
@@ -40,10 +53,8 @@ Deno.test("a deployer cannot drop a service's host access to change what it runs
 Deno.test("a rollback regains neither host access nor a removed secret", async () => {
   const { root, change } = await shop();
   const { ID } = await root("POST", "/secrets/create", { Name: "key", Data: btoa("x") });
-  const File = { Name: "s", UID: "0", GID: "0", Mode: 256 };
-  const Secrets = [{ SecretID: ID, SecretName: "key", File }];
   for (const role of ["deployer", "maintainer"] as const) {
-    for (const given of [{ Mounts: [BIND] }, { Secrets }, { Mounts: [DATA] }]) {
+    for (const given of [{ Mounts: [BIND] }, secrets(ID), { Mounts: [DATA] }]) {
       await gives(200, change("administrator", set(given)));
       await gives(200, change("administrator", set({ Image: "nginx:2" })));
       await gives(200, change(role, same, BACK));
@@ -119,10 +130,11 @@ Deno.test("only administrators choose drivers that act on the host", async () =>
 });
 
 Deno.test("a deployer cannot run or mount an image that another stack built", async () => {
-  const { root, change } = await shop();
-  const [built, digest] = ["127.0.0.1:2378/example.com/app", `sha256:${"a".repeat(64)}`];
+  const { root, change, storeImage } = await shop();
+  storeImage("tools", ["latest"]);
+  const built = "127.0.0.1:2378/example.com/app";
   await root("POST", "/services/create", specOf("bank_app", "bank", { Image: built }));
-  const names = [built, `example.com/app@${digest}`, "localhost:2378/bank/web", digest];
+  const names = [built, `example.com/app@${DIGEST}`, "localhost:2378/bank/web", DIGEST];
   for (const Image of names) {
     await gives(403, change("deployer", set({ Image })), /the image/);
     const Mounts = [{ Type: "image", Source: Image, Target: "/x" }];
@@ -131,6 +143,99 @@ Deno.test("a deployer cannot run or mount an image that another stack built", as
   for (const Image of ["127.0.0.1:2378/shop/web", "127.0.0.1:2378/tools", "bank/web"]) {
     await gives(200, change("deployer", set({ Image })));
   }
+});
+
+Deno.test("an image with a name of its own belongs to the stack that runs it", async () => {
+  const [own, banks] = ["127.0.0.1:2378/acme/web", "127.0.0.1:2378/acme/ledger"];
+  const { as, root, change } = await shop({ Image: own });
+  await gives(200, change("deployer", set({ Image: "nginx:2" })));
+  await gives(200, change("maintainer", same, BACK));
+  const worker = specOf("shop_worker", "shop", { Image: own });
+  await gives(201, as("deployer")("POST", "/services/create", worker));
+  await root("POST", "/services/create", specOf("bank_app", "bank", { Image: banks }));
+  await gives(403, change("deployer", set({ Image: banks })));
+  await gives(200, change("administrator", set({ Image: "127.0.0.1:2378/bank/web" })));
+  await gives(200, change("administrator", set({ Image: own })));
+  await gives(403, change("deployer", same, BACK));
+});
+
+Deno.test("a deployer cannot claim the name of a future build or of a public image", async () => {
+  const { change, storeImage } = await shop();
+  storeImage("docker.io/library/postgres", []);
+  for (const name of ["ledger", `docker.io/library/postgres@${DIGEST}`]) {
+    await gives(403, change("deployer", set({ Image: `127.0.0.1:2378/${name}` })));
+  }
+  await gives(200, change("deployer", set({ Image: `postgres@${DIGEST}` })));
+});
+
+/** A cluster in which an administrator has rotated a secret of `shop_web` that is in no stack. */
+async function rotated() {
+  const made = await shop();
+  const { root, change, store } = made;
+  const { ID: old } = await root("POST", "/secrets/create", { Name: "key", Data: btoa("x") });
+  await gives(200, change("administrator", set(secrets(old))));
+  const version = store.get("secret", old)!.Version.Index;
+  await root("POST", `/fleet/secrets/${old}/rotate?version=${version}`, { Data: btoa("y") });
+  return { ...made, old, current: store.byName("secret", "key")!.ID };
+}
+
+Deno.test("a maintainer rolls a rotation back, and forward again", async () => {
+  const { change } = await rotated();
+  await gives(200, change("maintainer", same, BACK));
+  await gives(200, change("maintainer", same, BACK));
+});
+
+Deno.test("a deployer gets no version of a secret that the service never had", async () => {
+  const { root, update, old, current } = await rotated();
+  await root("POST", "/services/create", specOf("shop_new", "shop", secrets(current)));
+  await gives(403, update("deployer", "shop_new", set(secrets(old))));
+});
+
+Deno.test("a forged label does not make a removed secret a version of an own one", async () => {
+  const { root, change, current } = await rotated();
+  const Labels = { [STACK_LABEL]: "shop", "io.fleet.superseded-by": current };
+  const { ID } = await root("POST", "/secrets/create", { Name: "shop_k", Labels, Data: btoa("x") });
+  await gives(200, change("administrator", set(secrets(ID))));
+  await gives(403, change("deployer", same, BACK));
+});
+
+Deno.test("a deployer updates a stack with a database, and returns to its first file", async () => {
+  const file = (version: number) => `
+    services:
+      db: {image: "postgres:${version}", volumes: ["data:/data"], configs: [settings]}
+    volumes: {data: {}}
+    configs: {settings: {content: "version ${version}"}}`;
+  // An administrator's volumes have no mark, like those of older releases.
+  for (const first of ["deployer", "administrator"]) {
+    const { as, update, service } = await world();
+    const [ask, path] = [as("deployer"), "/fleet/stacks/shop"];
+    await gives(200, as(first)("POST", `${path}/deploy`, { File: file(16) }));
+    const plan = await ask("POST", `${path}/plan`, { File: file(17) });
+    assert.deepEqual(JSON.parse(plan.text).Missing, []);
+    assert.doesNotMatch(plan.text, /plain-volumes/);
+    await gives(200, ask("POST", `${path}/deploy`, { File: file(17) }));
+    const kept = JSON.parse((await ask("GET", `${path}/versions/1`)).text);
+    await gives(200, ask("POST", `${path}/deploy`, kept));
+    assert.match(service("shop_db").Spec.TaskTemplate!.ContainerSpec!.Image!, /^postgres:16/);
+    await gives(200, update("maintainer", "shop_db", same, BACK));
+  }
+});
+
+Deno.test("a stack's earlier file gives a deployer no host access back", async () => {
+  const { as, root } = await world();
+  const path = "/fleet/stacks/shop";
+  for (const volumes of ["['/etc:/host']", "[]"]) {
+    const File = `services: {web: {image: x, volumes: ${volumes}}}`;
+    await root("POST", `${path}/deploy`, { File });
+  }
+  const kept = await root("GET", `${path}/versions/1`);
+  await gives(403, as("deployer")("POST", `${path}/deploy`, kept), /amounts to root/);
+});
+
+Deno.test("checkName judges a name without the cluster's state", () => {
+  const person = { id: "d", name: "d", role: "deployer", stacks: ["shop"] } as const;
+  checkName(person, specOf("shop_key", "shop"), "secret");
+  assert.throws(() => checkName(person, specOf("bank_key", "shop"), "secret"), /name of its stack/);
 });
 
 Deno.test("a deployer's services have names of their own stack", async () => {

@@ -21,7 +21,7 @@ type Check<M extends ControlMethod> = (view: View, person: Person, args: Control
 const CHECKS: { readonly [M in ControlMethod]?: Check<M> } = {
   "service.create": (view, person, { spec }) => {
     isDeployers(person, spec, "service");
-    checkName(view, person, spec, "service");
+    checkName(person, spec, "service", view);
     checkEdit(view, person, spec);
   },
   "service.update": checkUpdate,
@@ -29,7 +29,7 @@ const CHECKS: { readonly [M in ControlMethod]?: Check<M> } = {
     isDeployers(person, view.get("service", id)?.Spec, "service"),
   "network.create": (view, person, { spec }) => {
     isDeployers(person, spec, "network");
-    checkName(view, person, spec, "network");
+    checkName(person, spec, "network", view);
     if (spec.Ingress) throw refusal(person, "replace the routing mesh's network");
     const driver = spec.Driver?.Name || "overlay";
     if (driver !== "overlay" && !deployersReachHosts(view)) {
@@ -44,7 +44,7 @@ const CHECKS: { readonly [M in ControlMethod]?: Check<M> } = {
   "secret.create": (view, person, { spec }) => {
     isDeployers(person, spec, "secret");
     checkNotRepos(person, spec.Name ?? "");
-    checkName(view, person, spec, "secret");
+    checkName(person, spec, "secret", view);
   },
   "secret.update": (view, person, args) => checkFile(view, person, "secret", args),
   "secret.remove": (view, person, args) => checkFile(view, person, "secret", args),
@@ -52,7 +52,7 @@ const CHECKS: { readonly [M in ControlMethod]?: Check<M> } = {
     checkRotation(view, person, "secret", id, labels),
   "config.create": (view, person, { spec }) => {
     isDeployers(person, spec, "config");
-    checkName(view, person, spec, "config");
+    checkName(person, spec, "config", view);
     checkAuthor(person, spec);
   },
   "config.update": (view, person, args) => checkFile(view, person, "config", args),

@@ -41,17 +41,27 @@ export function checkImages(
 
 /**
  * A stored image named `STACK/SERVICE` belongs to that stack. Any other stored image belongs to the
- * stacks that run it or can roll back to it.
+ * stacks that run it or can roll back to it. That includes `acme/web` if there is no stack `acme`.
  */
 function isFree(view: View, person: Person, stack: string, image: string): boolean {
   const name = storedAs(image)?.name;
   if (name === undefined) return true;
+  const services = [...view.all("service")];
+  const isNamedFor = (one: string) => image.startsWith(`${clusterReference(one)}/`);
   const [, builder] = /^([\w-]+)\/[^/]+$/.exec(clusterImage(image)?.name ?? "") ?? [];
   if (builder) {
-    return coversStack(person, builder) || image.startsWith(`${clusterReference(stack)}/`);
+    if (coversStack(person, builder) || isNamedFor(stack)) return true;
+    if (services.some(({ Spec }) => isNamedFor(stackOf(Spec.Labels)))) return false;
   }
-  const owners = [...view.all("service")].filter(({ Spec, PreviousSpec }) =>
+  const owners = services.filter(({ Spec, PreviousSpec }) =>
     [Spec, PreviousSpec].flatMap(imagesOf).some((one) => clusterImage(one)?.name === name)
   ).map(({ Spec }) => stackOf(Spec.Labels)).filter(Boolean);
-  return owners.length === 0 || owners.some((owner) => coversStack(person, owner));
+  if (owners.length > 0) return owners.some((owner) => coversStack(person, owner));
+  // The first stack to use a name owns it. So the name must not be that of a removed stack's image,
+  // a future build or a public image's copy.
+  return !clusterImage(image) || (!builder && isPushed(view, name));
 }
+
+/** Copies from other registries have no tags. */
+const isPushed = (view: View, name: string): boolean =>
+  [...view.all("image")].some(({ Name, Tags }) => Name === name && Tags.length > 0);

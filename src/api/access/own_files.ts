@@ -15,10 +15,10 @@ type Named = { readonly Name?: string; readonly Labels?: Labels };
 /**
  * Checks that the name of a new service, secret, config or network begins with its stack's name.
  * Deployments look these objects up by name. Without this check, a person could plant an object
- * under a name that another stack uses.
+ * under a name that another stack uses. With `view`, the name must not fit a longer stack either.
  * @throws FleetError forbidden
  */
-export function checkName(view: View, person: Person, { Name = "", Labels }: Named, kind: string) {
+export function checkName(person: Person, { Name = "", Labels }: Named, kind: string, view?: View) {
   const { name, stacks } = person;
   const stack = stackOf(Labels);
   const taken = (owner: string) =>
@@ -38,7 +38,7 @@ export function checkName(view: View, person: Person, { Name = "", Labels }: Nam
     );
   }
   // `shop_eu_db` fits the stacks `shop` and `shop_eu`. The longer name wins.
-  for (const { Spec } of view.all("service")) {
+  for (const { Spec } of view?.all("service") ?? []) {
     const other = stackOf(Spec.Labels);
     if (other.length <= stack.length || coversStack(person, other)) continue;
     if (isNameOf(other.toLowerCase(), Name.toLowerCase())) throw taken(`the stack ${other}`);

@@ -12,6 +12,7 @@ import { volumesToMark } from "./added_volumes.ts";
 import { checkDomains, checkTakeOver } from "./domains.ts";
 import { addedHostAccess, deployersReachHosts, hostAccessOf } from "./host_access.ts";
 import { checkImages } from "./images.ts";
+import { withoutRotations } from "./rotated_files.ts";
 import { isUpkeep } from "./upkeep.ts";
 import { checkUses, stackOf } from "./uses.ts";
 
@@ -65,7 +66,7 @@ export function checkEdit(view: View, person: Person, spec: ServiceSpec, service
 export function checkRollback(view: View, person: Person, service: Service): void {
   const { Spec, PreviousSpec } = service;
   if (!PreviousSpec) return;
-  checkResult(view, person, PreviousSpec, effectiveSpec(service));
+  checkResult(view, person, withoutRotations(view, PreviousSpec, Spec), effectiveSpec(service));
   if (reachesHosts(view, person)) return;
   // A rollback restores the labels too, so it cannot mark a volume.
   const marked = plainVolumes(PreviousSpec.Labels);

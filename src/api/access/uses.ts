@@ -8,7 +8,6 @@ import { coversStack } from "../../model/user.ts";
 import type { Person } from "../../model/user.ts";
 import type { View } from "../../model/view.ts";
 import { ownLabel } from "../../model/own_labels.ts";
-import { SUPERSEDED_LABEL } from "../../model/file_versions.ts";
 import { addedVolumes, volumesOf } from "./added_volumes.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
@@ -37,8 +36,6 @@ export function checkUses(
   const had = new Set(before ? usesOf(view, before).map(({ id }) => id) : []);
   for (const { kind, id, name, labels } of usesOf(view, spec)) {
     if (had.has(id)) continue;
-    // A rollback after a rotation returns to the old version of the same secret or config.
-    if (had.has(labels?.[SUPERSEDED_LABEL] ?? "")) continue;
     if (kind === "secret") checkNotRepos(person, name);
     const isOwn = coversStack(person, stackOf(labels));
     const isFree = kind === "network" && stackOf(labels) === "";
