@@ -265,3 +265,18 @@ Deno.test("a viewer who asks for an unknown volume gets 404", async () => {
     }));
   await gives(404, as("viewer")("GET", "/fleet/volumes/nothing"));
 });
+
+Deno.test("a deployer's network cannot draw the hosts' traffic to public addresses", async () => {
+  const { as } = await world();
+  const file = (subnet: string) => ({
+    File: `
+      services: {web: {image: x}}
+      networks: {default: {ipam: {config: [{subnet: ${subnet}}]}}}`,
+  });
+  const [ask, path] = [as("deployer"), "/fleet/stacks/shop"];
+  for (const subnet of ["203.0.113.0/24", "172.0.0.0/8"]) {
+    await gives(403, ask("POST", `${path}/deploy`, file(subnet)));
+    await gives(200, ask("POST", `${path}/plan`, file(subnet)), /public addresses/);
+  }
+  await gives(200, ask("POST", `${path}/deploy`, file("172.28.0.0/16")));
+});

@@ -1,3 +1,4 @@
+import { contains, parseCidr } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
 import { findVersion } from "../../core/control/lookup.ts";
 import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
@@ -13,6 +14,8 @@ import { checkNotRepos, stackOf } from "./uses.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 type Check<M extends ControlMethod> = (view: View, person: Person, args: ControlArgs<M>) => void;
+
+const PRIVATE_RANGES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"];
 
 /**
  * The permission check for each change that a non-administrator can request. Changes that are not
@@ -31,6 +34,7 @@ const CHECKS: { readonly [M in ControlMethod]?: Check<M> } = {
     isDeployers(person, spec, "network");
     checkName(person, spec, "network", view);
     if (spec.Ingress) throw refusal(person, "replace the routing mesh's network");
+    for (const { Subnet = "" } of spec.IPAMOptions?.Config ?? []) checkSubnet(view, person, Subnet);
     const driver = spec.Driver?.Name || "overlay";
     if (driver !== "overlay" && !deployersReachHosts(view)) {
       throw refusal(
@@ -133,6 +137,15 @@ function checkLabels(
   const stack = stackOf(Labels);
   const place = stack === "" ? "which is in no stack" : `which is in the stack ${stack}`;
   checkStack(person, stack, `the ${kind} ${Name}, ${place}`);
+}
+
+/** Hosts route a network's subnet to its tasks, which could then pose as a public name server. */
+function checkSubnet(view: View, person: Person, subnet: string): void {
+  const range = parseCidr(subnet);
+  if (!range || deployersReachHosts(view)) return;
+  if (PRIVATE_RANGES.some((text) => contains(parseCidr(text)!, range))) return;
+  const advice = `choose a subnet inside one of ${PRIVATE_RANGES.join(", ")}`;
+  throw refusal(person, `give a network the public addresses ${subnet}: ${advice}`);
 }
 
 function checkUpdate(view: View, person: Person, args: ControlArgs<"service.update">): void {

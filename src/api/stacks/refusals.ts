@@ -30,8 +30,10 @@ export function refusalsOf(
       if (error.kind !== "out-of-sequence") found.add(error.message);
     }
   };
-  for (const { Name, Labels, Driver } of plan.createNetworks) {
-    check("network.create", { spec: { Name, Labels, Driver: { Name: Driver ?? "" } } });
+  for (const { Name, Labels, Driver, IPAM } of plan.createNetworks) {
+    const Config = (IPAM?.Config ?? []).map(({ Subnet = "" }) => ({ Subnet: String(Subnet) }));
+    const spec = { Name, Labels, Driver: { Name: Driver ?? "" }, IPAMOptions: { Config } };
+    check("network.create", { spec });
   }
   for (const { kind, name, entry, step, current } of files) {
     const labels = { ...entry.labels, [STACK_LABEL]: stack };
