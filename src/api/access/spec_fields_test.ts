@@ -1,4 +1,7 @@
 import assert from "node:assert/strict";
+import { ConfigSpec } from "../../model/config.ts";
+import { NetworkSpec } from "../../model/network.ts";
+import { SecretSpec } from "../../model/secret.ts";
 import { ServiceSpec } from "../../model/service_spec.ts";
 
 /**
@@ -8,6 +11,7 @@ import { ServiceSpec } from "../../model/service_spec.ts";
  * - `host`: some values reach the host. `host_access.ts` finds them.
  */
 type FieldClass = "harmless" | "stack" | "host";
+type Fields = Readonly<Record<string, Partial<Record<FieldClass, string>>>>;
 
 const TASK = "TaskTemplate";
 const CONTAINER = `${TASK}.ContainerSpec`;
@@ -20,7 +24,7 @@ const NETWORK = { harmless: "Aliases DriverOpts", host: "Target" };
 const FILE = "File.Name File.UID File.GID File.Mode";
 
 /** The names of fields, with spaces, by their parent. A field has its most dangerous class. */
-const FIELDS: Readonly<Record<string, Partial<Record<FieldClass, string>>>> = {
+const FIELDS: Fields = {
   "": { harmless: "Backoff", stack: "Name Labels" },
   Mode: { harmless: "Replicated.Replicas Global GlobalJob" },
   "Mode.ReplicatedJob": { harmless: "MaxConcurrent TotalCompletions" },
@@ -82,9 +86,23 @@ const FIELDS: Readonly<Record<string, Partial<Record<FieldClass, string>>>> = {
   },
 };
 
+/** `changes.ts` checks these. The allocator refuses a VNI or a subnet that another network has. */
+const NETWORK_FIELDS: Fields = {
+  "": { harmless: "IPv6Enabled Internal Attachable Scope", stack: "Name Labels", host: "Ingress" },
+  Driver: { harmless: "Options", host: "Name" },
+  IPAMOptions: { harmless: "Driver Options" },
+  "IPAMOptions.Config": { harmless: "IPRange Gateway AuxiliaryAddresses", host: "Subnet" },
+};
+/** A template reads only its own task's secrets and configs. */
+const CONFIG_FIELDS: Fields = {
+  "": { harmless: "Data Templating.Name Templating.Options", stack: "Name Labels" },
+};
+/** fleet runs no driver for secrets. */
+const SECRET_FIELDS: Fields = { ...CONFIG_FIELDS, Driver: { harmless: "Name Options" } };
+
 /** The paths of all classified fields, such as `TaskTemplate.Runtime`. */
-const classifiedFields = (): string[] =>
-  Object.entries(FIELDS).flatMap(([parent, classes]) =>
+const classifiedFields = (fields: Fields): string[] =>
+  Object.entries(fields).flatMap(([parent, classes]) =>
     Object.values(classes).flatMap((names) => names.split(" "))
       .map((name) => parent ? `${parent}.${name}` : name)
   );
@@ -104,5 +122,8 @@ function fieldsOf({ wrapped, item, entries = {} }: Schema, path: string[] = []):
 }
 
 Deno.test("every field of a spec is harmless, owned by a stack or host access", () => {
-  assert.deepEqual(classifiedFields().sort(), fieldsOf(ServiceSpec).sort());
+  assert.deepEqual(classifiedFields(FIELDS).sort(), fieldsOf(ServiceSpec).sort());
+  assert.deepEqual(classifiedFields(NETWORK_FIELDS).sort(), fieldsOf(NetworkSpec).sort());
+  assert.deepEqual(classifiedFields(CONFIG_FIELDS).sort(), fieldsOf(ConfigSpec).sort());
+  assert.deepEqual(classifiedFields(SECRET_FIELDS).sort(), fieldsOf(SecretSpec).sort());
 });

@@ -325,6 +325,25 @@ Deno.test("services are reached by name, over HTTPS", async (t) => {
         await browser.answers("h1", "https://news.lan/tea", /418/, "-w", "%{http_code}");
       });
 
+      await t.step("a killed proxy starts with its last good configuration", async () => {
+        const folder = lab.host("h1").layout.folder;
+        const lines = "frontend https\n  use_backend t.lan if { path /t }\n" +
+          "  http-request return status 410 if { path /tea }\n";
+        await Deno.writeTextFile(`${folder}/fragile.cfg`, lines);
+        await lab.fleet("h1", "domain", "set", "--config", `${folder}/fragile.cfg`);
+        const tea = (status: RegExp) =>
+          browser.answers("h2", "https://news.lan/tea", status, "-w", "%{http_code}");
+        await tea(/410/);
+        // Without this service, the addition names a backend that does not exist.
+        await lab.fleet("h1", "service", "rm", "t");
+        await until("the refusal", async () => /last good/.test(await lab.host("h2").log("agent")));
+        const proxy = (await lab.containers("fleet-proxy")).find(({ host }) => host === "h2")!;
+        assert.equal((await lab.host("h2").docker(["rm", "-f", proxy.id])).code, 0);
+        await tea(/410/);
+        await lab.fleet("h1", "domain", "set", "--config", `${folder}/good.cfg`);
+        await tea(/418/);
+      });
+
       await t.step("a certificate that a user supplies is used", async () => {
         const folder = lab.host("h1").layout.folder;
         await typed(
