@@ -8,7 +8,8 @@ import type { Lane } from "./lanes.ts";
 import { progressOf, summaryOf } from "./report.ts";
 
 const LOGS = "dist/test-logs";
-const LANES = 2;
+/** Tests on real components wait for much of their time, so two lanes leave two cores partly idle. */
+const LANES = 3;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Runs the jobs and prints a line for each. An interrupt ends them, and then this process. */
