@@ -9,6 +9,7 @@ import { create, inside, insideMust, names, patiently } from "../support/in_serv
 import { crowds, stopsAndStarts } from "../support/own_containers.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../support/network_image.ts";
 import { until } from "../../support/until.ts";
+import { readMac, setMac } from "../support/container_mac.ts";
 
 const HOSTS = ["h1", "h2", "h3"];
 const ASK = "curl -sS -m 5 http://web/";
@@ -424,18 +425,11 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
       };
       const format = "{{.NetworkSettings.Networks.back.IPAddress}}";
       const address = await docker("inspect", "--format", format, id);
-      const inContainer = async (script: string) => {
-        const pid = await docker("inspect", "--format", "{{.State.Pid}}", id);
-        const device = `device=$(ip -o address show to ${address} | cut -d' ' -f2)`;
-        const { code, stdout, stderr } = await lab.host(host)
-          .exec(["nsenter", "-t", pid, "-n", "sh", "-ec", `${device}; ${script}`]);
-        assert.equal(code, 0, stderr);
-        return stdout.trim();
-      };
-      const mac = keepMac && await inContainer("ip -br link show $device | awk '{ print $3 }'");
+      const pid = Number(await docker("inspect", "--format", "{{.State.Pid}}", id));
+      const mac = keepMac && await readMac(lab.host(host), { pid, address });
       await docker("network", "disconnect", "back", id);
       await docker("network", "connect", "--ip", address, "back", id);
-      if (mac) await inContainer(`ip link set $device address ${mac}`);
+      if (mac) await setMac(lab.host(host), { pid, address }, mac);
       return address;
     };
     const ping = async (address: string) =>

@@ -1,4 +1,5 @@
 import type { FleetLab } from "./fleet_lab.ts";
+import { readMac } from "./container_mac.ts";
 
 /** A container on an overlay network, as its engine reports it. */
 interface Endpoint {
@@ -305,9 +306,21 @@ async function hostNetworks(lab: FleetLab, host: string): Promise<Map<string, Ho
   ]);
   const containers = await engine<{
     Id: string;
+    State: { Pid: number };
     Config: { Labels: Record<string, string> | null };
     NetworkSettings: { Networks: Record<string, { IPAddress: string; MacAddress: string }> };
   }>(["container"], ["ps", "-q", "--no-trunc"]);
+  for (const { State, NetworkSettings } of containers) {
+    for (const { Name } of networks) {
+      const place = NetworkSettings.Networks[Name];
+      if (!place || place.MacAddress.startsWith("02:42:")) continue;
+      // Engine 28 still reports its random address after the agent has replaced it.
+      place.MacAddress = await readMac(lab.host(host), {
+        pid: State.Pid,
+        address: place.IPAddress,
+      });
+    }
+  }
   const cuts = (await lab.host(host).exec(["nft", "list", "table", "netdev", "fleet"])).stdout
     .split(/^\s+(?=(?:set|chain) )/m);
   const macs = (part: string) =>
