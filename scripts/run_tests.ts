@@ -2,7 +2,7 @@
  *     deno task test            the checks of `deno task ok`, short simulations, the main job
  *     deno task test AREA…      areas on real components, such as `volumes` or `volumes/leases`
  *     deno task test all        everything
- *     deno task test rest       everything that the first line leaves out
+ *     deno task test rest       what CI runs after the first line
  *
  * `--lanes N` runs N jobs at a time. `--record` stores the jobs' durations for later runs.
  */

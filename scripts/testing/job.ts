@@ -10,8 +10,6 @@ export interface Job {
   readonly deadlineSeconds?: number;
   /** No other job runs at the same time. */
   readonly runsAlone?: boolean;
-  /** The job keeps all cores busy, so only one such job runs at a time. */
-  readonly isHeavy?: boolean;
   /** After a failure, the job runs once more. Never set it for a check of safety. */
   readonly mayRetry?: boolean;
 }

@@ -31,12 +31,8 @@ export async function runInLanes(jobs: readonly Job[], options: LaneOptions): Pr
     }
   };
   await work(jobs.filter(({ runsAlone }) => runsAlone), lanes[0]!);
-  const heavy = jobs.filter(({ runsAlone, isHeavy }) => !runsAlone && isHeavy);
-  const others = jobs.filter(({ runsAlone, isHeavy }) => !runsAlone && !isHeavy);
-  await Promise.all(lanes.map(async (lane, i) => {
-    if (i === 0 && heavy.length > 0) await work(heavy, lane);
-    await work(others, lane);
-  }));
+  const queue = jobs.filter(({ runsAlone }) => !runsAlone);
+  await Promise.all(lanes.map((lane) => work(queue, lane)));
 
   const failed = results.filter(({ failed }) => failed > 0);
   if (failed.length > MAX_RETRIES) return results;

@@ -49,11 +49,6 @@ Deno.test("lanes run jobs at the same time, each lane in its own environment", a
   assert.match(text, /\n3 passed, 0 failed$/);
 });
 
-Deno.test("heavy jobs share one lane", async () => {
-  const sources = ['Deno.test("a", () => { if (Deno.env.get("LANE") !== "1") throw 1; });'];
-  assert((await run({ sources, isHeavy: true }, { sources, isHeavy: true })).success);
-});
-
 Deno.test("a rare failure fails the run", async () => {
   const { text, success } = await run({ sources: [FAILS_ONCE, PASSES] });
   assert.match(

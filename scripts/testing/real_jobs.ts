@@ -59,7 +59,7 @@ export function realJob(...names: readonly string[]): RealJob {
   return {
     ...testJob(names.join(", "), files),
     area,
-    isHeavy: area === "vm",
+    runsAlone: area === "vm",
     mayRetry: isListed && !attackFiles().some((file) => files.includes(file)),
     ...usesMachines(area) && { deadlineSeconds: MACHINES_DEADLINE_SECONDS },
   };

@@ -3,6 +3,9 @@ import type { Job } from "./job.ts";
 import { okJobs, simulationJobs } from "./plain_jobs.ts";
 import { MAIN_JOB, nameOf, realJob, realJobs, realTests } from "./real_jobs.ts";
 
+/** Takes both cores for ten minutes. In CI, `installed/walk` tests the service under systemd. */
+const TOO_LONG_FOR_CI = "vm/service";
+
 /** @throws Error for an unknown word, with the known ones */
 export function select(words: readonly string[]): Job[] {
   const real = realJobs();
@@ -11,7 +14,7 @@ export function select(words: readonly string[]): Job[] {
   const rest = [...simulationJobs("long"), ...real.filter(({ name }) => name !== MAIN_JOB)];
   const groups = new Map<string, readonly Job[]>([
     ["all", [...usual, ...rest]],
-    ["rest", rest],
+    ["rest", rest.filter(({ name }) => name !== TOO_LONG_FOR_CI)],
     ["simulations", [...simulationJobs("short"), ...simulationJobs("long")]],
     ...Map.groupBy(real, ({ area }) => area),
   ]);

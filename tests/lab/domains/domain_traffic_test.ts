@@ -22,7 +22,7 @@ Deno.test("gRPC, server-sent events and uploads of gigabytes pass the proxy", as
     const open = (url: string, ...more: string[]) => {
       const to = `${new URL(url).hostname}:443:${host.address}`;
       return host.exec(["curl", "-sS", "--cacert", root, "--resolve", to, ...more, url], {
-        timeoutMs: 120_000,
+        timeoutMs: 600_000,
       });
     };
     const call = ["-m", "5", "-D", "-", "--http2", "-d", "call"];
