@@ -2,17 +2,14 @@
  * Decides where a task with data starts. Every task of a replicated service or job gets its node
  * here, whether a restart, an update, a drain or a lost node has caused it.
  */
-import type { Node } from "../../model/node.ts";
-import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames, dataTitle } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
-import type { Volume, VolumePlace } from "../../model/volume.ts";
+import type { VolumePlace } from "../../model/volume.ts";
 import { restoredNext } from "../volumes/backup_state.ts";
-import { bundleOf, stackSettlesMs } from "../volumes/bundle.ts";
-import { homeOf, isLeft, isOnlyCopied, placeOn, twinsOf } from "../volumes/home.ts";
+import { stackSettlesMs } from "../volumes/bundle.ts";
+import { isOnlyCopied, twinsOf } from "../volumes/home.ts";
 import { awaitsLook } from "../volumes/looks.ts";
-import { obstacle } from "../volumes/obstacles.ts";
 import { apart, waitsForData, waitsForSibling, waitsForWork } from "../volumes/reasons.ts";
 import { switching } from "../volumes/switching.ts";
 import { dataOf, staysWithData } from "../volumes/task_data.ts";
@@ -20,19 +17,13 @@ import type { TaskData } from "../volumes/task_data.ts";
 import { MAX_RECORDED_SLOT } from "../volumes/uses.ts";
 import { mayJoin, mayLeave, siblingsOf, whereaboutsOf } from "../volumes/whereabouts.ts";
 import type { Whereabouts } from "../volumes/whereabouts.ts";
-import type { Claims } from "./claims.ts";
-import type { Placed, PlacementGroup } from "./group.ts";
+import type { Placed } from "./group.ts";
+import { withNewData } from "./new_data.ts";
+import type { Pass, Taken } from "./new_data.ts";
 
 /** The task waits for a moment, and needs no reason. A change or `untilMs` ends the wait. */
 export interface Later {
   readonly untilMs: number;
-}
-
-interface Pass {
-  readonly view: View;
-  readonly group: PlacementGroup;
-  readonly claims: Claims;
-  readonly nowMs: number;
 }
 
 /** Places a task on the node that holds its data. Returns the reason if the task has to wait. */
@@ -87,12 +78,6 @@ function mayStartWithout(view: View, task: Task, needed: readonly Whereabouts[])
   return places.every((place) => mayLeave(view, task, place.NodeID) || isSurplus(place));
 }
 
-/** Other replicas' data to which the task would write, by node id. */
-type Taken = ReadonlyMap<
-  string,
-  readonly { readonly volume: Volume; readonly place: VolumePlace }[]
->;
-
 function takenPlaces(task: Task, all: readonly TaskData[], { claims }: Pass): Taken {
   if (task.Slot! > MAX_RECORDED_SLOT) return new Map();
   const taken = all.filter(({ counts, isCommon }) => counts && !isCommon)
@@ -144,56 +129,4 @@ function besideData(
   if (barred) return waitsForSibling(view, task, barred);
   const { name } = (goneOn(nodeId) ?? first).data;
   return waitsForData(view, task, { name, nodeId, refusal: refusal ?? "" }, nowMs);
-}
-
-interface Wishes {
-  /** Ids of nodes that have some of the task's data. */
-  readonly preferred: readonly string[];
-  readonly taken: Taken;
-  /** Whether the task leaves its own data behind. */
-  readonly hasOwn: boolean;
-}
-
-/** Places a task that begins with empty data, away from other replicas' data and from old data. */
-function withNewData(task: Task, wishes: Wishes, pass: Pass): Placed | string {
-  const { view, group, claims } = pass;
-  const { preferred, taken, hasOwn } = wishes;
-  const { others, names } = bundleOf(view, task);
-  const volumes = dataOf(view, task).flatMap(({ name, counts }) =>
-    counts ? claims.get(name) ?? [] : []
-  );
-  // A start there would make missing data anew, and so end the wait of the tasks that need it.
-  const isMissed = (id: string) =>
-    volumes.some((each) =>
-      placeOn(each, id)?.GoneAt && homeOf(each, slotName(task))?.NodeID !== id
-    );
-  const isFree = ({ ID }: Node) => !taken.has(ID) && !isMissed(ID);
-  const isClean = (node: Node) => isFree(node) && !volumes.some((each) => isLeft(each, node.ID));
-  const suitsAll = (node: Node) =>
-    isFree(node) && others.every((other) => obstacle(view, other, node) === undefined);
-  const near = others.length === 0 ? [] : names.flatMap((name) => claims.get(name)?.Places ?? [])
-    .filter(({ Shared, Dismissed }) => !Shared && !Dismissed).map(idOf);
-  for (const id of new Set([...preferred, ...near])) {
-    const placed = taken.has(id) || isMissed(id) ? "" : group.place(task, id);
-    if (typeof placed !== "string") return placed;
-  }
-  const placed = group.placeWhere(task, (node) => isClean(node) && suitsAll(node)) ??
-    group.placeWhere(task, suitsAll) ?? group.placeWhere(task, isClean) ??
-    group.placeWhere(task, isFree);
-  if (placed) return placed;
-  // A node that is only away for now would give the task data of its own.
-  const isAway = (node: Node) =>
-    node.Status.State !== "ready" && (node.Spec.Availability ?? "active") === "active" &&
-    isFree(node) && !preferred.includes(node.ID) && !obstacle(view, task, node);
-  const mayShare = !staysWithData(view, task) || ![...view.all("node")].some(isAway);
-  const barredOn = (id: string) =>
-    taken.get(id)?.find((each) => !mayShare || !mayJoin(view, task, each, hasOwn ? "own" : "none"));
-  const isOpen = ({ ID }: Node) => !isMissed(ID) && !barredOn(ID);
-  const beside = group.placeWhere(task, isOpen);
-  if (beside) return beside;
-  const nodeId = group.bestNode(task) ?? "";
-  const missed = volumes.find((each) => placeOn(each, nodeId)?.GoneAt);
-  if (missed) return waitsForData(view, task, { name: missed.ID, nodeId, refusal: "" }, pass.nowMs);
-  const barred = barredOn(nodeId);
-  return barred ? waitsForSibling(view, task, barred) : group.place(task);
 }

@@ -1,0 +1,97 @@
+/** Chooses the node for a task that begins with empty data. */
+import type { Node } from "../../model/node.ts";
+import { slotName } from "../../model/task.ts";
+import type { Task } from "../../model/task.ts";
+import type { View } from "../../model/view.ts";
+import type { Volume, VolumePlace } from "../../model/volume.ts";
+import { bundleOf } from "../volumes/bundle.ts";
+import { homeOf, isLeft, placeOn } from "../volumes/home.ts";
+import { obstacle } from "../volumes/obstacles.ts";
+import { waitsForData, waitsForSibling } from "../volumes/reasons.ts";
+import { dataOf, staysWithData } from "../volumes/task_data.ts";
+import { mayJoin } from "../volumes/whereabouts.ts";
+import type { Claims } from "./claims.ts";
+import type { Placed, PlacementGroup } from "./group.ts";
+
+export interface Pass {
+  readonly view: View;
+  readonly group: PlacementGroup;
+  readonly claims: Claims;
+  readonly nowMs: number;
+}
+
+/** Other replicas' data to which the task would write, by node id. */
+export type Taken = ReadonlyMap<
+  string,
+  readonly { readonly volume: Volume; readonly place: VolumePlace }[]
+>;
+
+interface Wishes {
+  /** Ids of nodes that have some of the task's data. */
+  readonly preferred: readonly string[];
+  readonly taken: Taken;
+  /** Whether the task leaves its own data behind. */
+  readonly hasOwn: boolean;
+}
+
+interface Search extends Wishes {
+  /** The records of the task's data. */
+  readonly volumes: readonly Volume[];
+  /** Whether other tasks wait for data that is missing on the node. */
+  readonly isMissed: (nodeId: string) => boolean;
+  readonly isFree: (node: Node) => boolean;
+}
+
+/** Places a task that begins with empty data, away from other replicas' data and from old data. */
+export function withNewData(task: Task, wishes: Wishes, pass: Pass): Placed | string {
+  const { view, claims } = pass;
+  const volumes = dataOf(view, task).flatMap(({ name, counts }) =>
+    counts ? claims.get(name) ?? [] : []
+  );
+  // A start there would make missing data anew, and so end the wait of the tasks that need it.
+  const isMissed = (id: string) =>
+    volumes.some((each) =>
+      placeOn(each, id)?.GoneAt && homeOf(each, slotName(task))?.NodeID !== id
+    );
+  const isFree = ({ ID }: Node) => !wishes.taken.has(ID) && !isMissed(ID);
+  const search = { ...wishes, volumes, isMissed, isFree };
+  return onFreeNode(task, search, pass) ?? besideSibling(task, search, pass);
+}
+
+/** Places the task on a node without another replica's data, if there is such a node. */
+function onFreeNode(task: Task, search: Search, { view, group, claims }: Pass): Placed | undefined {
+  const { preferred, taken, volumes, isMissed, isFree } = search;
+  const { others, names } = bundleOf(view, task);
+  const isClean = (node: Node) => isFree(node) && !volumes.some((each) => isLeft(each, node.ID));
+  const suitsAll = (node: Node) =>
+    isFree(node) && others.every((other) => obstacle(view, other, node) === undefined);
+  const near = others.length === 0 ? [] : names.flatMap((name) => claims.get(name)?.Places ?? [])
+    .filter(({ Shared, Dismissed }) => !Shared && !Dismissed).map(({ NodeID }) => NodeID);
+  for (const id of new Set([...preferred, ...near])) {
+    const placed = taken.has(id) || isMissed(id) ? "" : group.place(task, id);
+    if (typeof placed !== "string") return placed;
+  }
+  return group.placeWhere(task, (node) => isClean(node) && suitsAll(node)) ??
+    group.placeWhere(task, suitsAll) ?? group.placeWhere(task, isClean) ??
+    group.placeWhere(task, isFree);
+}
+
+/** Lets the task share another replica's data if it may. Otherwise returns why it waits. */
+function besideSibling(task: Task, search: Search, { view, group, nowMs }: Pass): Placed | string {
+  const { preferred, taken, hasOwn, volumes, isMissed, isFree } = search;
+  // A node that is only away for now would give the task data of its own.
+  const isAway = (node: Node) =>
+    node.Status.State !== "ready" && (node.Spec.Availability ?? "active") === "active" &&
+    isFree(node) && !preferred.includes(node.ID) && !obstacle(view, task, node);
+  const mayShare = !staysWithData(view, task) || ![...view.all("node")].some(isAway);
+  const barredOn = (id: string) =>
+    taken.get(id)?.find((each) => !mayShare || !mayJoin(view, task, each, hasOwn ? "own" : "none"));
+  const isOpen = ({ ID }: Node) => !isMissed(ID) && !barredOn(ID);
+  const beside = group.placeWhere(task, isOpen);
+  if (beside) return beside;
+  const nodeId = group.bestNode(task) ?? "";
+  const missed = volumes.find((each) => placeOn(each, nodeId)?.GoneAt);
+  if (missed) return waitsForData(view, task, { name: missed.ID, nodeId, refusal: "" }, nowMs);
+  const barred = barredOn(nodeId);
+  return barred ? waitsForSibling(view, task, barred) : group.place(task);
+}
