@@ -1,3 +1,4 @@
+import { parseHostPort } from "../../base/addresses.ts";
 import { sleep } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Group } from "../../base/group.ts";
@@ -146,10 +147,7 @@ export class DispatcherServer implements LeaderWork {
     const { peer, remoteAddress } = context;
     if (peer.role === "anonymous") throw new FleetError("forbidden", "no certificate");
     const { nodeId } = peer;
-    const addr = remoteAddress.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1").replace(
-      /^::ffff:/,
-      "",
-    );
+    const addr = this.#addressOf(nodeId, remoteAddress);
     const session = new AgentSession(
       nodeId,
       newId(this.#options.random),
@@ -175,6 +173,18 @@ export class DispatcherServer implements LeaderWork {
         this.#group?.go("lost agent", (signal) => this.#lost.ask(nodeId, addr, signal));
       }
     }
+  }
+
+  /**
+   * The address at which other nodes reach a node. The leader's own agent can connect by loopback,
+   * for example if the election ends while it tries the managers' addresses.
+   */
+  #addressOf(nodeId: string, remoteAddress: string): string {
+    const seen = remoteAddress.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1")
+      .replace(/^::ffff:/, "");
+    if (!/^(127\.|::1$)/.test(seen)) return seen;
+    const advertised = this.#options.managers().find((each) => each.nodeId === nodeId)?.addr;
+    return advertised ? parseHostPort(advertised, 0).host : seen;
   }
 
   #heartbeat({ nodeId, id }: AgentSession, volumes: number | undefined): void {

@@ -37,12 +37,12 @@ class Bench {
       clock: this.clock,
       random: this.#random,
       logger: silentLogger,
-      managers: () => [],
+      managers: () => [{ nodeId: "leader", addr: "192.0.2.1:2377" }],
     });
   }
 
   /** Adds a node if it is new, and sends its hello. Returns the assignments that it gets. */
-  connect(nodeId: string): Assignments[] {
+  connect(nodeId: string, remoteAddress = ""): Assignments[] {
     if (!this.cluster.store.get("node", nodeId)) this.cluster.addNode(nodeId);
     const { agent, manager } = link(this.clock, this.#random, nodeId, () => true);
     const told: Assignments[] = [];
@@ -51,7 +51,7 @@ class Bench {
       if (message.type === "assignments") told.push(message.assignments);
     };
     const { peer, signal } = manager;
-    this.server.serveSession(manager, { route: "", peer, remoteAddress: "", signal })
+    this.server.serveSession(manager, { route: "", peer, remoteAddress, signal })
       .catch((error: unknown) => this.refusals.push(messageOf(error)));
     void agent.send({ type: "hello", description: { Hostname: nodeId } });
     return told;
@@ -129,4 +129,22 @@ Deno.test("a node without networks loses the certificates when the proxy makes r
   const removed = told.flatMap(({ remove }) => remove.map(({ kind }) => kind));
   assert.deepEqual(removed, ["web", "certificate"]);
   await bench.group.stop();
+});
+
+Deno.test("a manager that connects to itself by loopback keeps its advertised address", async () => {
+  for (
+    const [nodeId, remote, expected] of [
+      ["leader", "127.0.0.1:40000", "192.0.2.1"],
+      ["leader", "[::1]:40000", "192.0.2.1"],
+      ["leader", "[::ffff:127.0.0.1]:40000", "192.0.2.1"],
+      ["leader", "192.0.2.7:40000", "192.0.2.7"],
+      ["worker", "127.0.0.1:40000", "127.0.0.1"],
+    ] as const
+  ) {
+    const bench = new Bench();
+    bench.connect(nodeId, remote);
+    await bench.clock.advance(50);
+    await bench.commitAll();
+    assert.equal(bench.cluster.store.get("node", nodeId)?.Status.Addr, expected, remote);
+  }
 });
