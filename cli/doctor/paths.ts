@@ -60,17 +60,18 @@ async function dataPaths(
   { dataPort, mtus }: { readonly dataPort: number; readonly mtus: ReadonlyMap<string, number> },
 ): Promise<Finding[]> {
   if (ready.length < 2) return [];
-  const ports = new Map<string, number>();
+  const openEcho = ({ ID }: ApiNode) =>
+    client.get<{ Port: number }>(`/fleet/nodes/${ID}/echo`, { query: { port: dataPort } })
+      .then(({ Port }) => Port, () => 0);
+  const answering = new Set<ApiNode>();
   await inTurn(ready, async (node) => {
-    const { Port } = await client.get<{ Port: number }>(`/fleet/nodes/${node.ID}/echo`, {
-      query: { port: dataPort },
-    }).catch(() => ({ Port: 0 }));
-    if (Port > 0) ports.set(node.ID, Port);
+    if (await openEcho(node) > 0) answering.add(node);
   });
   const count = ready.length > ALL_PAIRS ? NEIGHBOURS : ready.length;
   const tried = await eachPair(ready, ready, async (from, to) => {
-    const port = ports.get(to.ID);
-    if (port === undefined) return undefined;
+    // An idle echo server closes within seconds, and a silent node delays the tests for longer.
+    const port = answering.has(to) ? await openEcho(to) : 0;
+    if (port === 0) return undefined;
     const mtu = Math.min(mtus.get(from.ID) || 1500, mtus.get(to.ID) || 1500);
     const results = await client.get<Probed[]>(`/fleet/nodes/${from.ID}/probe`, {
       query: { address: formatHostPort({ host: to.Status.Addr ?? "", port }), mtu },

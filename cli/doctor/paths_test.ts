@@ -50,3 +50,27 @@ Deno.test("datagrams to an IPv6 address are sent to the data path's port", async
   const asked = await tried(2, (i) => `fd00::${i + 1}`);
   assert(asked.includes("n0 probe [fd00::2]:4789"), asked.join("\n"));
 });
+
+Deno.test("a silent node does not make the paths between other nodes look blocked", async () => {
+  const nodes = ["a", "b", "silent"].map((ID) => (
+    { ID, Spec: { Name: ID }, Status: { State: "ready", Addr: ID } }
+  )) as unknown as ApiNode[];
+  const echoes = new Set<string>();
+  const get = (path: string, { query }: RequestOptions = {}) => {
+    const [, , , node, kind] = path.split("/");
+    if (node === "silent") {
+      // Idle echo servers close while this request waits.
+      if (kind === "echo") echoes.clear();
+      return Promise.reject(new Error("no answer"));
+    }
+    if (kind === "echo") {
+      echoes.add(`${node}:4789`);
+      return Promise.resolve({ Port: 4789 });
+    }
+    const result = { ok: echoes.has(String(query!["address"])), why: "" };
+    return Promise.resolve([result, result]);
+  };
+  const facts = { dataPort: 4789, mtus: new Map() };
+  const findings = await paths({ get } as unknown as ApiClient, nodes, facts);
+  assert.doesNotMatch(JSON.stringify(findings), /UDP port/);
+});

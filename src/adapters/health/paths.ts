@@ -34,8 +34,8 @@ export async function reach(
   }
 }
 
-/** Ports of the running UDP echo servers, by local address. */
-const echoes = new Map<string, number>();
+/** The running UDP echo servers, by local address. */
+const echoes = new Map<string, { readonly port: number; readonly keepOpen: () => void }>();
 
 /**
  * Opens a UDP echo server on `address`, or reuses an open one. Returns its port: `wanted` if that
@@ -47,7 +47,10 @@ const echoes = new Map<string, number>();
  */
 export function echo(address: string, wanted: number): { readonly port: number } {
   const known = echoes.get(address);
-  if (known !== undefined) return { port: known };
+  if (known) {
+    known.keepOpen();
+    return { port: known.port };
+  }
   const listen = (port: number) =>
     Deno.listenDatagram({ transport: "udp", hostname: address, port });
   let socket: Deno.DatagramConn;
@@ -57,18 +60,21 @@ export function echo(address: string, wanted: number): { readonly port: number }
     socket = listen(0);
   }
   const { port } = socket.addr as Deno.NetAddr;
-  echoes.set(address, port);
   const close = () => {
     echoes.delete(address);
     socket.close();
   };
   let timer = setTimeout(close, ECHO_IDLE_MS);
+  const keepOpen = () => {
+    clearTimeout(timer);
+    timer = setTimeout(close, ECHO_IDLE_MS);
+  };
+  echoes.set(address, { port, keepOpen });
   void (async () => {
     try {
       for (let i = 0; i < MAX_ECHOES; i++) {
         const [bytes, from] = await socket.receive();
-        clearTimeout(timer);
-        timer = setTimeout(close, ECHO_IDLE_MS);
+        keepOpen();
         // Ignore a failed reply, because the sender retries.
         await socket.send(bytes, from).catch(() => {});
       }
