@@ -66,9 +66,9 @@ function isReadable(view: View, { names, from }: CopiedSet): boolean {
  */
 function targetsOf(view: View, set: CopiedSet, load: ReadonlyMap<string, number>): string[] {
   const users = usersOn(view, set.names, set.from);
-  return [...view.all("node")].filter((node) =>
-    node.ID !== set.from && canCopy(node) && (node.Spec.Availability ?? "active") === "active"
-  ).map((node) => ({
+  return [...view.all("node")].filter((node) => node.ID !== set.from && takesCopies(node)).map((
+    node,
+  ) => ({
     node,
     mayRun: Number(users.every((task) => obstacle(view, task, node) === undefined)),
     isFree: Number(!hasOtherData(view, set, node.ID)),
@@ -83,6 +83,16 @@ function targetsOf(view: View, set: CopiedSet, load: ReadonlyMap<string, number>
 const canCopy = ({ Status, Description }: Node) =>
   Status.State === "ready" && Description?.Volumes !== undefined &&
   Description.Volumes.Problem === undefined;
+
+const takesCopies = (node: Node) =>
+  canCopy(node) && (node.Spec.Availability ?? "active") === "active";
+
+/** Whether the node gets new copies of the set, and the set's tasks could start from them. */
+function canTakeOver(view: View, set: CopiedSet, nodeId: string): boolean {
+  const node = view.get("node", nodeId);
+  return node !== undefined && takesCopies(node) && !hasOtherData(view, set, nodeId) &&
+    usersOn(view, set.names, set.from).every((task) => obstacle(view, task, node) === undefined);
+}
 
 /** A copy that is no longer needed. */
 export interface UnwantedCopy {
@@ -121,8 +131,8 @@ function neededOn(view: View, volume: Volume, sets: readonly CopiedSet[]): strin
   return sets.flatMap((set) => {
     const whole = all.flatMap((id) => {
       const at = momentOf(copiesOn(view, set, id));
-      return at === undefined ? [] : [{ id, at }];
-    }).sort((a, b) => a.at > b.at ? -1 : 1).map(({ id }) => id);
+      return at === undefined ? [] : [{ id, at, isFit: Number(canTakeOver(view, set, id)) }];
+    }).sort((a, b) => b.isFit - a.isFit || (a.at > b.at ? -1 : 1)).map(({ id }) => id);
     return whole.length < set.plan.Count - 1 ? all : whole.slice(0, set.plan.Count - 1);
   });
 }
