@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { FleetError } from "../../src/base/errors.ts";
 import { copiedSetOf } from "../../src/core/volumes/copied_sets.ts";
 import { mayStillRun, takeOverNote } from "../../src/core/volumes/lease_notes.ts";
+import { hasCurrentLease } from "../../src/core/volumes/lease_terms.ts";
 import { waitsForData } from "../../src/core/volumes/reasons.ts";
 import { LEFT_CLUSTER, removedSentence } from "../../src/model/node_removal.ts";
 import { isEvicted } from "../../src/model/task.ts";
@@ -117,6 +118,19 @@ Deno.test("the leader honours the lease that the node has, and its floor", async
   assert.match(note(w), /after 30s at the earliest/);
   await w.pass(4 * MINUTE);
   assert(!w.hasTakenOver);
+});
+
+Deno.test("a lease is current only after the node has confirmed the present plan", async () => {
+  const isCurrent = (w: LeaseWorld) => hasCurrentLease(w.world.store, setOf(w), w.time.now());
+  assert(!isCurrent(await started(2)));
+  const w = await started(3);
+  for (const TakeOverMs of [5 * MINUTE, 1_000, 0]) {
+    assert(isCurrent(w));
+    w.world.call("volume.update", { name: "data", plan: { TakeOverMs } });
+    assert(!isCurrent(w), `${TakeOverMs} ms`);
+    await w.pass(10_000);
+  }
+  assert(!isCurrent(w));
 });
 
 Deno.test("a node that cannot reach its witnesses takes no lease", async () => {

@@ -121,6 +121,15 @@ export function leasedMs(view: View, { names, from, plan }: CopiedSet): number |
   return times.includes(undefined) ? undefined : Math.max(plan.TakeOverMs, ...times as number[]);
 }
 
+/** Whether the set's node has confirmed a lease for its present plan and witnesses. */
+export function hasCurrentLease(view: View, set: CopiedSet, nowMs: number): boolean {
+  const node = view.get("node", set.from);
+  if (!node?.Lease?.Confirmed || set.plan.TakeOverMs === 0) return false;
+  const Data = node.Lease.Data.filter(({ Name }) => set.names.includes(Name));
+  const wanted = { Data: leasedData([set]), Witnesses: chooseWitnesses(view, node, nowMs) };
+  return hasTerms({ ...node.Lease, Data }, wanted);
+}
+
 export const hasLeft = (node: Node | undefined): boolean =>
   node?.Status.State === "down" && node.Status.Message === LEFT_CLUSTER;
 

@@ -6,6 +6,7 @@ import { companions } from "../../../core/volumes/companions.ts";
 import { copiedSetOf, sourcesOf } from "../../../core/volumes/copied_sets.ts";
 import { placeOn } from "../../../core/volumes/home.ts";
 import { mayStillRun, takeOverNote } from "../../../core/volumes/lease_notes.ts";
+import { hasCurrentLease } from "../../../core/volumes/lease_terms.ts";
 import {
   listVolumes,
   nodesWithVolumes,
@@ -250,12 +251,15 @@ function copyToUse(view: View, volume: Volume): UsableCopy {
   );
 }
 
-/** Warnings for the people who plan the volume's copies, or who let one take over. */
+/** Leases and warnings for the people who plan the volume's copies, or who let one take over. */
 function takeOverNotes(view: View, volume: Volume) {
   const sets = sourcesOf(volume).flatMap((id) => copiedSetOf(view, volume.ID, id) ?? []);
   const TakeOverNotes = sets.flatMap((set) => takeOverNote(view, set, Date.now()) ?? []);
   const MayStillRun = sets.flatMap((set) => mayStillRun(view, set, Date.now()) ?? []);
+  const LeasedOn = sets.filter((set) => hasCurrentLease(view, set, Date.now()))
+    .map(({ from }) => nameOfNode(view, from));
   return {
+    ...(LeasedOn.length > 0 ? { LeasedOn } : {}),
     ...(TakeOverNotes.length > 0 ? { TakeOverNotes } : {}),
     ...(MayStillRun.length > 0 ? { MayStillRun } : {}),
   };
