@@ -18,7 +18,7 @@ const { values } = parseArgs({
 await setup("tests");
 await compile();
 const startedMs = Date.now();
-const { acknowledged, excused, advised } = await databaseChaos("databases", {
+const { acknowledged, excused, advised } = await databaseChaos("db-long", {
   seed: Number(values.seed),
   steps: Number(values.steps),
   ...(values.only === undefined ? {} : { only: values.only.split(",") }),

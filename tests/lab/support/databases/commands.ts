@@ -47,9 +47,10 @@ async function typoInData(turn: Turn): Promise<void> {
   const [path, line] = writers.database.settings;
   const file = site.lab.host(home).layout.folder + path;
   site.log(`  ${home}$ echo '${line}' >${path}`);
+  site.keepsTypo = true;
   await Deno.writeTextFile(file, `${line}\n`);
   await failAfter(turn, () => site.type(`fleet service update -d --force ${service}`));
-  await Deno.writeTextFile(file, "");
+  site.keepsTypo = false;
 }
 
 async function scale(turn: Turn): Promise<void> {

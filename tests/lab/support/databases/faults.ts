@@ -13,7 +13,6 @@ import { ensureCopy, TAKE_OVER } from "./volume_commands.ts";
 
 const MAX_BRIEF_MS = 3_000;
 const BEYOND_TAKE_OVER_MS = 38_000;
-const LONGEST_TAKE_OVER_MS = 60_000;
 
 async function breakBriefly(turn: Turn, host: string, fault: Fault): Promise<void> {
   await turn.site.break(host, fault);
@@ -32,37 +31,43 @@ const brief = (fault: Fault): Step => ({
   },
 });
 
-/** Breaks the host with the data, in a cluster that keeps its majority. */
-async function loseHome(turn: Turn, fault: Fault): Promise<void> {
+/** Makes sure that the cluster keeps its majority without the host with the data. */
+async function spareHome(turn: Turn): Promise<void> {
   if (turn.site.managers.length < 3) await ensureWorker(turn, turn.home);
+}
+
+async function loseHome(turn: Turn, fault: Fault): Promise<void> {
+  await spareHome(turn);
   await turn.site.break(turn.home, fault);
+}
+
+/** Sets up a copy that takes over by itself, and waits until the host with the data has its lease. */
+async function ensureLease(turn: Turn): Promise<void> {
+  const { site, writers, home } = turn;
+  await spareHome(turn);
+  await ensureCopy(turn, TAKE_OVER);
+  await site.until(`${home} has its lease`, async () => {
+    const volume = await site.volume(writers.database.data[0]!);
+    return volume?.LeasedOn?.includes(home) ?? false;
+  });
 }
 
 /** The host stays lost until its copy has taken over. */
 const takeOver = (fault: Fault): Step => ({
   async run(turn) {
     const { site, writers } = turn;
-    await ensureCopy(turn, TAKE_OVER);
-    await loseHome(turn, fault);
+    await ensureLease(turn);
+    await site.break(turn.home, fault);
     const sinceMs = Date.now();
-    // A host that is lost seconds after the plan was made may have no lease yet. A person decides.
-    const hasNoLease = async () =>
-      (await site.lab.tasks(turn.service, site.desk)).some(({ DesiredState, Status }) =>
-        DesiredState === "running" && Status.Err?.includes("has no lease")
-      );
-    await site.until("the copy takes over", async () => {
-      if (isServedAfter(site, writers, sinceMs)) return true;
-      return Date.now() - sinceMs > LONGEST_TAKE_OVER_MS && await hasNoLease();
-    });
-    if (!isServedAfter(site, writers, sinceMs)) await followDoctorUntilServed(turn);
+    await site.until("the copy takes over", () => isServedAfter(site, writers, sinceMs));
     await followDoctor(turn);
   },
 });
 
 /** The containers run on without their agent, so no copy may take over. */
 async function loseAgent(turn: Turn): Promise<void> {
-  await ensureCopy(turn, TAKE_OVER);
-  await loseHome(turn, "kill the agent of");
+  await ensureLease(turn);
+  await turn.site.break(turn.home, "kill the agent of");
   await outlastTakeOver(turn);
 }
 
@@ -70,7 +75,7 @@ async function loseAgent(turn: Turn): Promise<void> {
 async function loseManager(turn: Turn): Promise<void> {
   const { site, random, home } = turn;
   await site.setManagers([pick(random, site.hosts.filter((host) => host !== home))]);
-  await ensureCopy(turn, TAKE_OVER);
+  await ensureLease(turn);
   await site.break(site.desk, "crash");
   await outlastTakeOver(turn);
 }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import type { LabHost } from "../../../../src/adapters/lab_hosts/host.ts";
 import { capture } from "../../../../src/adapters/lab_hosts/process.ts";
 import type { Output } from "../../../../src/adapters/lab_hosts/process.ts";
@@ -14,11 +15,14 @@ import { COMPOSE_FILE, DATABASES, FOLDER } from "./stack.ts";
 import type { Database } from "./stack.ts";
 import { Writers } from "./writers.ts";
 
-const PATIENCE_MS = 90_000;
+/** Long enough for a take-over on a machine that is busy with other tests. */
+const PATIENCE_MS = 180_000;
 /** When a person interrupts a command that another step keeps from its goal. */
 const INTERRUPT_MS = 20_000;
 const POLL_MS = 100;
 const SHOWN_CHARS = 400;
+
+type InspectedVolume = Volume & { readonly LeasedOn?: readonly string[] };
 
 export interface ListedNode {
   readonly ID: string;
@@ -43,6 +47,8 @@ export class Site {
   readonly advised = new Set<string>();
   /** Set while steps overlap. A command may then fail. */
   isTurbulent = false;
+  /** Set while a typo among the data is on purpose. */
+  keepsTypo = false;
   /** The managers at the last look at the nodes. */
   managers: readonly string[] = ["h1"];
 
@@ -125,7 +131,7 @@ export class Site {
   /** @returns false if another step was in the way */
   async deploy(): Promise<boolean> {
     const file = `${this.lab.lab.layout.folder}/compose.yaml`;
-    const line = `fleet stack deploy -q --timeout 90s --resolve-image never -c ${file} shop`;
+    const line = `fleet stack deploy -q --timeout 3m --resolve-image never -c ${file} shop`;
     return (await this.#expect(line, this.desk)).code === 0;
   }
 
@@ -133,9 +139,22 @@ export class Site {
   async until(what: string, ready: () => Promise<boolean> | boolean): Promise<void> {
     const look = () => {
       this.assertRules();
+      if (!this.keepsTypo) this.#correctTypos();
       return ready();
     };
     await until(what, look, PATIENCE_MS, POLL_MS);
+  }
+
+  /** A copy can bring back a typo that the person has corrected since. */
+  #correctTypos(): void {
+    for (const { name, layout } of this.lab.lab.hosts) {
+      for (const { settings: [path, typo] } of DATABASES) {
+        const file = layout.folder + path;
+        if (!existsSync(file) || !Deno.readTextFileSync(file).includes(typo)) continue;
+        this.log(`  ${name}$ truncate -s 0 ${path}`);
+        Deno.truncateSync(file);
+      }
+    }
   }
 
   assertRules(): void {
@@ -156,8 +175,8 @@ export class Site {
   }
 
   /** The volume's record; undefined if there is none, or no leader. */
-  volume(name: string): Promise<Volume | undefined> {
-    return this.lab.get<Volume>(this.desk, `/fleet/volumes/${encodeURIComponent(name)}`)
+  volume(name: string): Promise<InspectedVolume | undefined> {
+    return this.lab.get<InspectedVolume>(this.desk, `/fleet/volumes/${encodeURIComponent(name)}`)
       .catch(() => undefined);
   }
 

@@ -1,5 +1,6 @@
 /** Steps in which a person moves, copies, backs up and restores data. */
 import { setTimeout as pause } from "node:timers/promises";
+import { momentOf } from "../../../../src/core/volumes/copied_sets.ts";
 import { slotsAtHome } from "../../../../src/core/volumes/home.ts";
 import { parseTime } from "./announced.ts";
 import { hostOf } from "./site.ts";
@@ -29,7 +30,7 @@ async function someData({ site, random, writers, home }: Turn, flag: string): Pr
   return (await site.volume(name))?.Places.length === 1 ? name : `${flag} ${home} ${name}`;
 }
 
-/** Sets up copies, and waits until a ready node has a copy of all the data. */
+/** Sets up copies, and waits until a node without a replica's data has a copy of all the data. */
 export async function ensureCopy({ site, writers, home }: Turn, takeOver: string): Promise<void> {
   const { data } = writers.database;
   await site.type(
@@ -40,9 +41,12 @@ export async function ensureCopy({ site, writers, home }: Turn, takeOver: string
     const source = nodes.find((node) => hostOf(node) === home)?.ID;
     const volumes = await Promise.all(data.map((name) => site.volume(name)));
     return nodes.some(({ ID }) =>
-      volumes.every((volume) =>
-        volume?.Copies?.some(({ NodeID, From }) => NodeID === ID && From === source)
-      )
+      volumes.every((volume) => volume && slotsAtHome(volume, ID).length === 0) &&
+      momentOf(
+          volumes.map((volume) =>
+            volume?.Copies?.find(({ NodeID, From }) => NodeID === ID && From === source)
+          ),
+        ) !== undefined
     );
   });
 }
