@@ -29,12 +29,19 @@ export function okJobs(): Job[] {
 const SIMULATORS = [
   { subject: "consensus", args: ["tests/sim/main.ts"], short: 100, all: 500 },
   { subject: "the control plane", args: ["tests/sim/control/main.ts"], short: 20, all: 200 },
-  { subject: "data", args: ["tests/sim/control/main.ts", "--data"], short: 30, all: 100 },
+  // The unit tests have the seeds before 31.
+  {
+    subject: "data",
+    args: ["tests/sim/control/main.ts", "--data"],
+    first: 31,
+    short: 60,
+    all: 100,
+  },
 ];
 
 export function simulationJobs(length: "short" | "long"): Job[] {
-  return SIMULATORS.map(({ subject, args, short, all }) => {
-    const [from, to] = length === "short" ? [1, short] : [short + 1, all];
+  return SIMULATORS.map(({ subject, args, first = 1, short, all }) => {
+    const [from, to] = length === "short" ? [first, short] : [short + 1, all];
     return {
       name: `simulation of ${subject}, seeds ${from} to ${to}`,
       args: ["run", "-A", "--no-check", ...args, `--from=${from}`, `--seeds=${to - from + 1}`],

@@ -36,6 +36,9 @@ const MAY_RETRY: readonly string[] = [
   ...["networks/data_path", "networks/overlay_trouble", "networks/kernel_changes"],
 ];
 
+/** Compares two durations, which the changing load of other jobs would distort. */
+const TIMED = "stacks/repos";
+
 const MACHINES_DEADLINE_SECONDS = 1_800;
 
 /** `tests/lab/services/logs_test.ts` is `services/logs`. */
@@ -59,7 +62,7 @@ export function realJob(...names: readonly string[]): RealJob {
   return {
     ...testJob(names.join(", "), files),
     area,
-    runsAlone: area === "vm",
+    runsAlone: area === "vm" || names.includes(TIMED),
     mayRetry: isListed && !attackFiles().some((file) => files.includes(file)),
     ...usesMachines(area) && { deadlineSeconds: MACHINES_DEADLINE_SECONDS },
   };

@@ -66,7 +66,9 @@ Deno.test("fleet imports the services, networks and configs of a Docker Swarm", 
       assert.match(nobody.stderr, /no Docker Engine answers at unix:\/\/\/run\/no-engine\.sock/);
       await swarm("swarm", "init", "--advertise-addr", theirs.address);
       await swarm("stack", "deploy", "--resolve-image", "never", "-c", `${folder}/a.yml`, "shop");
-      await swarm("node", "update", "--label-add", "zone=b", "h2");
+      // Swarm refuses the update if it changes the node itself at the same moment.
+      const label = ["node", "update", "--label-add", "zone=b", "h2"];
+      await until("the node has its label", async () => (await theirs.docker(label)).code === 0);
       const before = await swarm("service", "inspect", "shop_web", "shop_safe");
 
       await t.step("a dry run shows the plan and changes nothing", async () => {
