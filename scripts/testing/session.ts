@@ -15,7 +15,7 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 /** Runs the jobs and prints a line for each. An interrupt ends them, and then this process. */
 export async function runJobs(jobs: readonly Job[], lanes = LANES): Promise<Result[]> {
   await Deno.mkdir(fromRoot(LOGS), { recursive: true });
-  console.log(`Running ${jobs.length} jobs, the longest first. Their output is in ${LOGS}.`);
+  console.log(`Jobs to run: ${jobs.length}. Their output is in ${LOGS}.`);
   const interrupt = new AbortController();
   const abort = () => interrupt.abort();
   for (const signal of SIGNALS) Deno.addSignalListener(signal, abort);
