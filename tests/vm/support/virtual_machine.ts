@@ -108,8 +108,12 @@ export class VirtualMachine {
     }).spawn();
     for (let i = 0; i < CHANNELS; i++) {
       const path = `${folder}/${channelName(i)}`;
-      await until(`${this.name}: started`, () => connects(path), 20_000);
-      this.#channels.add(await Deno.connect({ transport: "unix", path }));
+      // QEMU creates the socket's file a moment before it listens.
+      await until(`${this.name}: started`, async () => {
+        const connection = await Deno.connect({ transport: "unix", path }).catch(() => undefined);
+        if (connection) this.#channels.add(connection);
+        return connection !== undefined;
+      }, 20_000);
     }
     const set = await this.run(
       `ip link set eth0 up 2>/dev/null || { ip link set "$(ls /sys/class/net | grep -m1 '^en')" name eth0 && ip link set eth0 up; }
@@ -183,8 +187,4 @@ async function makeDisk(path: string): Promise<void> {
   disk.close();
   // Use ext4, whose journal keeps the engine's database from being corrupted by a power cut.
   await must(["mkfs.ext4", "-q", path]);
-}
-
-async function connects(path: string): Promise<boolean> {
-  return await Deno.stat(path).then(() => true, () => false);
 }
