@@ -3,7 +3,7 @@ import type { Job } from "./job.ts";
 import { okJobs, simulationJobs } from "./plain_jobs.ts";
 import { MAIN_JOB, nameOf, realJob, realJobs, realTests } from "./real_jobs.ts";
 
-/** Takes both cores for ten minutes. In CI, `installed/walk` tests the service under systemd. */
+/** Takes both cores for over ten minutes. In CI, `installed/walk` tests the service under systemd. */
 const TOO_LONG_FOR_CI = "vm/service";
 
 /** @throws Error for an unknown word, with the known ones */
