@@ -28,8 +28,6 @@ export interface LocalLayer {
 export interface PackedImage {
   /** The digest of the image's manifest or index. */
   readonly digest: string;
-  /** Where the engine keeps a file. */
-  path(digest: string): string;
   /** The size of a file; undefined if the engine lacks it. */
   size(digest: string): Promise<number | undefined>;
   /** Streams a file. Each piece is only valid until the next one is requested. */

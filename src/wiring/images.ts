@@ -1,7 +1,7 @@
 import type { EngineApi } from "../adapters/docker/engine.ts";
 import { BlobStore } from "../adapters/images/blob_store.ts";
 import { ClassicStore } from "../adapters/images/classic_store.ts";
-import { linkIntoEngine, openEngineImage } from "../adapters/images/engine_images.ts";
+import { openEngineImage } from "../adapters/images/engine_images.ts";
 import { packInProcess } from "../adapters/images/pack_process.ts";
 import { serveLoopback } from "../adapters/images/loopback.ts";
 import type { LoopbackRegistry } from "../adapters/images/loopback.ts";
@@ -48,8 +48,6 @@ export class OwnImages {
     this.#classic = new ClassicStore(`${dataDir}/images/layers.json`, pack);
     this.#local = {
       open: (reference, signal) => openEngineImage(engine, this.#classic, reference, signal),
-      offer: (manifest, layers, signal) =>
-        linkIntoEngine(engine, this.files, manifest, layers, signal),
     };
     this.#logger = logger;
   }

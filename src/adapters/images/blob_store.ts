@@ -1,8 +1,6 @@
 import { createHash } from "node:crypto";
-import { dirname } from "node:path";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/image.ts";
-import { exists } from "../host/maybe_file.ts";
 import { readPieces } from "./read_pieces.ts";
 import { RecentChecks } from "./recent_checks.ts";
 import { Upload } from "./upload.ts";
@@ -115,36 +113,17 @@ export class BlobStore {
   }
 
   /**
-   * Checks a file against its digest, and creates a hard link to it at `path`. Does nothing if
-   * `path` exists or is on another file system.
-   * @throws Error if the file is missing or damaged, or if the link cannot be created
-   */
-  async link(digest: string, path: string, signal: AbortSignal): Promise<void> {
-    const [here, there] = await Promise.all([
-      Deno.stat(this.#path(digest)),
-      Deno.stat(dirname(path)),
-    ]);
-    if (here.dev !== there.dev || exists(path)) return;
-    if (!this.#checks.has(digest, here)) {
-      for await (const _ of this.read(digest)) signal.throwIfAborted();
-    }
-    await Deno.link(this.#path(digest), path);
-  }
-
-  /**
-   * Begins an upload and returns its id. If the bytes to upload already exist in a file that never
-   * changes, pass its path as `source`. The upload then becomes a hard link to that file, if
-   * possible. The caller still appends the bytes, but they are only checked and need no disk space.
+   * Begins an upload and returns its id.
    * @throws FleetError unavailable if too many uploads run
    */
-  async begin(source?: string): Promise<string> {
+  async begin(): Promise<string> {
     await this.#dropOld();
     if (this.#uploads.size >= MAX_UPLOADS) await this.#dropIdle();
     if (this.#uploads.size >= MAX_UPLOADS) {
       throw new FleetError("unavailable", `${MAX_UPLOADS} uploads run already; try again`);
     }
     const id = crypto.randomUUID();
-    const upload = await Upload.begin(`${this.#folder}/uploads/${id}`, source, {
+    const upload = await Upload.begin(`${this.#folder}/uploads/${id}`, {
       now: this.#now,
       checkSpace: () => this.#checkSpace(),
     });
@@ -254,7 +233,7 @@ export class BlobStore {
         const { size, mtime, nlink } = await Deno.stat(path);
         if ((mtime?.getTime() ?? 0) > oldMs) continue;
         await Deno.remove(path);
-        // Removing a file frees no space while the engine still has a hard link to it.
+        // Removing a file frees no space if an earlier version linked it with the engine's store.
         if (nlink === 1) freed += size;
       } catch {
         // Ignore the error. Either the file is already gone, or the next sweep tries again.

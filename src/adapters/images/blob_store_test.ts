@@ -193,37 +193,6 @@ Deno.test("a sweep deletes old files that nothing needs, and forgotten uploads",
   assert.deepEqual([given.files(), given.uploads()], [[kept.slice(7)], 0]);
 });
 
-Deno.test("a linked file needs no space, is checked, and counts as new", async () => {
-  await using node = await world(0);
-  const { store, folder } = node;
-  const source = `${folder}/layer`;
-  await Deno.writeTextFile(source, "a layer");
-  await Deno.utime(source, 0, 0);
-  const link = async (digest: string) => {
-    const id = await store.begin(source);
-    await store.append(id, pieces("a ", "layer"));
-    return await store.finish(id, digest);
-  };
-  await assert.rejects(link(digestOf("another")), /digest mismatch/);
-  assert.deepEqual([node.files(), node.uploads()], [[], 0]);
-  await link(digestOf("a layer"));
-  await link(digestOf("a layer"));
-  assert.deepEqual([(await Deno.stat(source)).nlink, node.uploads()], [2, 0]);
-  await store.sweep(new Set(), 60_000);
-  assert.equal(await node.textOf(digestOf("a layer")), "a layer");
-  node.disk.nowMs += 120_000;
-  assert.equal(await store.sweep(new Set(), 60_000), 0, "the source still takes the space");
-  assert.deepEqual([node.files(), await Deno.readTextFile(source)], [[], "a layer"]);
-});
-
-Deno.test("an upload is written as usual if its source cannot be linked", async () => {
-  await using node = await world();
-  // A hard link to this source always fails, because /proc is a separate mount.
-  const id = await node.store.begin("/proc/version");
-  await node.store.append(id, pieces("a layer"));
-  assert.equal(await node.textOf(await node.store.finish(id)), "a layer");
-});
-
 Deno.test("a damaged file is not read to its end, but deleted and reported", async () => {
   for (const damaged of ["a lazer", "a lay", ""]) {
     await using node = await world();
@@ -246,24 +215,6 @@ Deno.test("a part of a file is not mistaken for a damaged file", async () => {
   node.disk.nowMs += 120_000;
   assert.deepEqual([await node.textOf(digest, 2), await node.textOf(digest, 0, 1)], ["layer", "a"]);
   assert.deepEqual(node.damaged, []);
-});
-
-Deno.test("a file is linked only if it is whole, and never over another file", async () => {
-  await using node = await world();
-  const { store, folder } = node;
-  const { signal } = new AbortController();
-  const digest = digestOf("a layer");
-  await store.put(digest, pieces("a layer"));
-  await Deno.writeTextFile(`${folder}/taken`, "the engine's");
-  await store.link(digest, `${folder}/taken`, signal);
-  await store.link(digest, "/proc/elsewhere", signal);
-  await store.link(digest, `${folder}/linked`, signal);
-  assert.equal(await Deno.readTextFile(`${folder}/taken`), "the engine's");
-  assert.equal((await Deno.stat(`${folder}/linked`)).nlink, 2);
-  await Deno.writeTextFile(`${folder}/linked`, "a lazer");
-  node.disk.nowMs += 120_000;
-  await assert.rejects(store.link(digest, `${folder}/again`, signal), /was damaged/);
-  await assert.rejects(Deno.stat(`${folder}/again`), Deno.errors.NotFound);
 });
 
 Deno.test("a file that changes right after its check is checked again", async () => {

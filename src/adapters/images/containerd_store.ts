@@ -9,8 +9,6 @@ import { readPieces } from "./read_pieces.ts";
 
 /** The data folder of a containerd that runs as its own service. */
 const SERVICE_ROOT = "/var/lib/containerd";
-/** Maximum number of unfinished downloads that are searched for a manifest. */
-const MAX_DOWNLOADS = 256;
 
 /**
  * The two usual locations of containerd's store. If the engine starts containerd itself, the store
@@ -21,7 +19,7 @@ const usualStores = (engineRoot: string): string[] =>
     .map((root) => `${root}/io.containerd.content.v1.content`);
 
 /** The path that a file has, or would have, in the folder `store`. */
-export function blobPath(store: string, digest: string): string {
+function blobPath(store: string, digest: string): string {
   if (!isDigest(digest)) throw new Error(`"${digest}" is not a digest`);
   return `${store}/blobs/${digest.replace(":", "/")}`;
 }
@@ -38,7 +36,6 @@ export async function openPackedImage(engineRoot: string, digest: string): Promi
     if (await size(digest) === undefined) continue;
     return {
       digest,
-      path,
       size,
       read: async function* (file) {
         using opened = await Deno.open(path(file));
@@ -47,22 +44,4 @@ export async function openPackedImage(engineRoot: string, digest: string): Promi
     };
   }
   throw new Error(`${digest} is not in containerd's usual folders`);
-}
-
-/**
- * Returns the folder of the containerd store that is currently downloading this manifest, if any.
- * containerd records each download in a file `ingest/ID/ref` before it sends the request.
- */
-export async function storeDownloading(
-  engineRoot: string,
-  manifest: string,
-): Promise<string | undefined> {
-  for (const store of usualStores(engineRoot)) {
-    const downloads = await Array.fromAsync(Deno.readDir(`${store}/ingest`)).catch(() => []);
-    for (const { name } of downloads.slice(0, MAX_DOWNLOADS)) {
-      const ref = await Deno.readTextFile(`${store}/ingest/${name}/ref`).catch(() => "");
-      if (ref.endsWith(manifest)) return store;
-    }
-  }
-  return undefined;
 }

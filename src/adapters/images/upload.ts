@@ -35,8 +35,6 @@ export class Upload {
   isBusy = false;
   readonly #path: string;
   readonly #file: Deno.FsFile;
-  /** True if the file is a hard link to a complete file, which must not be written to. */
-  readonly #isLinked: boolean;
   readonly #options: UploadOptions;
   readonly #hash: Hash = createHash("sha256");
   /** How the upload ended; undefined while more bytes can arrive. */
@@ -44,33 +42,24 @@ export class Upload {
   /** Wakes the readers that follow the upload. */
   readonly #followers = new Set<() => void>();
 
-  private constructor(path: string, file: Deno.FsFile, isLinked: boolean, options: UploadOptions) {
+  private constructor(path: string, file: Deno.FsFile, options: UploadOptions) {
     this.#path = path;
     this.#file = file;
-    this.#isLinked = isLinked;
     this.#options = options;
     this.touchedMs = options.now();
   }
 
-  /** Creates the file at `path`: a hard link to `source` if possible, otherwise an empty file. */
-  static async begin(
-    path: string,
-    source: string | undefined,
-    options: UploadOptions,
-  ): Promise<Upload> {
-    // A hard link fails if the source is on another mount.
-    const isLinked = source !== undefined &&
-      await Deno.link(source, path).then(() => true, () => false);
-    const mode = isLinked ? { read: true } : { createNew: true, write: true, mode: 0o600 };
-    return new Upload(path, await Deno.open(path, mode), isLinked, options);
+  /** Creates an empty file at `path`. */
+  static async begin(path: string, options: UploadOptions): Promise<Upload> {
+    const file = await Deno.open(path, { createNew: true, write: true, mode: 0o600 });
+    return new Upload(path, file, options);
   }
 
   /** Adds bytes. After a failure, more bytes can be added, but {@link follow} fails. */
   async append(bytes: AsyncIterable<Uint8Array>): Promise<void> {
     this.isBusy = true;
     try {
-      if (this.#isLinked) await this.#hashOnly(bytes);
-      else await this.#write(bytes);
+      await this.#write(bytes);
     } catch (error) {
       // The engine may never resume this upload, so its readers must not wait for it.
       this.#close("abandoned");
@@ -90,18 +79,11 @@ export class Upload {
     // Let the readers in {@link follow} finish before the sync, so that other nodes can write their
     // copies to disk in parallel.
     this.#close("whole");
-    // A hard link keeps the modification time of its source. Reset that time, or the next sweep
-    // would delete the file as old.
-    const now = new Date(this.#options.now());
-    if (this.#isLinked) await Deno.utime(this.#path, now, now);
     await this.#file.syncData();
     await Deno.rename(this.#path, path);
   }
 
-  /**
-   * Closes the file and removes its temporary name. This name can still exist after
-   * {@link storeAs}, because a rename does nothing if both names are links to the same file.
-   */
+  /** Closes the file, and removes it unless it was stored. */
   async discard(): Promise<void> {
     this.#close("abandoned");
     this.#file.close();
@@ -125,13 +107,6 @@ export class Upload {
       } else if (this.#end === "whole") return;
       else if (this.#end) throw new FleetError("unavailable", "the upload was given up");
       else await new Promise<void>((resolve) => this.#followers.add(resolve));
-    }
-  }
-
-  async #hashOnly(bytes: AsyncIterable<Uint8Array>): Promise<void> {
-    for await (const piece of bytes) {
-      this.#hash.update(piece);
-      this.#grow(piece.length);
     }
   }
 

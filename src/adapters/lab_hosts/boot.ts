@@ -16,8 +16,7 @@ const SYSTEM_FOLDERS = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
  * resolver and engine identity (in `/etc/docker`). The resolver points to an address that refuses
  * queries at once; otherwise every image look-up would wait for DNS.
  *
- * Mounts are made shared, as systemd does. Otherwise the engine puts its data folder on a mount of
- * its own, and the agent cannot make hard links to the engine's layers.
+ * Mounts are made shared, as systemd does.
  */
 export const BOOT_SCRIPT = `set -e
 mount -t tmpfs -o mode=0755 run /run

@@ -31,8 +31,7 @@ export async function importPacked(
   for (const manifest of [...listed, top]) {
     for (const { Digest } of manifest.blobs) {
       if ((await files.size(Digest) ?? await cluster.size(Digest, signal)) !== undefined) continue;
-      const source = { path: image.path(Digest), digest: Digest };
-      await storeFile(parts, name, fromEngine(image, Digest, signal), source);
+      await storeFile(parts, name, fromEngine(image, Digest, signal), Digest);
       sent.add(Digest);
     }
     // The first file is the image's configuration.

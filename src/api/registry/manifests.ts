@@ -1,19 +1,13 @@
 import { MAX_MANIFEST_BYTES, readManifest } from "../../core/images/manifest.ts";
 import type { ManifestParts } from "../../core/images/manifest.ts";
 import { isDigest } from "../../model/image.ts";
-import type { FoundImage, PushedImage } from "../../model/image.ts";
+import type { PushedImage } from "../../model/image.ts";
 import { digestOf } from "../../base/digest.ts";
 import { FleetError } from "../../base/errors.ts";
 import { inOnePiece } from "../../base/one_piece.ts";
 import { bodyOf, whole } from "./bytes.ts";
 import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";
-
-/**
- * The smallest layer that `offerLayers` offers to the engine. For a smaller layer, a normal
- * download is faster.
- */
-const MIN_OFFER_BYTES = 1024 * 1024;
 
 interface ManifestPath {
   readonly name: string;
@@ -41,27 +35,7 @@ export async function getManifest(
   if (method === "HEAD") return new Response(null, { headers });
   const pieces = isHere ? files.read(found.Digest) : cluster.read(found.Digest, 0, signal);
   const bytes = await whole(pieces, MAX_MANIFEST_BYTES);
-  // Ignore a failure: `offerLayers` only saves time, and the pull works without it.
-  await offerLayers(parts, found, bytes, signal).catch(() => {});
   return new Response(bytes, { headers });
-}
-
-/**
- * Lets the pulling engine use the manifest's large layers straight from this node's disk, without
- * downloading them.
- */
-async function offerLayers(
-  { files, local }: RegistryParts,
-  manifest: FoundImage,
-  bytes: Uint8Array,
-  signal: AbortSignal,
-): Promise<void> {
-  const { blobs } = readManifest(bytes, manifest.MediaType);
-  const layers: string[] = [];
-  for (const { Digest, Size } of blobs) {
-    if (Size >= MIN_OFFER_BYTES && await files.size(Digest) === Size) layers.push(Digest);
-  }
-  if (layers.length > 0) await local.offer(manifest.Digest, layers, signal);
 }
 
 export async function putManifest(

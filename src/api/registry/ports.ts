@@ -6,8 +6,7 @@ export interface ImageFiles {
   size(digest: string): Promise<number | undefined>;
   /** Streams a stored file. Each chunk is only valid until the next chunk is requested. */
   read(digest: string, offset?: number, end?: number): AsyncIterable<Uint8Array>;
-  /** Begins an upload. `source` names an unchanging file that has the bytes of the upload. */
-  begin(source?: string): Promise<string>;
+  begin(): Promise<string>;
   uploaded(id: string): number | undefined;
   append(id: string, bytes: AsyncIterable<Uint8Array>): Promise<number>;
   /**
@@ -51,11 +50,6 @@ export interface ClusterImages {
 export interface LocalImages {
   /** @throws FleetError unimplemented if only the engine can read this image */
   open(reference: string, signal: AbortSignal): Promise<LocalImage | PackedImage>;
-  /**
-   * While the engine pulls `manifest`, lets it take `layers` straight from this node's disk instead
-   * of downloading them. This works only if the engine's image store allows it. Never fails.
-   */
-  offer(manifest: string, layers: readonly string[], signal: AbortSignal): Promise<void>;
 }
 
 /** The repository and tag of an image that is imported from this node's engine. */

@@ -71,15 +71,13 @@ function world(image?: LocalImage | PackedImage) {
     push: (image) => Promise.resolve(void pushed.push(image)),
     remove: () => Promise.resolve(),
   };
-  const offered: string[][] = [];
   const local: LocalImages = {
     open: () => Promise.resolve(image!),
-    offer: (manifest, layers) => Promise.resolve(void offered.push([manifest, ...layers])),
   };
   const app = registryApp({ files, cluster, local });
   const ask = async (method: string, path: string, body?: BodyInit, headers?: HeadersInit) =>
     await app.request(path, { method, ...(body ? { body } : {}), ...(headers ? { headers } : {}) });
-  return { own, others, uploads, pushed, early, offered, files, cluster, ask };
+  return { own, others, uploads, pushed, early, files, cluster, ask };
 }
 
 const codeOf = async (response: Response) =>
@@ -120,22 +118,6 @@ Deno.test("a push as the containerd store does it: POST, PUT with everything", a
   const refused = await ask("PUT", `${wrong}?digest=${digest}`, encoder.encode("other"));
   assert.deepEqual([refused.status, await codeOf(refused)], [400, "DIGEST_INVALID"]);
   assert.equal((await ask("PATCH", wrong, layer)).status, 404, "the upload has ended");
-});
-
-Deno.test("an engine that reads a manifest is offered the large layers that this node has", async () => {
-  const { ask, own, offered } = world();
-  const files = [2, 2_000_000, 3_000_000].map((size) => new Uint8Array(size));
-  const [config, here, gone] = files.map((bytes) => {
-    own.set(digestOf(bytes), bytes);
-    return { digest: digestOf(bytes), size: bytes.length };
-  });
-  const manifest = encoder.encode(JSON.stringify({ config, layers: [here, gone] }));
-  await ask("PUT", "/v2/a/manifests/1", manifest, { "content-type": MANIFEST });
-  own.delete(gone!.digest);
-  await ask("HEAD", "/v2/a/manifests/1");
-  assert.deepEqual(offered, []);
-  await ask("GET", "/v2/a/manifests/1");
-  assert.deepEqual(offered, [[digestOf(manifest), here!.digest]]);
 });
 
 Deno.test("an image is stored byte for byte, with the layers that only other nodes had", async () => {
@@ -325,7 +307,6 @@ function packedImage() {
   const { digest } = add({ mediaType: INDEX, manifests: [amd, arm, attestation] });
   const image: PackedImage = {
     digest,
-    path: (file) => `/engine/${file}`,
     size: (file) => Promise.resolve(content.get(file)?.length),
     read: (file) => stream(content.get(file)!),
   };

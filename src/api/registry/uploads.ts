@@ -84,20 +84,19 @@ async function endUpload(
 }
 
 /**
- * Stores a file in repository `name`, as if the engine had uploaded it. If `bytes` are read from a
- * file in the engine's image store, `source` gives that file's path and digest.
- * @throws FleetError invalid if the bytes do not match the source's digest
+ * Stores a file in repository `name`, as if the engine had uploaded it.
+ * @throws FleetError invalid if the bytes do not match `digest`
  */
 export async function storeFile(
   parts: RegistryParts,
   name: string,
   bytes: AsyncIterable<Uint8Array>,
-  source?: { readonly path: string; readonly digest: string },
+  digest?: string,
 ): Promise<Blob> {
-  const id = await parts.files.begin(source?.path);
+  const id = await parts.files.begin();
   try {
     const Size = await append(parts, bytes, { name, id });
-    return { Digest: await parts.files.finish(id, source?.digest), Size };
+    return { Digest: await parts.files.finish(id, digest), Size };
   } finally {
     await parts.files.abandon(id);
   }

@@ -103,7 +103,7 @@ Deno.test("images are imported without a push by the engine", async (t) => {
     });
 
     await containerdStep(
-      "layers of containerd's store are linked, and outlive the engine's image",
+      "layers of containerd's store are copied, and outlive the engine's image",
       async () => {
         const image = "127.0.0.1:2378/packed:1";
         await Deno.writeTextFile(`${folder}/Dockerfile`, DOCKERFILE);
@@ -117,7 +117,7 @@ Deno.test("images are imported without a push by the engine", async (t) => {
           "-size",
           "+8M",
           "-links",
-          "2",
+          "1",
         ];
         assert.notEqual((await lab.host("h2").exec(find)).stdout, "");
         await docker("h2", "rmi", image);
@@ -125,23 +125,6 @@ Deno.test("images are imported without a push by the engine", async (t) => {
         await assertSameOnBoth(image);
       },
     );
-
-    await containerdStep("containerd pulls the layers of its own node as hard links", async () => {
-      const image = await build("lent:1", DOCKERFILE.replace("9000000", "21000000"));
-      await push(image);
-      const stored = async (links: string) => {
-        const where = `${lab.host("h2").layout.dataDir}/images`;
-        return (await lab.host("h2").exec(["find", where, "-size", "+20M", "-links", links]))
-          .stdout;
-      };
-      const layer = await stored("1");
-      assert.notEqual(layer, "");
-      await assertSameOnBoth(image);
-      assert.equal(await stored("2"), layer);
-      // The second hard link belongs to the engine, so removing the image must delete that link.
-      await docker("h2", "rmi", image);
-      await until("the engine has deleted its link", async () => await stored("1") === layer);
-    });
 
     await t.step("two nodes with different damaged layers repair each other", async () => {
       const image = await build(
