@@ -1,4 +1,3 @@
-import { AGENT } from "./agent_entry.ts";
 import type { Entry } from "./verb.ts";
 
 type Entries = Readonly<Record<string, Entry>>;
@@ -487,7 +486,7 @@ export const COMMANDS: Entries = {
     summary: "Upgrade nodes to another version",
     load: () => import("./upgrade/upgrade.ts"),
   },
-  agent: AGENT,
+  agent: { summary: "Run this node's agent", local: true, load: () => import("./agent.ts") },
   lab: { summary: "Manage Docker hosts for testing on this machine", local: true, verbs: LAB },
   completion: {
     summary: "Print a shell completion script",

@@ -1,5 +1,5 @@
 import { bundleUi } from "./bundle_ui.ts";
-import { fromRoot, run } from "./run.ts";
+import { fromRoot } from "./run.ts";
 import { splitBundle } from "./split_bundle.ts";
 
 /**
@@ -31,15 +31,14 @@ export const RUN_FLAGS: readonly string[] = [
 ];
 /**
  * Extra flags for every command except `fleet agent`. Without them, Deno reads all dynamically
- * imported files at start-up, which takes half of a short command's time. The agent has its own
- * loader (`script_pack.ts`).
+ * imported files at start-up, which takes half of a short command's time. The agent must read
+ * them all, because its cache folder can be deleted while it runs.
  */
 export const COMMAND_FLAGS: readonly string[] = ["--unstable-lazy-dynamic-imports"];
 
-const AGENT_BUNDLER = fromRoot("scripts/bundle_agent.ts");
 
 /**
- * Fills `folder` with the bundle of `main.ts`, the agent's own bundle, `install.sh` and the
+ * Fills `folder` with the bundle of `main.ts`, `install.sh` and the
  * dashboard (in the subfolder `ui`). `values` contains the text for each placeholder in
  * `build_info.ts`.
  */
@@ -50,14 +49,8 @@ export async function bundle(
   await Deno.mkdir(folder, { recursive: true });
   const [scripts] = await Promise.all([
     splitBundle("main.ts"),
-    // A separate process lets terser minify the agent and the dashboard at the same time.
-    run([Deno.execPath(), "run", "--frozen", "--quiet", "-A", AGENT_BUNDLER, folder]),
     bundleUi(`${folder}/ui`),
   ]);
-  // The agent's files have placeholders, too.
-  for await (const { name, isFile } of Deno.readDir(folder)) {
-    if (isFile) scripts.set(name, await Deno.readTextFile(`${folder}/${name}`));
-  }
   for (let [name, text] of scripts) {
     for (const [word, value] of Object.entries(values)) text = text.replaceAll(word, value);
     await Deno.writeTextFile(`${folder}/${name}`, text);

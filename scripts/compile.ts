@@ -1,7 +1,7 @@
 /**
  * Builds `dist/fleet`, one executable with everything in it, which unpacks itself into a cache at
  * its first start. Tests and releases use this kind. `--official` builds with `deno compile`
- * instead: that downloads a runtime, lacks the agent's tuning, and crashes on kernels with 16 KB
+ * instead: that downloads a runtime, and crashes on kernels with 16 KB
  * pages. `fleet --version` names the kind.
  *
  *     deno task compile [--official] [--force]

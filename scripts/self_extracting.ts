@@ -4,7 +4,7 @@ import { fromRoot, run } from "./run.ts";
 export interface Package {
   /** The path of the Deno executable. */
   readonly deno: string;
-  /** The folder with the bundle; the entry is `agent_main.js` for `fleet agent`, otherwise `main.js`. */
+  /** The folder with the bundle; the entry is `main.js`. */
   readonly app: string;
   /** The architecture of `deno`. */
   readonly arch: string;
@@ -193,9 +193,9 @@ need_deno() { check_machine; unpack "$deno" ${number(length + 1 + appSize)} ${
   } unpack_deno; }
 whole "$app" || need_app
 whole "$deno" || need_deno
-entry=main.js more="${commandFlags.join(" ")}"
+more="${commandFlags.join(" ")}"
 case \${1-} in agent)
-  entry=agent_main.js more=
+  more=
   # Compare checksums, too: damage on a disk can leave a file's size and time unchanged. Only an agent takes the
   # time for this.
   check_machine
@@ -209,7 +209,7 @@ esac
 [ -O "$base" ] && [ -O "$app" ] && [ -O "$deno" ] ||
   fail "$base belongs to another user: set FLEET_CACHE_DIR to a folder of your own"
 export FLEET_EXECUTABLE="$self" DENO_DIR="$app/.deno" DENO_NO_UPDATE_CHECK=1
-exec "$deno/deno" ${flags.join(" ")} $more "$app/$entry" "$@"
+exec "$deno/deno" ${flags.join(" ")} $more "$app/main.js" "$@"
 exit 126
 `;
 }

@@ -23,7 +23,6 @@ async function withPackage(body: (folder: string) => Promise<void>): Promise<voi
     await Deno.mkdir(`${folder}/app/ui`, { recursive: true });
     await Deno.writeTextFile(`${folder}/app/ui/page.gz`, "a page");
     await Deno.writeTextFile(`${folder}/app/main.js`, "the bundle");
-    await Deno.writeTextFile(`${folder}/app/agent_main.js`, "the bundle");
     const script = '#!/bin/sh\necho "$@"\ncat "${2}"\necho " $FLEET_EXECUTABLE"\nexit 3\n';
     await Deno.writeTextFile(`${folder}/deno`, script, { mode: 0o755 });
     await packSelfExtracting(optionsOf(folder));
@@ -82,7 +81,7 @@ Deno.test("only the agent loads all code at its start, from its own bundle", asy
     const argumentsOf = async (...args: string[]) =>
       (await start(folder, ...args)).stdout.split("\n")[0]!.replace(/\S*\//, "");
     assert.equal(await argumentsOf("node", "ls"), "run --lazy main.js node ls");
-    assert.equal(await argumentsOf("agent", "-x"), "run agent_main.js agent -x");
+    assert.equal(await argumentsOf("agent", "-x"), "run main.js agent -x");
   });
 });
 

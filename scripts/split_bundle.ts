@@ -1,5 +1,4 @@
 import { withFileLock } from "../src/adapters/lab_hosts/lock.ts";
-import { withLazyModules } from "./lazy_modules.ts";
 import { fromRoot, run } from "./run.ts";
 
 /** How long to wait for another process that downloads the bundler. */
@@ -16,7 +15,7 @@ export async function splitBundle(entry: string): Promise<Map<string, string>> {
     await denoBundle(entry, work, ["--platform", "deno"]);
     const scripts = new Map<string, string>();
     for await (const { name } of Deno.readDir(work)) {
-      scripts.set(name, withLazyModules(await Deno.readTextFile(`${work}/${name}`)));
+      scripts.set(name, await Deno.readTextFile(`${work}/${name}`));
     }
     return scripts;
   } finally {

@@ -147,7 +147,7 @@ function programArguments(deno) {
   const app = fs.existsSync(packed) ? packed : bundled(deno);
   const flags = JSON.parse(fs.readFileSync(path.join(app, "flags.json"), "utf8"));
   // COMMAND_FLAGS in scripts/bundle.ts has the reason.
-  if (process.argv[2] === "agent") return [...flags, path.join(app, "agent_main.js")];
+  if (process.argv[2] === "agent") return [...flags, path.join(app, "main.js")];
   return [...flags, "--unstable-lazy-dynamic-imports", path.join(app, "main.js")];
 }
 

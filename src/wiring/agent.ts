@@ -26,7 +26,7 @@ import { processLogger } from "../adapters/host/logger.ts";
 import type { ProcessLogger } from "../adapters/host/logger.ts";
 import { realClock } from "../adapters/host/real_clock.ts";
 import { datagramSender, ServiceManager } from "../adapters/host/service_manager.ts";
-import { SpareMemory } from "../adapters/host/spare_memory.ts";
+import { releaseSpareMemory } from "../adapters/host/spare_memory.ts";
 import { serveUnixSocket } from "../adapters/host/unix_server.ts";
 import type { EngineFetch } from "../api/engine_fetch.ts";
 import { findRemoteTask } from "../api/routes/containers/remote_containers.ts";
@@ -72,8 +72,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     await metricsOf(options, databasesIn(options.dataDir), build, logger),
   );
   figures.measureEngine(engine);
-  const memory = new SpareMemory(realClock);
-  const local: Local = { figures, memory, tracer: await tracerOf(build) };
+  const local: Local = { figures, tracer: await tracerOf(build) };
   const upgrader = agentUpgrader(options, build, logger, () => {
     const end = () => stopped.resolve(0);
     setTimeout(end, ANNOUNCE_TIMEOUT_MS);
@@ -164,12 +163,12 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   await volumes.start();
   await node.start();
   day.start();
-  memory.releaseSoon();
+  const stopReleasing = releaseSpareMemory(realClock);
   const endTrial = beginTrial(upgrader, node, logger, () => stopped.resolve(1));
   await serviceManager.ready(`API on ${options.socket}`);
   const code = await stopped.promise;
   day.close();
-  memory.close();
+  stopReleasing();
   endTrial();
   await serviceManager.stopping();
   logger.log("info", "stopping; containers keep running");

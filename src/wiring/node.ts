@@ -73,7 +73,6 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
     tracer: local.tracer,
     onManager: (manager) => {
       local.figures.manager = manager;
-      local.memory.releaseSoon();
     },
     // Use `setImmediate`, because even a 0 ms timer takes 1 ms, and every read is deferred.
     defer: (fn) => void setImmediate(fn),
@@ -124,10 +123,7 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
             runHelper(helper, ["get"], registry, { timeoutMs: HELPER_TIMEOUT_MS }),
         },
       }),
-    startAgent: (host) => {
-      local.memory.releaseSoon();
-      return startAgent(host, parts, databases);
-    },
+    startAgent: (host) => startAgent(host, parts, databases),
     checkEngine: () => checkEngine(engine),
     onFatal,
   });

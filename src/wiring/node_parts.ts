@@ -2,7 +2,6 @@ import type { AgentOptions, BuildInfo } from "../../cli/environment.ts";
 import type { Logger } from "../base/log.ts";
 import type { Tracer } from "../base/tracer.ts";
 import type { Figures } from "./figures.ts";
-import type { SpareMemory } from "../adapters/host/spare_memory.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import type { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { OwnAnswers } from "../roles/exchange/node.ts";
@@ -20,7 +19,6 @@ import type { OverlaySupport } from "../model/node.ts";
 export interface Local {
   readonly tracer: Tracer | undefined;
   readonly figures: Figures;
-  readonly memory: SpareMemory;
   networks?: NetworkSync;
   proxy?: WebProxy;
   support?: (signal: AbortSignal) => Promise<OverlaySupport>;

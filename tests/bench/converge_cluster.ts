@@ -1,5 +1,5 @@
 import { realClock } from "../../src/adapters/host/real_clock.ts";
-import { SharedTimers } from "../../src/adapters/host/shared_timers.ts";
+import { SharedTimers } from "./shared_timers.ts";
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { assert } from "../../src/base/assert.ts";
 import { sleep } from "../../src/base/clock.ts";

@@ -2,26 +2,14 @@ import { networkInterfaces } from "node:os";
 import { parseHostPort } from "../../base/addresses.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
-import { SharedTimers } from "./shared_timers.ts";
 
-/** Timers of at least this length may fire a few milliseconds late, to share a wake-up. */
-const LEAST_SHARED_MS = 2_000;
-
-/** Gives each timer its own timer of the runtime. */
-const runtimeClock: Clock = {
+export const realClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
   after(ms, fn) {
     const timer = setTimeout(fn, ms);
     return () => clearTimeout(timer);
   },
-};
-
-const sharedTimers = new SharedTimers(runtimeClock);
-
-export const realClock: Clock = {
-  ...runtimeClock,
-  after: (ms, fn) => (ms >= LEAST_SHARED_MS ? sharedTimers : runtimeClock).after(ms, fn),
 };
 
 /** Use only `bytes`, not `float`, to generate keys. `bytes` returns at most 64 KiB per call. */

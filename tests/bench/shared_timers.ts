@@ -1,4 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../src/base/clock.ts";
 
 /** Timers that are due within the same slot of this length fire together, at the slot's end. */
 const SLOT_MS = 10;
@@ -9,8 +9,8 @@ interface Slot {
 }
 
 /**
- * Lets timers that are due at nearly the same time share one `setTimeout`. An idle agent aligns its
- * periodic work with `untilBeat`, so one wake-up is enough for all of that work.
+ * Lets timers that are due at nearly the same time share one `setTimeout`. Thousands of
+ * simulated links in one process would otherwise measure the timers of the runtime.
  */
 export class SharedTimers {
   /** Has at most one slot for each waiting timer. */
