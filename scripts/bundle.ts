@@ -36,7 +36,6 @@ export const RUN_FLAGS: readonly string[] = [
  */
 export const COMMAND_FLAGS: readonly string[] = ["--unstable-lazy-dynamic-imports"];
 
-
 /**
  * Fills `folder` with the bundle of `main.ts`, `install.sh` and the
  * dashboard (in the subfolder `ui`). `values` contains the text for each placeholder in

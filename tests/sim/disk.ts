@@ -36,11 +36,6 @@ export class SimDisk {
   failNextSync = false;
   full = false;
   tornWrites = 0;
-  /** Whether most writes leave out the commit index, as `src/adapters/sqlite/burst.ts` allows. */
-  storesCommitLate = false;
-  #stored: HardState | undefined;
-  #leftOut: HardState | undefined;
-  #lastConf = 0;
 
   constructor(time: VirtualTime, random: Random, syncMs: number) {
     this.#time = time;
@@ -61,7 +56,7 @@ export class SimDisk {
       done(false);
       return;
     }
-    this.#cached.push(this.storesCommitLate ? this.#withLateCommit(record) : record);
+    this.#cached.push(record);
     if (!sync) {
       done(true);
       return;
@@ -81,28 +76,12 @@ export class SimDisk {
     });
   }
 
-  #withLateCommit(record: WriteRecord): WriteRecord {
-    for (const { type, index } of record.entries ?? []) {
-      if (type === "conf") this.#lastConf = Math.max(this.#lastConf, index);
-    }
-    const { hardState = this.#leftOut, ...rest } = record;
-    if (!hardState) return record;
-    const stored = this.#stored;
-    const mayWait = !record.snapshot && !record.made && stored?.term === hardState.term &&
-      stored.vote === hardState.vote && stored.commit >= this.#lastConf;
-    this.#leftOut = mayWait && chance(this.#random, 0.95) ? hardState : undefined;
-    if (this.#leftOut) return rest;
-    this.#stored = hardState;
-    return { ...rest, hardState };
-  }
-
   /**
    * Simulates a process crash. With `powerLoss`, only a random prefix of the cached writes
    * survives.
    */
   crash(powerLoss: boolean): void {
     this.#epoch++;
-    this.#stored = this.#leftOut = undefined;
     let keep = this.#cached.length;
     if (powerLoss && keep > 0) {
       keep = randomInt(this.#random, keep + 1);

@@ -104,7 +104,6 @@ export class SimMember implements Endpoint {
     this.#world = world;
     const { time, random, options } = world;
     this.disk = new SimDisk(time, random, options.syncMs);
-    this.disk.storesCommitLate = options.series ?? false;
     this.tickMs = TICK_MS * (1 + (random.float() * 2 - 1) * options.tickSkew);
     if (founders.length > 0) {
       const { entries, hardState } = bootstrap(founders);
@@ -333,8 +332,6 @@ export class SimMember implements Endpoint {
   propose(id: number, op: Operation, done: (outcome: Outcome) => void): void {
     let where: { index: number; term: number } | undefined;
     const ok = this.#try(() => {
-      const { options, random } = this.#world;
-      if (options.series) this.#node!.setSparing(random.float() < 0.8);
       where = this.#node!.propose(encodeCommand(id, op));
       this.#world.observer.proposed(id, where);
       // This proposal overwrites an earlier one at the same index. The outcome of the earlier

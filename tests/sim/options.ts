@@ -64,11 +64,6 @@ export interface Options {
    * draws its version anew. With `off`, members exchange no hellos and get their ticks one by one.
    */
   readonly heartbeatPauses: "off" | "some" | "all";
-  /**
-   * Whether members act as in a fast series of writes: leaders spare followers at random times, and
-   * disks store the commit index late.
-   */
-  readonly series?: boolean;
 }
 
 /** The length of a Raft tick, in virtual milliseconds. */
@@ -108,7 +103,6 @@ export function drawOptions(seed: number): Options {
     thinkMs: logBetween(random, 20, 400),
     idleMs: 0,
     heartbeatPauses: "off",
-    series: seed % 3 === 0,
   };
   const roll = random.float();
   if (roll < 0.15) return { ...mixed, ...drawCoup(random) };

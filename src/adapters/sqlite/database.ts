@@ -140,14 +140,6 @@ export class Database<S> {
     });
   }
 
-  /**
-   * Like {@link transaction}, for a `run` that executes a single statement. SQLite then needs no
-   * `BEGIN` and `COMMIT`.
-   */
-  statement(run: () => void): void {
-    guarded(this.#path, run);
-  }
-
   /** @throws FleetError as {@link guarded} */
   read<T>(run: () => T): T {
     return guarded(this.#path, run);

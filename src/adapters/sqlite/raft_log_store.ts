@@ -1,5 +1,4 @@
 import { assert, must } from "../../base/assert.ts";
-import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { entryBytes } from "../../core/raft/size.ts";
 import type {
@@ -11,8 +10,6 @@ import type {
 } from "../../core/raft/types.ts";
 import { recordKeys } from "../crypto/record_keys.ts";
 import type { RecordKeys } from "../crypto/record_keys.ts";
-import { realClock } from "../host/real_clock.ts";
-import { Burst, continues } from "./burst.ts";
 import { Database, removeDatabase } from "./database.ts";
 import { EMPTY_LOG, MissingParts, partsOf, RaftRows } from "./raft_rows.ts";
 import type { LogState } from "./raft_rows.ts";
@@ -43,7 +40,6 @@ export interface LogBatch {
 
 export interface LogOptions {
   readonly recentMaxBytes?: number;
-  readonly clock?: Pick<Clock, "after">;
 }
 
 /**
@@ -58,12 +54,11 @@ export class RaftLogStore implements RaftLogStorage {
   readonly #rows: RaftRows;
   readonly #mark: WriteMark;
   readonly #recent: RecentEntries;
-  readonly #burst: Burst;
   #state: LogState = EMPTY_LOG;
   /** Terms of the entries after `#state.baseIndex`. */
   #terms: number[] = [];
   #snapshot: Snapshot | undefined;
-  /** Whether the newest commit index is only in memory. */
+  /** Whether `#state` is newer than the stored row. */
   #unsaved = false;
   #saving = false;
   #memory: unknown;
@@ -118,13 +113,12 @@ export class RaftLogStore implements RaftLogStorage {
     path: string,
     database: Database<RaftSchema>,
     keys: RecordKeys,
-    { recentMaxBytes, clock = realClock }: LogOptions,
+    { recentMaxBytes }: LogOptions,
   ) {
     this.#path = path;
     this.#database = database;
     this.#rows = new RaftRows(database, keys);
     this.#recent = new RecentEntries(recentMaxBytes);
-    this.#burst = new Burst(clock, () => this.#saveQuietly());
     this.#mark = WriteMark.open(path);
     try {
       this.#database.read(() => this.#load());
@@ -136,6 +130,7 @@ export class RaftLogStore implements RaftLogStorage {
       }
       throw error;
     }
+    if (this.#unsaved) this.#saveQuietly();
   }
 
   #damaged(detail: string, cause?: unknown): FleetError {
@@ -157,7 +152,6 @@ export class RaftLogStore implements RaftLogStorage {
       next++;
       this.#terms.push(entry.term);
       this.#recent.push(entry);
-      this.#burst.note(entry);
     }
     if (next <= state.lastIndex) throw this.#missing(next, state.lastIndex);
     const uncounted = next - 1 - state.lastIndex;
@@ -272,29 +266,18 @@ export class RaftLogStore implements RaftLogStorage {
     let next = first;
     for (const entry of entries) {
       assert(entry.index === next++, `entry ${entry.index} is not the next one`);
-      this.#burst.note(entry);
     }
-    const state: LogState = {
+    const state = {
       hardState: hardState ?? before.hardState,
       baseIndex,
       baseTerm,
       lastIndex: next - 1,
-      writes: before.writes + 1,
     };
-    const isAlone = !snapshot && entries.length === 1 && first > end && !this.#memoryWaits &&
-      continues(state, this.term(end), entries[0]!) && this.#burst.allows(state);
-    if (isAlone) {
-      this.#database.statement(() => this.#rows.insertEntry(entries[0]!));
-      this.#state = state;
-      this.#mark.write(state.writes);
-    } else {
-      this.#write(state, () => {
-        if (snapshot) this.#replaceAll(snapshot);
-        else if (first <= end) this.#rows.cutEntriesFrom(first);
-        for (const entry of entries) this.#rows.insertEntry(entry);
-      });
-    }
-    this.#burst.appended({ withState: !isAlone });
+    this.#write(state, () => {
+      if (snapshot) this.#replaceAll(snapshot);
+      else if (first <= end) this.#rows.cutEntriesFrom(first);
+      for (const entry of entries) this.#rows.insertEntry(entry);
+    });
     if (snapshot) {
       this.#snapshot = snapshot;
       this.#terms = [];
@@ -403,7 +386,6 @@ export class RaftLogStore implements RaftLogStorage {
     });
     this.#state = next;
     this.#unsaved = this.#memoryWaits = false;
-    this.#burst.saved(next);
     this.#mark.write(next.writes);
   }
 
@@ -443,8 +425,7 @@ export class RaftLogStore implements RaftLogStorage {
 
   close(): void {
     if (this.#closed) return;
-    this.#burst.stop();
-    if (this.#unsaved || this.#memoryWaits || this.#burst.isBehind) this.#saveQuietly();
+    if (this.#unsaved || this.#memoryWaits) this.#saveQuietly();
     this.#closed = true;
     this.#mark.close();
     this.#database.close();
@@ -461,6 +442,15 @@ export class RaftLogStore implements RaftLogStorage {
       // The disk may be full. Nothing is lost, because confirmed writes are on disk already.
     }
   }
+}
+
+/**
+ * Whether `entry` may follow an entry of term `lastTerm` although the state row does not count it.
+ * Commit ee5c4e6 leaves such entries when it crashes. Both must come from the current term's leader:
+ * an entry that the log once dropped has an older term, so it cannot be put back unnoticed.
+ */
+function continues(state: LogState, lastTerm: number | undefined, entry: Entry): boolean {
+  return entry.type === "normal" && entry.term === lastTerm && entry.term === state.hardState.term;
 }
 
 /**

@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import type { Entry, Snapshot } from "../../core/raft/types.ts";
-import { BURST_MS } from "./burst.ts";
 import { RaftLogStore } from "./raft_log_store.ts";
 import { PART_BYTES } from "./raft_rows.ts";
 import { withFolder } from "./test_support.ts";
@@ -377,125 +375,66 @@ Deno.test("a log opens completely when its write mark is damaged or outdated aft
     }
   }));
 
-/** A log in the middle of a burst: the state row counts entry 1, and entries 2 to 5 follow it. */
-function inBurst(folder: string) {
-  const path = `${folder}/raft.db`;
-  RaftLogStore.create(path, KEY).close();
-  const clock = new ManualClock();
-  const log = RaftLogStore.open(path, KEY, { clock });
-  for (let i = 1; i <= 5; i++) append(log, [entry(i, 1)], i - 1);
-  let crashes = 0;
-  /** Opens the files as a crash would leave them now, after `sql` has changed them. */
-  const afterCrash = (sql = "") => {
-    const copy = image(path, folder, `crash${crashes++}.db`);
-    const raw = new DatabaseSync(copy);
-    raw.exec(sql);
-    raw.close();
-    const found = RaftLogStore.open(copy, KEY);
-    const state = { last: all(found).at(-1)?.index, ...found.initialState().hardState };
-    found.close();
-    return state;
-  };
-  return { path, clock, log, afterCrash };
-}
+const UNCOUNTED_LOG = `${import.meta.dirname}/testdata/raft.db`;
 
-Deno.test("a crash during a burst loses no entry, and the commit index of a second at most", () =>
-  withFolder(async (folder) => {
-    const { clock, log, afterCrash } = inBurst(folder);
-    assert.deepEqual(afterCrash(), { last: 5, term: 1, vote: "a", commit: 0 });
-    await clock.advance(BURST_MS);
-    assert.deepEqual(afterCrash(), { last: 5, term: 1, vote: "a", commit: 4 });
-    assert.equal(clock.timers, 0);
-    log.close();
-  }));
-
-Deno.test("a log that is closed during a burst has a complete state row, as older versions need", () =>
-  withFolder((folder) => {
-    const { path, clock, log } = inBurst(folder);
-    log.close();
-    assert.equal(lastCounted(path), 5);
-    assert.equal(clock.timers, 0);
-  }));
-
-Deno.test("terms, votes and the commit of a membership change reach the disk during a burst", () =>
-  withFolder((folder) => {
-    const { log, afterCrash } = inBurst(folder);
-    const store = (one: Entry, vote: string, commit: number) =>
-      log.append({
-        entries: [one],
-        hardState: { term: one.term, vote, commit },
-        snapshot: undefined,
-      });
-    store(entry(6, 2), "", 5);
-    assert.deepEqual(afterCrash(), { last: 6, term: 2, vote: "", commit: 5 });
-    store(entry(7, 2), "b", 5);
-    assert.equal(afterCrash().vote, "b");
-    store({ ...entry(8, 2), type: "conf" }, "b", 7);
-    store(entry(9, 2), "b", 8);
-    store(entry(10, 2), "b", 9);
-    assert.deepEqual(afterCrash(), { last: 10, term: 2, vote: "b", commit: 8 });
-    log.close();
-  }));
-
-Deno.test("entries of a burst that are removed, or put back after they were dropped, are detected", () =>
-  withFolder((folder) => {
-    const { path, log, afterCrash } = inBurst(folder);
-    assert.throws(() => afterCrash("DELETE FROM raft_entry WHERE idx = 5"), /is older than/);
-    assert.throws(() => afterCrash("DELETE FROM raft_entry WHERE idx = 3"), /entry 3 is missing/);
-    const old = image(path, folder, "old.db");
-    append(log, [entry(4, 2)], 3);
-    assert.throws(
-      () =>
-        afterCrash(
-          `ATTACH '${old}' AS old; INSERT INTO raft_entry SELECT * FROM old.raft_entry WHERE idx = 5`,
-        ),
-      /entry 5 does not belong there/,
-    );
-    log.close();
-  }));
-
-/** The last entry that the state row of a closed log counts. */
-function lastCounted(path: string): unknown {
-  const raw = new DatabaseSync(path);
-  const last = raw.prepare("SELECT last_index FROM raft_state").get()?.["last_index"];
+/** Opens a copy of the files as a crash would leave them now, after `sql` has changed it. */
+function openChanged(path: string, folder: string, sql: string, { losesMark = false } = {}): void {
+  const copy = image(path, folder, `${crypto.randomUUID()}.db`);
+  if (losesMark) Deno.removeSync(WriteMark.pathOf(copy));
+  const raw = new DatabaseSync(copy);
+  raw.exec(sql);
   raw.close();
-  return last;
+  RaftLogStore.open(copy, KEY).close();
 }
 
-Deno.test("opening and closing a log that crashed during a burst completes its state row", () =>
-  withFolder((folder) => {
-    const { path, log } = inBurst(folder);
-    const copy = image(path, folder, "crashed.db");
-    log.close();
-    assert.equal(lastCounted(copy), 1);
-    RaftLogStore.open(copy, KEY).close();
-    assert.equal(lastCounted(copy), 5);
-  }));
+const without = (index: number) => `DELETE FROM raft_entry WHERE idx = ${index}`;
 
-Deno.test("the record of the other members is saved with the next entry of a burst", () =>
+Deno.test("the loss of the last of many quick writes is detected, even without the write mark", () =>
   withFolder((folder) => {
-    const { path, log } = inBurst(folder);
-    log.keepMemory({ b: 4 }, false);
-    append(log, [entry(6, 1)], 5);
-    const found = RaftLogStore.open(image(path, folder, "crashed.db"), KEY);
-    const memory = found.memory();
-    found.close();
-    log.close();
-    assert.deepEqual(memory, { b: 4 });
-  }));
-
-Deno.test("an entry of a burst that a later leader's snapshot dropped cannot be put back", () =>
-  withFolder((folder) => {
-    const { path, log, afterCrash } = inBurst(folder);
-    const old = image(path, folder, "old.db");
-    const hardState = { term: 2, vote: "", commit: 4 };
-    log.append({ entries: [], hardState, snapshot: snapshotAt(4) });
+    const path = `${folder}/raft.db`;
+    const log = RaftLogStore.create(path, KEY);
+    for (let i = 1; i <= 5; i++) append(log, [entry(i, 1)], i - 1);
     assert.throws(
-      () =>
-        afterCrash(
-          `ATTACH '${old}' AS old; INSERT INTO raft_entry SELECT * FROM old.raft_entry WHERE idx = 5`,
-        ),
-      /entry 5 does not belong there/,
+      () => openChanged(path, folder, without(5), { losesMark: true }),
+      /entry 5 is missing/,
     );
     log.close();
+  }));
+
+Deno.test("a log of ee5c4e6 with uncounted entries opens whole, and counts them from then on", () =>
+  withFolder((folder) => {
+    const path = image(UNCOUNTED_LOG, folder, "raft.db");
+    const log = RaftLogStore.open(path, KEY);
+    assert.deepEqual(all(log), range(1, 5));
+    assert.deepEqual(log.initialState().hardState, { term: 1, vote: "a", commit: 0 });
+    assert.throws(
+      () => openChanged(path, folder, without(5), { losesMark: true }),
+      /entry 5 is missing/,
+    );
+    append(log, [entry(6, 1)], 5);
+    log.close();
+    const again = RaftLogStore.open(path, KEY);
+    assert.deepEqual(all(again), range(1, 6));
+    again.close();
+  }));
+
+Deno.test("a log of ee5c4e6 that lacks an uncounted entry is refused", () =>
+  withFolder((folder) => {
+    assert.throws(() => openChanged(UNCOUNTED_LOG, folder, without(5)), /is older than/);
+    assert.throws(() => openChanged(UNCOUNTED_LOG, folder, without(3)), /entry 3 is missing/);
+  }));
+
+Deno.test("an entry that a later leader dropped cannot be put back as an uncounted one", () =>
+  withFolder((folder) => {
+    const old = image(UNCOUNTED_LOG, folder, "old.db");
+    const putBack =
+      `ATTACH '${old}' AS old; INSERT INTO raft_entry SELECT * FROM old.raft_entry WHERE idx = 5`;
+    const hardState = { term: 2, vote: "", commit: 4 };
+    for (const snapshot of [undefined, snapshotAt(4)]) {
+      const path = image(UNCOUNTED_LOG, folder, "raft.db");
+      const log = RaftLogStore.open(path, KEY);
+      log.append({ entries: snapshot ? [] : [entry(4, 2)], hardState, snapshot });
+      assert.throws(() => openChanged(path, folder, putBack), /entry 5 does not belong there/);
+      log.close();
+    }
   }));

@@ -18,8 +18,8 @@ export interface RaftSchema {
     base_term: number;
     last_index: number;
     /**
-     * Number of the log's transactions so far. Each entry after `last_index` is one more
-     * (`burst.ts`). The count is also kept in a file beside the database (`write_mark.ts`). If the
+     * Number of the log's transactions so far. Each entry after `last_index` is one more.
+     * The count is also kept in a file beside the database (`write_mark.ts`). If the
      * count in that file is higher, the database has lost writes.
      */
     writes: number;

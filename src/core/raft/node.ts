@@ -281,18 +281,6 @@ export class RaftNode {
     membership.transferLeadership(this.#s, to);
   }
 
-  /**
-   * While on, the leader sends new entries only to the followers whose answers made the last
-   * commit, and announces commits only with entries and heartbeats. The other voters get what they
-   * lack when this is turned off, or after the next heartbeat. Learners, members that are catching
-   * up and the member that is about to take over get their entries at once.
-   */
-  setSparing(isOn: boolean): void {
-    const s = this.#s;
-    if (s.isSparing && !isOn && s.role === "leader") s.flushNeeded = true;
-    s.isSparing = isOn;
-  }
-
   /** Starts an election now (with pre-vote), if this member is eligible to become leader. */
   campaign(): void {
     election.maybeCampaign(this.#s, "pre-vote");

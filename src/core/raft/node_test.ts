@@ -456,63 +456,6 @@ Deno.test("periods can be changed while a member runs; invalid ones assert", () 
   assert.throws(() => node.setTiming(4, 4), /elections must wait longer/);
 });
 
-/** A group of three in which "2" has made the last commit, and the leader "1" spares "3". */
-function sparing(): TestCluster {
-  const cluster = new TestCluster(["1", "2", "3"]);
-  cluster.elect("1");
-  cluster.propose("1", "first");
-  cluster.node("1").setSparing(true);
-  return cluster;
-}
-
-Deno.test("a sparing leader commits with the faster follower, and the other gets the entries later", () => {
-  const cluster = sparing();
-  for (const text of ["a", "b", "c"]) cluster.propose("1", text);
-  assert.deepEqual(cluster.texts("1"), ["first", "a", "b", "c"]);
-  assert.deepEqual(cluster.texts("3"), ["first"]);
-  cluster.node("1").setSparing(false);
-  const appends = cluster.pump("1").messagesEarly.filter(({ to }) => to === "3");
-  assert.deepEqual(appends.map((m) => m.type === "append" && m.entries.length), [3]);
-  cluster.settle();
-  for (const id of ["2", "3"]) assert.deepEqual(cluster.texts(id), cluster.texts("1"));
-});
-
-Deno.test("if the faster follower is lost, a sparing leader goes on with the other", () => {
-  const cluster = sparing();
-  cluster.isolate("2");
-  cluster.propose("1", "a");
-  assert.deepEqual(cluster.texts("1"), ["first"]);
-  cluster.tick();
-  cluster.propose("1", "b");
-  assert.deepEqual(cluster.texts("1"), ["first", "a", "b"]);
-});
-
-Deno.test("a spared follower gets all that it lacks, even if that is more than its window holds", () => {
-  const cluster = sparing();
-  const leader = cluster.node("1");
-  for (let i = 0; i < 5; i++) {
-    leader.propose(bytes(200 * 1024));
-    cluster.settle();
-  }
-  // In a series, sparing begins again with the next entry, before the follower has answered.
-  leader.setSparing(false);
-  cluster.pump("1");
-  leader.setSparing(true);
-  cluster.settle();
-  const { lastIndex } = leader.status();
-  assert.equal(cluster.node("3").status().lastIndex, lastIndex);
-  cluster.propose("1", "a");
-  assert.equal(cluster.node("3").status().lastIndex, lastIndex, "it is spared again");
-});
-
-Deno.test("a sparing leader hands over to a spared follower without delay", () => {
-  const cluster = sparing();
-  cluster.propose("1", "a");
-  cluster.node("1").transferLeadership("3");
-  cluster.settle();
-  assert.equal(cluster.node("3").role, "leader");
-});
-
 Deno.test("the entries for a follower that does not answer yet gather, and share one append", () => {
   const cluster = new TestCluster(["1", "2"]);
   cluster.elect("1");
@@ -523,15 +466,4 @@ Deno.test("the entries for a follower that does not answer yet gather, and share
   assert.equal(cluster.node("1").status().peers.find(({ id }) => id === "2")?.inflight, 2);
   cluster.settle();
   assert.equal(cluster.node("2").status().commit, cluster.node("1").status().lastIndex);
-});
-
-Deno.test("a learner is never spared, because it must keep up to be promoted", () => {
-  const cluster = sparing();
-  cluster.add("4");
-  cluster.node("1").proposeConfChange({ type: "add-learner", id: "4" });
-  cluster.settle();
-  cluster.tick();
-  cluster.propose("1", "a");
-  cluster.propose("1", "b");
-  assert.equal(cluster.node("4").status().lastIndex, cluster.node("1").status().lastIndex);
 });

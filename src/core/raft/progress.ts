@@ -40,10 +40,6 @@ export class Progress {
   joined = 0;
   /** The highest commit index that the member has reported. */
   commit = 0;
-  /** Whether the last commit was made without this member's answer. */
-  missedCommit = false;
-  /** Whether entries were left over when the leader last sent this member all that it could. */
-  hasBacklog = false;
   /** The commit index that the last append carried. */
   sentCommit = 0;
   /** Whether the leader has heard from the member since the last quorum check. */

@@ -37,20 +37,8 @@ export function flush(s: RaftState): void {
   s.flushNeeded = false;
   for (const progress of s.progress.values()) {
     if (progress.id === s.id) continue;
-    const spares = s.isSparing && !progress.forced && progress.state === "replicate";
-    if (spares && canWait(s, progress)) continue;
-    sendAppends(s, progress, progress.forced || (!spares && progress.sentCommit < s.log.committed));
-    progress.hasBacklog = progress.next <= s.log.lastIndex();
+    sendAppends(s, progress, progress.forced || progress.sentCommit < s.log.committed);
   }
-}
-
-/**
- * Whether a sparing leader may hold back a member's entries. A member with a backlog cannot wait:
- * it would get one window of entries at a time, and could fall further and further behind.
- */
-function canWait(s: RaftState, progress: Progress): boolean {
-  return progress.missedCommit && !progress.hasBacklog && !progress.learner &&
-    progress.id !== s.transferee;
 }
 
 function sendAppends(s: RaftState, progress: Progress, allowEmpty: boolean): void {
@@ -308,7 +296,6 @@ export function maybeCommit(s: RaftState): void {
   if (index <= s.log.committed) return;
   if (!s.rules.mayCommit(s.log.term(index) ?? 0, s.term)) return;
   s.log.commitTo(index);
-  for (const progress of s.progress.values()) progress.missedCommit = progress.match < index;
   s.flushNeeded = true;
   releaseReads(s);
 }

@@ -69,8 +69,6 @@ export class RaftState {
    * batch, so that several proposals can be sent in one message.
    */
   flushNeeded = false;
-  /** See `RaftNode.setSparing`. */
-  isSparing = false;
   /** Whether all members were responsive and up to date when the last heartbeat was sent. */
   quiet = false;
   /** On the leader: the heartbeats in a row at which the group was idle. See `pause.ts`. */

@@ -20,7 +20,6 @@ import { HeldCommits } from "./held_commits.ts";
 import { RaftTicker } from "./raft_ticker.ts";
 import { ReadBarriers } from "./read_barriers.ts";
 import { unknownOutcome } from "./unknown_outcome.ts";
-import { WriteSeries } from "./write_series.ts";
 import type { Proposer } from "./writer.ts";
 
 /**
@@ -136,7 +135,6 @@ export class RaftRunner implements Proposer {
   #leading = false;
   readonly #ticker: RaftTicker;
   readonly #commits: HeldCommits;
-  readonly #series: WriteSeries;
 
   constructor(options: RaftRunnerOptions) {
     this.#options = options;
@@ -146,10 +144,6 @@ export class RaftRunner implements Proposer {
       (messages) => options.transport.send(messages),
       options.expectsEntry,
     );
-    this.#series = new WriteSeries(options.clock, (isOn) => {
-      options.node.setSparing(isOn);
-      this.#hurry();
-    });
     this.#ticker = new RaftTicker({
       ...options,
       onTick: () => {
@@ -188,7 +182,6 @@ export class RaftRunner implements Proposer {
     this.#stopped = true;
     this.#ticker.stop();
     this.#commits.stop();
-    this.#series.stop();
     this.#failAll("this manager stopped while the change was on its way");
   }
 
@@ -287,7 +280,6 @@ export class RaftRunner implements Proposer {
       // A single manager commits without waiting for a message. Its long series of writes would
       // never let the event loop run.
       if (this.#options.node.members().voters.length === 1) return this.#schedule();
-      this.#series.proposed();
       this.#hurry();
     });
   }

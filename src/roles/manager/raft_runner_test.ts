@@ -7,7 +7,6 @@ import type { Message } from "../../core/raft/message.ts";
 import { RaftNode } from "../../core/raft/node.ts";
 import type { Entry, HardState, Snapshot } from "../../core/raft/types.ts";
 import { RaftRunner } from "./raft_runner.ts";
-import { CATCH_UP_MS } from "./write_series.ts";
 
 interface Batch {
   readonly entries: readonly Entry[];
@@ -329,41 +328,5 @@ Deno.test("a single manager lets the event loop run between two writes", async (
   assert.deepEqual(applied, []);
   deferred.shift()!();
   await proposed;
-  runner.stop();
-});
-
-Deno.test("a write of a series that the faster follower does not confirm goes to the other in time", async () => {
-  const { runner, sent, applied, advance } = single(["a", "b", "c"]);
-  const term = 2;
-  const confirm = async (from: string) => {
-    const index = runner.node.status().lastIndex;
-    const reply = { reject: false, index, hintIndex: 0, hintTerm: 0, commit: 0 };
-    runner.step({ type: "append-reply", from, to: "a", term, ...reply });
-    await settle();
-  };
-  const receivers = () =>
-    sent.splice(0).flatMap((m) => m.type === "append" && m.entries.length > 0 ? [m.to] : []);
-  runner.start();
-  runner.campaign();
-  for (const type of ["pre-vote-reply", "vote-reply"] as const) {
-    await settle();
-    const reply = { reject: false, expect: 0, commit: 0, commitTerm: 0 };
-    runner.step({ type, from: "b", to: "a", term, ...reply });
-  }
-  await settle();
-  for (const id of ["b", "c"]) await confirm(id);
-  receivers();
-  void runner.propose(bytes("one"));
-  await settle();
-  assert.deepEqual(receivers(), ["b", "c"]);
-  for (const id of ["b", "c"]) await confirm(id);
-  void runner.propose(bytes("two"));
-  await settle();
-  assert.deepEqual(receivers(), ["b"]);
-  advance(CATCH_UP_MS);
-  await settle();
-  assert.deepEqual(receivers(), ["c"]);
-  await confirm("c");
-  assert.deepEqual(applied, ["one", "two"]);
   runner.stop();
 });
