@@ -6,13 +6,11 @@ import { randomInt } from "../../base/random.ts";
 import type { Random } from "../../base/random.ts";
 import { NameIndex } from "../../core/network/names/names.ts";
 import type { NameAnswer, NameTable } from "../../core/network/names/names.ts";
-import { AnswerCache } from "./answer_cache.ts";
-import { DatagramBatches } from "./datagram_batches.ts";
 import { Forwarder, framed } from "./forwarder.ts";
 import type { HostResolvers } from "./host_resolvers.ts";
 import { listenUdp } from "./udp_listener.ts";
 import type { Listener, Reply } from "./udp_listener.ts";
-import { decodeQuery, encodeAnswer, encodeError, idOf, shuffleRecords, withId } from "./wire.ts";
+import { decodeQuery, encodeAnswer, encodeError } from "./wire.ts";
 import type { Query, Record } from "./wire.ts";
 
 /**
@@ -69,9 +67,6 @@ export class DnsServer {
   #table: () => NameTable = () => ({ networks: [] });
   /** Rebuilt lazily from the table, at the first query after a change. */
   #index: NameIndex | undefined;
-  readonly #cache = new AnswerCache<Known>();
-  /** Opened for the first listener, because its buffers can take 2 MiB. */
-  #batches: DatagramBatches | undefined;
   readonly #listeners = new Map<string, Listener>();
   readonly #forwarder: Forwarder;
   readonly #stopping = new AbortController();
@@ -101,7 +96,6 @@ export class DnsServer {
   setTable(table: () => NameTable): void {
     this.#table = table;
     this.#index = undefined;
-    this.#cache.clear();
   }
 
   /**
@@ -132,18 +126,14 @@ export class DnsServer {
   async close(): Promise<void> {
     this.#stopping.abort();
     await this.listenOn([]);
-    this.#batches?.close();
-    this.#batches = undefined;
   }
 
   async #listen(address: string): Promise<Listener> {
     const port = this.options.port ?? 53;
-    this.#batches ??= DatagramBatches.open();
     const udp = await listenUdp(
       address,
       port,
-      (question, asker) => this.#replyToDatagram(question, asker),
-      this.#batches,
+      (question, asker) => this.#reply("udp", question, asker),
     );
     try {
       const tcp = await this.#listenTcp(address, port);
@@ -212,14 +202,6 @@ export class DnsServer {
     });
   }
 
-  #replyToDatagram(message: Uint8Array, asker: string): Reply {
-    const known = this.#cache.find(asker, message);
-    if (!known) return this.#reply("udp", message, asker);
-    this.#counts.queries++;
-    this.#counts.answered++;
-    return this.#fresh(known, message);
-  }
-
   /** Answers a query synchronously, unless it must be forwarded. Only then returns a promise. */
   #reply(transport: "udp" | "tcp", message: Uint8Array, asker: string): Reply {
     this.#counts.queries++;
@@ -235,43 +217,15 @@ export class DnsServer {
       const servers = (found.nameservers ?? this.options.resolvers.current())
         .filter((server) => !this.#listeners.has(server));
       if (servers.length > 0) {
-        // Copy the message: the caller reuses its buffer before the upstream servers answer.
-        return this.#forward(servers, transport, new Uint8Array(message), query, asker);
+        return this.#forward(servers, transport, message, query, asker);
       }
-      // With no upstream servers, an unknown name gets NXDOMAIN. This answer is not cached, because
-      // the host may gain name servers at any time.
+      // With no upstream servers, an unknown name gets NXDOMAIN.
       this.#counts.answered++;
       return encodeAnswer(query, "NXDOMAIN", [], 0);
     }
     this.#counts.answered++;
-    const known: Known = {
-      bytes: encodeFound(
-        query,
-        found.kind === "addresses" ? this.#turned(found) : found,
-        transport === "udp" ? query.udpSize : Infinity,
-      ),
-      anyOrder: found.kind === "addresses",
-    };
-    if (transport === "udp") this.#cache.add(asker, message, known);
-    return this.#fresh(known, message);
-  }
-
-  /**
-   * Rotates the addresses by a random offset. If the answer has to be truncated, different clients
-   * then get different addresses.
-   */
-  #turned(found: Extract<NameAnswer, { kind: "addresses" }>): NameAnswer & typeof found {
-    const first = randomInt(this.options.random, found.addresses.length);
-    const addresses = [...found.addresses.slice(first), ...found.addresses.slice(0, first)];
-    return { ...found, addresses };
-  }
-
-  /** Returns a copy of an encoded answer, with its id set to the id of the query `message`. */
-  #fresh({ bytes, anyOrder }: Known, message: Uint8Array): Uint8Array {
-    const answer = withId(bytes, idOf(message));
-    // Many clients only use the first address, so a random order spreads the load.
-    if (anyOrder) shuffleRecords(answer, this.options.random);
-    return answer;
+    const limit = transport === "udp" ? query.udpSize : Infinity;
+    return encodeFound(query, found, limit, this.options.random);
   }
 
   async #forward(
@@ -302,21 +256,22 @@ export class DnsServer {
   }
 }
 
-/** An answer from the name table, encoded in DNS wire format. */
-interface Known {
-  readonly bytes: Uint8Array;
-  /** Whether the records can be sent in any order. */
-  readonly anyOrder: boolean;
-}
-
 function encodeFound(
   query: Query,
   found: Exclude<NameAnswer, { kind: "forward" }>,
   limit: number,
+  random: Random,
 ): Uint8Array {
   switch (found.kind) {
-    case "addresses":
-      return encodeAnswer(query, "NOERROR", found.addresses.map(addressRecord), found.ttl, limit);
+    case "addresses": {
+      // Many clients only use the first address, so a random order spreads the load.
+      const records = found.addresses.map(addressRecord);
+      for (let i = records.length - 1; i > 0; i--) {
+        const other = randomInt(random, i + 1);
+        [records[i], records[other]] = [records[other]!, records[i]!];
+      }
+      return encodeAnswer(query, "NOERROR", records, found.ttl, limit);
+    }
     case "names": {
       const records = found.names.map((data) => ({ type: "PTR", data }) as const);
       return encodeAnswer(query, "NOERROR", records, found.ttl, limit);

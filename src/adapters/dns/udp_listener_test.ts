@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { DatagramBatches } from "./datagram_batches.ts";
 import { listenUdp } from "./udp_listener.ts";
 
 const HOST = "127.0.0.1";
@@ -25,31 +24,26 @@ function freePort(): number {
   return (socket.addr as Deno.NetAddr).port;
 }
 
-for (const batched of [true, false]) {
-  Deno.test(`a question can be answered at once, later or never, ${batched ? "in" : "without"} batches`, async () => {
-    const batches = batched ? DatagramBatches.open() : undefined;
-    assert.equal(batches !== undefined, batched);
-    const port = freePort();
-    const listener = await listenUdp(HOST, port, (question, asker) => {
-      assert.equal(asker, HOST);
-      const answer = new Uint8Array([question[0]! + 100]);
-      switch (question[0]! % 4) {
-        case 0:
-          return answer;
-        case 1:
-          return Promise.resolve(answer);
-        case 2:
-          return undefined;
-        default:
-          throw new Error("a question that breaks the server");
-      }
-    }, batches);
-    try {
-      const answered = Array.from({ length: QUESTIONS }, (_, i) => i).filter((i) => i % 4 < 2);
-      assert.deepEqual(await askAll(port, answered.length), answered.map((i) => i + 100));
-    } finally {
-      await listener.close();
-      batches?.close();
+Deno.test("a question can be answered at once, later or never", async () => {
+  const port = freePort();
+  const listener = await listenUdp(HOST, port, (question, asker) => {
+    assert.equal(asker, HOST);
+    const answer = new Uint8Array([question[0]! + 100]);
+    switch (question[0]! % 4) {
+      case 0:
+        return answer;
+      case 1:
+        return Promise.resolve(answer);
+      case 2:
+        return undefined;
+      default:
+        throw new Error("a question that breaks the server");
     }
   });
-}
+  try {
+    const answered = Array.from({ length: QUESTIONS }, (_, i) => i).filter((i) => i % 4 < 2);
+    assert.deepEqual(await askAll(port, answered.length), answered.map((i) => i + 100));
+  } finally {
+    await listener.close();
+  }
+});

@@ -2,8 +2,6 @@ import { Buffer } from "node:buffer";
 // @ts-types="./dns_packet.d.ts"
 import packet from "dns-packet";
 import type { DecodedPacket } from "./dns_packet.d.ts";
-import type { Random } from "../../base/random.ts";
-import { randomInt } from "../../base/random.ts";
 
 /**
  * Decodes and encodes the server's DNS messages (RFC 1035, and EDNS of RFC 6891), mostly with
@@ -180,29 +178,6 @@ export function encodeError(request: Uint8Array, rcode: Rcode): Uint8Array {
   const kept = word(request, 2) & (OPCODE_MASK | RECURSION_DESIRED);
   setWord(answer, 2, RESPONSE | RECURSION_AVAILABLE | kept | RCODES[rcode]);
   return answer;
-}
-
-/** Shuffles the records of an answer in place. The answer must come from {@link encodeAnswer}. */
-export function shuffleRecords(answer: Uint8Array, random: Random): void {
-  const count = word(answer, 6);
-  if (count < 2) return;
-  const records: Uint8Array[] = [];
-  const first = questionEnd(answer)!;
-  let at = first;
-  for (let i = 0; i < count; i++) {
-    // Add 1, because `RECORD_HEAD` assumes an empty name (one byte). The name of these records is a
-    // compression pointer (two bytes).
-    const end = at + RECORD_HEAD + 1 + word(answer, at + RECORD_HEAD - 1);
-    records.push(answer.slice(at, end));
-    at = end;
-  }
-  at = first;
-  for (let left = count; left > 0; left--) {
-    const i = randomInt(random, left);
-    answer.set(records[i]!, at);
-    at += records[i]!.length;
-    records[i] = records[left - 1]!;
-  }
 }
 
 export function idOf(message: Uint8Array): number {

@@ -5,7 +5,7 @@ import packet from "dns-packet";
 import type { Packet } from "./dns_packet.d.ts";
 import fc from "fast-check";
 import { SeededRandom } from "../../base/random.ts";
-import { answers, decodeQuery, encodeAnswer, encodeError, shuffleRecords, withId } from "./wire.ts";
+import { answers, decodeQuery, encodeAnswer, encodeError, withId } from "./wire.ts";
 import type { Query } from "./wire.ts";
 
 function question(name: string, more: Packet = {}): Uint8Array {
@@ -165,28 +165,4 @@ Deno.test("records of every kind have the name of the question", () => {
     given.map((record) => ({ name: "Web.example", ...record, ttl: 7 })),
   );
   assert.equal(additionals?.[0]?.type, "OPT");
-});
-
-Deno.test("shuffling changes the order of the records and nothing else", () => {
-  const given = [
-    { type: "A" as const, data: "10.0.0.1" },
-    { type: "AAAA" as const, data: "fd00::1" },
-    { type: "A" as const, data: "10.0.0.2" },
-  ];
-  const asked = query(question("web", { additionals: [opt(1232)] }));
-  const decode = (bytes: Uint8Array) => packet.decode(Buffer.from(bytes));
-  const inOrder = encodeAnswer(asked, "NOERROR", given, 7);
-  const expected = decode(inOrder);
-  const random = new SeededRandom(1);
-  const orders = new Set<string>();
-  for (let i = 0; i < 100; i++) {
-    const answer = new Uint8Array(inOrder);
-    shuffleRecords(answer, random);
-    const seen = decode(answer);
-    const data = (seen.answers ?? []).map((record) => String(record.data));
-    orders.add(data.join());
-    const sorted = given.map((record) => seen.answers?.[data.indexOf(record.data)]);
-    assert.deepEqual({ ...seen, answers: sorted }, expected);
-  }
-  assert.equal(orders.size, 6);
 });
