@@ -47,6 +47,7 @@ import type { EventHistory } from "./events/event_history.ts";
 import { EngineWords } from "./engine_words.ts";
 import { inManagersWords } from "./manager_words.ts";
 import type { LocalNetworks } from "./local_networks.ts";
+import { malformedPath } from "./front/front_request.ts";
 import { withoutFolder } from "./folder_segment.ts";
 import { VIEWER_HEADER, withinSight } from "./sight/hide.ts";
 
@@ -163,11 +164,7 @@ function routePath(request: Request): string {
  */
 function checkPath(target: string): void {
   const path = pathOf(target);
-  if (isPlainPath(withoutFolder(path))) return;
-  throw new FleetError(
-    "invalid",
-    `malformed id or name in the path ${path}: give it as fleet lists it`,
-  );
+  if (!isPlainPath(withoutFolder(path))) throw malformedPath(path);
 }
 
 /** Path and query of an absolute URL. */

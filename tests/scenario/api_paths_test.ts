@@ -3,7 +3,9 @@
  * characters. The routes come from the API itself, so the test also covers new routes.
  */
 import assert from "node:assert/strict";
-import { FrontRequest } from "../../src/api/front/front_request.ts";
+import { errorResponse } from "../../src/api/error_status.ts";
+import { parseHead } from "../../src/api/front/request_head.ts";
+import { frontRequest } from "../../src/api/front/front_request.ts";
 import { isPlainPath } from "../../src/base/plain_path.ts";
 import { api } from "./cluster_api.ts";
 
@@ -33,13 +35,13 @@ Deno.test("invalid path parameters are refused with a sentence in every route, a
     await t.step(`${verb} ${path}`, async () => {
       for (const text of EVIL) {
         const target = `/v1.41${path.replace(PARAMETER, () => text)}?version=1`;
-        const head = { method: verb, target, headers: [["content-type", "application/json"]] };
-        const request = new FrontRequest(
-          head as unknown as ConstructorParameters<typeof FrontRequest>[0],
-          new TextEncoder().encode("{}"),
-        );
+        const head = `${verb} ${target} HTTP/1.1\r\ncontent-type: application/json\r\n\r\n`;
+        const bytes = (text: string) => new TextEncoder().encode(text);
+        const { signal } = new AbortController();
         const begun = performance.now();
-        const response = await app(request.asRequest());
+        const response = await Promise.try(() =>
+          app(frontRequest(parseHead(bytes(head)), bytes("{}"), signal))
+        ).catch(errorResponse);
         const body = await response.text();
         const what = `${target.slice(0, 120)}: ${response.status} ${body.slice(0, 200)}`;
         assert(performance.now() - begun < LONGEST_MS, what);

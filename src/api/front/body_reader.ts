@@ -41,17 +41,6 @@ export class BodyReader {
   }
 
   /**
-   * Takes the body if all of it arrived with the head, as most small bodies do. The result is a view
-   * of the bytes after the head. Always undefined for a chunked body.
-   */
-  takeIfHere(): Uint8Array | undefined {
-    if (this.#length === undefined || this.#length > this.#buffer.length) return undefined;
-    const all = this.#buffer;
-    this.#buffer = this.#length === all.length ? NOTHING : all.subarray(this.#length);
-    return this.#length === all.length ? all : all.subarray(0, this.#length);
-  }
-
-  /**
    * Checks Content-Length before the body is read. A client that waits for `100 Continue` is then
    * refused before it sends an oversized body.
    * @throws BodyTooLargeError

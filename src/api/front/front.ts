@@ -6,7 +6,7 @@ import { errorResponse } from "../error_status.ts";
 import { BodyReader, BodyTooLargeError } from "./body_reader.ts";
 import { close, splice, writeAll } from "../../base/duplex.ts";
 import type { Duplex } from "../../base/duplex.ts";
-import { FrontRequest } from "./front_request.ts";
+import { frontRequest } from "./front_request.ts";
 import { engineHead, headEnd, header, MAX_HEAD_BYTES, parseHead } from "./request_head.ts";
 import type { RequestHead } from "./request_head.ts";
 import {
@@ -104,20 +104,13 @@ export async function serveConnection(client: Duplex, options: FrontOptions): Pr
       const maxBytes = path.startsWith("/fleet/backup/") ? MAX_BACKUP_BYTES : MAX_BODY_BYTES;
       const body = new BodyReader(client, head, after, maxBytes);
       body.checkLength();
-      let bytes = body.takeIfHere();
       // Backups have no time limit, because disks and networks can be slow.
       if (maxBytes > MAX_BODY_BYTES) relax();
-      else if (!bytes) hurry();
+      else hurry();
       if (expectsContinue(head)) await writeAll(client, CONTINUE);
-      bytes ??= await body.readAll();
+      const bytes = await body.readAll();
       relax();
-      const keepAlive = await answer(
-        client,
-        head,
-        new FrontRequest(head, bytes),
-        app,
-        options.logger,
-      );
+      const keepAlive = await answer(client, head, bytes, app, options.logger);
       if (!keepAlive) return;
       rest = body.rest;
     }
@@ -201,7 +194,7 @@ function expectsContinue(head: RequestHead): boolean {
   return header(head, "expect")?.toLowerCase() === "100-continue";
 }
 
-/** Reads the next request's head. `after` may be a view of `buffer`, valid until the next call. */
+/** Reads the next request's head. */
 async function readHead(
   client: Duplex,
   rest: Uint8Array,
@@ -223,18 +216,10 @@ async function readHead(
     if (held > 0) hurry();
     const n = await client.read(buffer);
     if (n === null) return undefined;
-    if (held === 0) {
-      // Reject a TLS handshake at once. An engine that pushes images through this API tries TLS
-      // first, and would otherwise hang waiting for a reply.
-      if (buffer[0] === TLS_HANDSHAKE) {
-        throw new FleetError("invalid", "this socket speaks plain HTTP: connect without TLS");
-      }
-      // Nearly every head arrives in one read and needs no copy.
-      const whole = headEnd(buffer.subarray(0, n));
-      if (whole >= 0) {
-        const head = parseHead(buffer.subarray(0, whole));
-        return { head, after: buffer.subarray(whole, n) };
-      }
+    // Reject a TLS handshake at once. An engine that pushes images through this API tries TLS
+    // first, and would otherwise hang waiting for a reply.
+    if (held === 0 && buffer[0] === TLS_HANDSHAKE) {
+      throw new FleetError("invalid", "this socket speaks plain HTTP: connect without TLS");
     }
     if (held + n > bytes.length || bytes === rest) {
       const grown = new Uint8Array(Math.max(2 * held, held + n, READ_BYTES));
@@ -265,15 +250,16 @@ async function toEngine(
 async function answer(
   client: Duplex,
   head: RequestHead,
-  request: FrontRequest,
+  body: Uint8Array,
   app: App,
   logger: Logger,
 ): Promise<boolean> {
   const connection = header(head, "connection")?.toLowerCase();
   const keepAlive = connection !== "close" &&
     (head.version === "1.1" || connection === "keep-alive");
+  const request = new AbortController();
   try {
-    const response = await app(request.asRequest());
+    const response = await app(frontRequest(head, body, request.signal));
     if (!response.headers.has(STREAM_HEADER)) {
       await writeWhole(client, response, { keepAlive, head });
       return keepAlive;
@@ -297,7 +283,7 @@ async function answer(
  * Aborts the request when the client disconnects. A client sends nothing while it receives a
  * stream, so the function starts a read and treats any outcome as a disconnect.
  */
-function watchForEnd(client: Duplex, request: FrontRequest): Promise<void> {
+function watchForEnd(client: Duplex, request: AbortController): Promise<void> {
   const gone = () => request.abort(new FleetError("canceled", "the client is gone"));
   return client.read(new Uint8Array(1)).then(gone, gone);
 }

@@ -1,15 +1,12 @@
 /** Malformed and hostile requests, slow clients, and streamed answers. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { Hono } from "hono";
 import { silentLogger } from "../../base/log.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import type { Duplex } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
-import { answer } from "../routes/answer.ts";
 import { serveConnection, STREAM_HEADER } from "./front.ts";
 import type { FrontOptions } from "./front.ts";
-import { FrontResponse } from "./front_response.ts";
 import { engineHead, parseHead } from "./request_head.ts";
 
 const encoder = new TextEncoder();
@@ -365,14 +362,17 @@ Deno.test("every byte of a header's value reaches the engine unchanged", () => {
   assert.deepEqual(engineHead(parseHead(bytes)), bytes);
 });
 
-Deno.test("a light response looks the same on the wire as the platform's", async () => {
-  for (const [status, json] of [[201, '{"ID":"a"}'], [200, '"Grüße"'], [200], [204]] as const) {
-    const headers = json ? { "content-type": "application/json" } : {};
-    const request = [`GET /nodes HTTP/1.1\r\n${HOST}\r\n`];
-    const light = await serve(request, { app: () => new FrontResponse(status, json).asResponse() });
-    const real = await serve(request, { app: () => new Response(json, { status, headers }) });
-    assert.deepEqual(light.client.writes, real.client.writes);
+Deno.test("no route gets another path or method than the client has sent", async () => {
+  const paths = ["a/../../secrets", "%2e%2E/secrets", "a\\..\\b", "./a"];
+  for (
+    const line of [...paths.map((path) => `GET /nodes/${path}`), "delete /nodes/a", "TRACE /nodes"]
+  ) {
+    const { client, seen } = await serve([`${line} HTTP/1.1\r\n${HOST}\r\n`]);
+    assert.match(client.said, /^HTTP\/1\.1 40[04] /, line);
+    assert.deepEqual(seen, [], line);
   }
+  const { seen } = await serve([`DELETE /nodes/a#b HTTP/1.1\r\n${HOST}\r\n`]);
+  assert.deepEqual(seen, ["DELETE /nodes/a%23b 0"]);
 });
 
 Deno.test("a request that begins in the same read as the one before keeps its bytes", async () => {
@@ -383,23 +383,6 @@ Deno.test("a request that begins in the same read as the one before keeps its by
     second.slice(20) + post("/configs/create"),
   ]);
   assert.deepEqual(seen, ["POST /nodes/a 3", "POST /secrets/create 3", "POST /configs/create 3"]);
-});
-
-Deno.test("a light response passes Hono's middleware, and keeps its headers for HEAD", async () => {
-  const hono = new Hono();
-  hono.use("*", (_, next) => next());
-  hono.get("/nodes", (c) => {
-    const response = answer(c, 200, []);
-    response.headers.set("fleet-stale", "true");
-    return response;
-  });
-  for (const [method, body] of [["GET", "[]"], ["HEAD", ""]]) {
-    const { client } = await serve([`${method} /nodes HTTP/1.1\r\n${HOST}\r\n`], {
-      app: (request) => hono.fetch(request),
-    });
-    assert.match(client.said, /^HTTP\/1\.1 200 [^]*application\/json\r\nFleet-Stale: true\r\n/);
-    assert.equal(client.said.split("\r\n\r\n")[1], body);
-  }
 });
 
 Deno.test("odd versions and long lines are refused, also when they arrive in one piece", async () => {

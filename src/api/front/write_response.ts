@@ -2,7 +2,6 @@
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { writeAll } from "../../base/duplex.ts";
 import type { Duplex } from "../../base/duplex.ts";
-import { FrontResponse } from "./front_response.ts";
 import type { RequestHead } from "./request_head.ts";
 
 /**
@@ -12,55 +11,22 @@ import type { RequestHead } from "./request_head.ts";
 export const STREAM_HEADER = "fleet-stream";
 const encoder = new TextEncoder();
 
-/**
- * Sends a response's head and body in a single write. Writes are expensive: one write takes as long
- * as building the whole response.
- */
-export function writeWhole(
+/** Sends a response's head and body in a single write. */
+export async function writeWhole(
   client: Duplex,
   response: Response,
-  options: WholeOptions,
+  options: { readonly keepAlive: boolean; readonly head: RequestHead },
 ): Promise<void> {
-  if (response instanceof FrontResponse) {
-    const { content } = response;
-    // Short ASCII text, as most answers to changes are, is encoded together with its head.
-    if (content.length <= MAX_JOINED_CHARS && !/[^ -~]/.test(content)) {
-      const head = wholeHead(response, content.length, options);
-      return writeAll(
-        client,
-        encoder.encode(options.head.method === "HEAD" ? head : head + content),
-      );
-    }
-    return writeBytes(client, response, encoder.encode(content), options);
-  }
-  if (isBodiless(response)) return writeBytes(client, response, new Uint8Array(0), options);
-  return response.arrayBuffer().then((body) =>
-    writeBytes(client, response, new Uint8Array(body), options)
-  );
+  const body = await response.bytes();
+  const start = encoder.encode(wholeHead(response, body.length, options.keepAlive));
+  await writeAll(client, options.head.method === "HEAD" ? start : concatBytes([start, body]));
 }
-
-interface WholeOptions {
-  readonly keepAlive: boolean;
-  readonly head: RequestHead;
-}
-
-const MAX_JOINED_CHARS = 1_024;
 
 function isBodiless({ status }: Response): boolean {
   return status === 204 || status === 304;
 }
 
-function writeBytes(
-  client: Duplex,
-  response: Response,
-  body: Uint8Array,
-  options: WholeOptions,
-): Promise<void> {
-  const start = encoder.encode(wholeHead(response, body.length, options));
-  return writeAll(client, options.head.method === "HEAD" ? start : concatBytes([start, body]));
-}
-
-function wholeHead(response: Response, length: number, { keepAlive }: WholeOptions): string {
+function wholeHead(response: Response, length: number, keepAlive: boolean): string {
   let head = statusLine(response);
   response.headers.forEach((value, name) => {
     if (name !== "content-length") head += `${wireName(name)}: ${value}\r\n`;
@@ -73,21 +39,9 @@ function statusLine({ status, statusText }: Response): string {
   return `HTTP/1.1 ${status} ${statusText || REASONS[status] || "Status"}\r\n`;
 }
 
-const wireNames = new Map<string, string>();
-/**
- * Maximum number of cached header names. This is far more than the number of distinct names that
- * fleet's routes and the engine send.
- */
-const MAX_WIRE_NAMES = 200;
-
 /** Capitalizes a header name: `content-type` becomes `Content-Type`. */
 function wireName(name: string): string {
-  let text = wireNames.get(name);
-  if (text === undefined) {
-    text = name.replace(/(^|-)[a-z]/g, (part) => part.toUpperCase());
-    if (wireNames.size < MAX_WIRE_NAMES) wireNames.set(name, text);
-  }
-  return text;
+  return name.replace(/(^|-)[a-z]/g, (part) => part.toUpperCase());
 }
 
 /**

@@ -1,7 +1,6 @@
 import type { Context } from "hono";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
-import { answer } from "./answer.ts";
 
 /**
  * Answers with the result of `look`. The header `Fleet-Stale` is set if a majority of the managers
@@ -13,7 +12,7 @@ export async function read(
   look: (view: View) => unknown,
 ): Promise<Response> {
   const { value, stale } = await backend.read(look, context.req.raw.signal);
-  const response = answer(context, 200, value);
+  const response = context.json(value);
   if (stale) response.headers.set("fleet-stale", "true");
   return response;
 }

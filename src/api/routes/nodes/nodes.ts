@@ -8,7 +8,6 @@ import type { Node, NodeSpec } from "../../../model/node.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend, ManagerState } from "../../backend.ts";
 import { nodeJson } from "../../projection/node.ts";
-import { answer } from "../answer.ts";
 import { lookUp } from "../lookup.ts";
 import { bodyOf, filtersOf, labelMatches, looseBoolean, passes, versionOf } from "../query.ts";
 
@@ -120,7 +119,7 @@ export function nodeRoutes(app: Hono, backend: Backend): void {
     // A newer version can have another role or availability. The leader refuses an older version.
     const spec = wholeSpec(body, version <= node.Version.Index ? node.Spec : undefined);
     await backend.call("node.update", { id: node.ID, version, spec }, c.req.raw.signal);
-    return answer(c, 200);
+    return c.body(null, 200);
   });
 
   app.delete("/nodes/:id", async (c) => {
@@ -130,6 +129,6 @@ export function nodeRoutes(app: Hono, backend: Backend): void {
       { id: node.ID, force: looseBoolean(c, "force") },
       c.req.raw.signal,
     );
-    return answer(c, 200);
+    return c.body(null, 200);
   });
 }

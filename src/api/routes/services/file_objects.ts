@@ -7,7 +7,6 @@ import { SecretSpec } from "../../../model/secret.ts";
 import { stackVersionOf } from "../../../model/stack_version.ts";
 import type { Objects } from "../../../model/objects.ts";
 import type { Backend } from "../../backend.ts";
-import { answer } from "../answer.ts";
 import { lookUp } from "../lookup.ts";
 import { bodyOf, filtersOf, labelMatches, passes, versionOf } from "../query.ts";
 import { read } from "../read.ts";
@@ -71,7 +70,7 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
   app.post(`${base}/create`, async (c) => {
     const spec = withPlainData(await bodyOf(c, SCHEMA[kind], `${kind} spec`));
     const { id } = await backend.call(`${kind}.create`, { spec }, c.req.raw.signal);
-    return answer(c, 201, { ID: id });
+    return c.json({ ID: id }, 201);
   });
   app.get(
     `${base}/:id`,
@@ -82,7 +81,7 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
     const spec = withPlainData(await bodyOf(c, SCHEMA[kind], `${kind} spec`));
     const { value: object } = await backend.read((view) => lookUp(view, kind, c.req.param("id")));
     await backend.call(`${kind}.update`, { id: object.ID, version, spec }, c.req.raw.signal);
-    return answer(c, 200);
+    return c.body(null, 200);
   });
   // This route is a fleet extension: Docker has no way to change the data of a secret or config.
   app.post(`/fleet${base}/:id/rotate`, async (c) => {
@@ -96,7 +95,7 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
       ...(Labels ? { labels: Labels } : {}),
       except: Except,
     }, c.req.raw.signal);
-    return answer(c, 200, { ID: id, Services: services });
+    return c.json({ ID: id, Services: services });
   });
   app.post(`/fleet${base}/:id/compare`, async (c) => {
     const { Data } = await bodyOf(c, CompareBody, `${kind} data`);
@@ -109,11 +108,11 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
         "this manager may not know the newest version; try again",
       );
     }
-    return answer(c, 200, { Same: object.Spec.Data === Data });
+    return c.json({ Same: object.Spec.Data === Data });
   });
   app.delete(`${base}/:id`, async (c) => {
     const { value: object } = await backend.read((view) => lookUp(view, kind, c.req.param("id")));
     await backend.call(`${kind}.remove`, { id: object.ID }, c.req.raw.signal);
-    return answer(c, 204);
+    return c.body(null, 204);
   });
 }

@@ -15,7 +15,6 @@ import { taskJson } from "../../projection/task.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { lookupLogins } from "../images/lookup_logins.ts";
 import { pinImage } from "./image_digest.ts";
-import { answer } from "../answer.ts";
 import { lookUp } from "../lookup.ts";
 import {
   bodyOf,
@@ -60,10 +59,10 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     const { spec, warnings } = await pinImage(c, engine, given, logins(c, auth));
     const created = await backend.call("service.create", { spec }, c.req.raw.signal);
     warnings.push(...created.warnings);
-    return answer(c, 201, {
+    return c.json({
       ID: created.id,
       ...(warnings.length > 0 ? { Warnings: warnings } : {}),
-    });
+    }, 201);
   });
 
   app.get("/services/:id", (c) =>
@@ -120,7 +119,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     warnings.push(...updated.warnings);
     // If there are no warnings, an update response has `Warnings: null`, whereas a create response
     // omits the field. Docker does the same.
-    return answer(c, 200, { Warnings: warnings.length > 0 ? warnings : null });
+    return c.json({ Warnings: warnings.length > 0 ? warnings : null });
   });
 
   app.delete("/services/:id", async (c) => {
@@ -128,7 +127,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       lookUp(view, "service", c.req.param("id"))
     );
     await backend.call("service.remove", { id: service.ID }, c.req.raw.signal);
-    return answer(c, 200);
+    return c.body(null, 200);
   });
 
   app.get("/tasks", (c) =>
