@@ -6,7 +6,6 @@ import type { Duplex } from "../src/base/duplex.ts";
 import { tlsOptions } from "./client_tls.ts";
 import type { ClientTls } from "./client_tls.ts";
 import type { UpgradedConnection } from "./http_upgrade.ts";
-import { sendShort } from "./short_request.ts";
 
 export const DEFAULT_SOCKET = "/run/fleet/fleet.sock";
 export const DEFAULT_HOST = `unix://${DEFAULT_SOCKET}`;
@@ -114,7 +113,7 @@ export function connect(
   const token = target.socket === undefined ? credentials?.().token : undefined;
 
   async function request(method: string, path: string, options: RequestOptions = {}) {
-    // Creating the client reads the system's certificates, and short requests do not need it.
+    // Creating the client reads the system's certificates, and local commands do not need it.
     if (socket !== undefined) http ??= unixHttpClient(socket);
     const headers = new Headers(options.headers);
     if (options.body !== undefined) headers.set("Content-Type", "application/json");
@@ -139,18 +138,11 @@ export function connect(
   }
 
   async function answerText(method: string, path: string, options: RequestOptions = {}) {
-    if (socket === undefined || send !== fetch || options.headers || options.bytes) {
-      return await (await request(method, path, options)).text();
-    }
-    const { query, body, signal } = options;
-    const short = { method, path: path + queryText(query), body, ...(signal ? { signal } : {}) };
-    const { status, header, text } = await sendShort(socket, short).catch((error) => {
-      if (signal?.aborted) throw signal.reason;
-      throw connectError(shown, error, method !== "GET");
+    const response = await request(method, path, options);
+    return await response.text().catch(() => {
+      options.signal?.throwIfAborted();
+      throw connectError(shown, "the connection ended before the answer did", method !== "GET");
     });
-    if (header(STALE_HEADER) === "true") onStale();
-    if (status >= 200 && status < 300) return text;
-    throw new ApiError(status, refusalText(status, text));
   }
 
   async function json<T>(method: string, path: string, options?: RequestOptions): Promise<T> {

@@ -1,6 +1,7 @@
 import { writeAll } from "../src/base/duplex.ts";
 import type { Duplex } from "../src/base/duplex.ts";
 import { FleetError } from "../src/base/errors.ts";
+import { encodeHead } from "../src/base/http/request.ts";
 import { tlsOptions } from "./client_tls.ts";
 import type { ClientTls } from "./client_tls.ts";
 
@@ -58,16 +59,15 @@ export async function requestUpgrade(
   token?: string,
 ): Promise<UpgradedConnection | Refusal> {
   const content = encoder.encode(JSON.stringify(body));
-  const head = [
-    `POST ${path} HTTP/1.1`,
-    "Host: docker",
-    "Content-Type: application/json",
-    `Content-Length: ${content.length}`,
-    "Connection: Upgrade",
-    "Upgrade: tcp",
-    ...(token === undefined ? [] : [`Authorization: Bearer ${token}`]),
-  ];
-  await writeAll(connection, encoder.encode(`${head.join("\r\n")}\r\n\r\n`));
+  const headers = Object.entries({
+    Host: "docker",
+    "Content-Type": "application/json",
+    "Content-Length": `${content.length}`,
+    Connection: "Upgrade",
+    Upgrade: "tcp",
+    ...(token === undefined ? {} : { Authorization: `Bearer ${token}` }),
+  });
+  await writeAll(connection, encodeHead({ method: "POST", target: path, headers }));
   await writeAll(connection, content);
   const { text, rest } = await readHead(connection);
   const status = Number(/^HTTP\/1\.[01] (\d{3})/.exec(text)?.[1]);

@@ -1,10 +1,152 @@
+import { CommanderError } from "commander";
+import { messageOf } from "../src/base/errors.ts";
+import { ApiError, connect, DEFAULT_HOST, sshDestination } from "./client.ts";
 import { COMMANDS } from "./commands.ts";
+import { chosenContext } from "./context/store.ts";
 import type { CliEnvironment } from "./environment.ts";
-import { runCommands } from "./run_commands.ts";
+import { EXIT, EXIT_CODES_HELP, exitCodeOf } from "./exit_codes.ts";
+import { FleetCommand } from "./fleet_command.ts";
+import { clientTls } from "./client_tls.ts";
+import type { Entry, Verb, VerbContext } from "./verb.ts";
+import { versionText } from "./version_text.ts";
 
-export { reportFailure } from "./run_commands.ts";
+/**
+ * The warning shown when a response may be stale. This can happen because a manager still serves
+ * reads after the managers have lost their quorum.
+ */
+const STALE =
+  "WARNING: no majority of the managers answers: this is one manager's view and may be out of date";
 
-/** Runs any of fleet's commands, and resolves to the exit code. */
-export function runProgram(argv: readonly string[], env: CliEnvironment): Promise<number> {
-  return runCommands(COMMANDS, argv, env);
+function once(act: () => void): () => void {
+  let done = false;
+  return () => {
+    if (done) return;
+    done = true;
+    act();
+  };
+}
+
+type Entries = Readonly<Record<string, Entry>>;
+
+/** Parses `argv` (without the executable), runs the chosen verb, and resolves to the exit code. */
+export async function runProgram(argv: readonly string[], env: CliEnvironment): Promise<number> {
+  let exitCode: number = EXIT.ok;
+  const program = new FleetCommand("fleet");
+  program
+    .description("Run services on a cluster of Docker hosts.")
+    .value("-H, --host <address>", `Agent to connect to (env FLEET_HOST, default ${DEFAULT_HOST})`)
+    .value("-c, --context <name>", "Context to use (env FLEET_CONTEXT); see fleet context ls")
+    .version(versionText(env.build), "-v, --version", "Print version and quit")
+    .enablePositionalOptions()
+    .exitOverride()
+    .configureOutput({
+      writeOut: (text) => env.stdout.write(text),
+      writeErr: (text) => env.stderr.write(text),
+      getOutHelpWidth: () => env.stdout.columns(),
+      getErrHelpWidth: () => env.stderr.columns(),
+      getOutHasColors: () => false,
+      getErrHasColors: () => false,
+    })
+    .helpCommand(false)
+    .addHelpText("after", `\n${EXIT_CODES_HELP}`);
+  addEntries(program, COMMANDS, async (verb, command) => {
+    const [, noun = ""] = commandPath(command).split(" ");
+    const chosen = COMMANDS[noun]?.local ? undefined : await chosenContext(env, program.opts());
+    const given = chosen?.host;
+    const tunnel = await tunnelTo(given, env);
+    const client = connect(
+      tunnel ? `unix://${tunnel.socket}` : given || DEFAULT_HOST,
+      await clientTls(given, env, chosen?.certPath),
+      once(() => env.stderr.write(`${STALE}\n`)),
+      undefined,
+      given || DEFAULT_HOST,
+    );
+    const context: VerbContext = {
+      env,
+      client,
+      hostGiven: Boolean(given),
+      commands: COMMANDS,
+      ...(tunnel ? { via: sshDestination(given ?? "")! } : {}),
+      print: (line) => env.stdout.write(`${line}\n`),
+      warn: (line) => env.stderr.write(`${line}\n`),
+    };
+    try {
+      exitCode = await verb.run(context, command.args, command.opts() as never) ?? EXIT.ok;
+    } finally {
+      client.close();
+      tunnel?.close();
+    }
+  });
+  try {
+    await program.parseAsync(helpLast(COMMANDS, argv), { from: "user" });
+  } catch (error) {
+    return reportFailure(error, env);
+  }
+  return exitCode;
+}
+
+/** Opens an SSH tunnel if `host` is `ssh://…`; undefined for other hosts. */
+async function tunnelTo(host: string | undefined, env: CliEnvironment) {
+  const destination = sshDestination(host ?? "");
+  return destination === undefined ? undefined : await env.sshTunnel(destination);
+}
+
+/** Prints an error's message on standard error and returns its exit code. */
+export function reportFailure(error: unknown, env: CliEnvironment): number {
+  // Commander has already written its own message.
+  if (error instanceof CommanderError) {
+    return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
+  }
+  const prefix = error instanceof ApiError ? "Error response from daemon" : "error";
+  env.stderr.write(`${prefix}: ${messageOf(error)}\n`);
+  return exitCodeOf(error);
+}
+
+type Run = (verb: Verb<never>, command: FleetCommand) => Promise<void>;
+
+/**
+ * Adds one level of commands with their names and summaries. To keep start-up fast, the rest is
+ * done on demand: the subcommands of a group such as `service` are added only when the group is
+ * chosen, and a command's file is loaded only when the command is chosen.
+ */
+function addEntries(
+  parent: FleetCommand,
+  entries: Entries,
+  run: Run,
+): void {
+  for (const [name, entry] of Object.entries(entries)) {
+    const command = parent.command(name, { hidden: entry.hidden ?? false }) as FleetCommand;
+    command.summary(entry.summary).description(`${entry.summary}.`).helpCommand(false);
+    if (entry.aliases) command.aliases([...entry.aliases]);
+    if (entry.verbs) command.usage("COMMAND");
+  }
+  parent.hook("preSubcommand", async (_parent, chosen) => {
+    const command = chosen as FleetCommand;
+    const entry = entries[command.name()];
+    if (entry?.verbs) return addEntries(command, entry.verbs, run);
+    const loaded = await entry?.load?.();
+    if (!loaded) return;
+    const path = commandPath(command);
+    command.showHelpAfterError(`See "${path} --help".`);
+    command.action(() => run(loaded.verb, command));
+    loaded.verb.define(command);
+  });
+}
+
+function commandPath(command: FleetCommand): string {
+  const parent = command.parent as FleetCommand | null;
+  return parent ? `${commandPath(parent)} ${command.name()}` : command.name();
+}
+
+/**
+ * Turns the word `help` into a trailing `--help` flag. The word may be the first argument, or
+ * follow a command group such as `service`, as in `fleet service help create`.
+ */
+function helpLast(commands: Entries, argv: readonly string[]): string[] {
+  const [first, second, ...rest] = argv;
+  if (first === "help") return [...argv.slice(1), "--help"];
+  if (second === "help" && first !== undefined && commands[first]?.verbs) {
+    return [first, ...rest, "--help"];
+  }
+  return [...argv];
 }

@@ -1,6 +1,7 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { readLines } from "../../base/lines.ts";
 import { SERVICE_ENVIRONMENT, SERVICE_UMASK_TEXT } from "../../base/service_settings.ts";
+import { encodeHead } from "../../base/http/request.ts";
 import { BOOT_SCRIPT, bootArgv, engineConfig, hostEnvironment, ownExecutable } from "./boot.ts";
 import { nameFlag } from "./layout.ts";
 import type { HostLayout, LabLayout } from "./layout.ts";
@@ -383,9 +384,8 @@ async function firstLine(stream: ReadableStream<Uint8Array>): Promise<string> {
 async function answers(socket: string): Promise<boolean> {
   try {
     using connection = await Deno.connect({ transport: "unix", path: socket });
-    await connection.write(
-      new TextEncoder().encode("GET /_ping HTTP/1.1\r\nHost: lab\r\nConnection: close\r\n\r\n"),
-    );
+    const headers = Object.entries({ Host: "lab", Connection: "close" });
+    await connection.write(encodeHead({ method: "GET", target: "/_ping", headers }));
     const buffer = new Uint8Array(64);
     const count = await connection.read(buffer) ?? 0;
     return new TextDecoder().decode(buffer.subarray(0, count)).startsWith("HTTP/1.1 200");

@@ -1,5 +1,6 @@
 import { lookup } from "node:dns/promises";
 import { abortable } from "../../base/abortable.ts";
+import { encodeHead } from "../../base/http/request.ts";
 import type { NameLook } from "../../model/certificate_order.ts";
 
 const HTTP_PORT = 80;
@@ -39,9 +40,9 @@ async function answerAt(
   signal.addEventListener("abort", close, { once: true });
   try {
     const connection = await abortable(connecting, signal);
-    const path = `/.well-known/acme-challenge/${token}`;
-    const request = `GET ${path} HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`;
-    await connection.write(new TextEncoder().encode(request));
+    const target = `/.well-known/acme-challenge/${token}`;
+    const headers = Object.entries({ Host: host, Connection: "close" });
+    await connection.write(encodeHead({ method: "GET", target, headers }));
     let text = "";
     const part = new Uint8Array(MAX_ANSWER_BYTES);
     while (text.length < MAX_ANSWER_BYTES) {

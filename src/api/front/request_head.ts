@@ -1,4 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
+import { encodeHead } from "../../base/http/request.ts";
 import { hidesClusterPath, pathOf } from "./route_choice.ts";
 
 /**
@@ -153,9 +154,5 @@ export function engineHead(head: RequestHead): Uint8Array {
     ...head.headers.filter(([name]) => name !== "connection" && name !== "keep-alive"),
     ["connection", "close"] as const,
   ];
-  const lines = [
-    `${head.method} ${head.target} HTTP/${head.version}`,
-    ...headers.map(([name, value]) => `${name}: ${value}`),
-  ];
-  return Uint8Array.from(lines.join("\r\n") + "\r\n\r\n", (char) => char.charCodeAt(0));
+  return encodeHead({ ...head, headers });
 }

@@ -2,6 +2,7 @@ import { close, writeAll } from "../../base/duplex.ts";
 import type { Duplex } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
 import { readAnswer, textOf } from "../../base/http/answer.ts";
+import { encodeHead } from "../../base/http/request.ts";
 import { allowedRequest } from "../../model/exchange.ts";
 import type { ExchangeRequest } from "../../model/exchange.ts";
 
@@ -53,18 +54,18 @@ async function sendHead(dial: DialEngine, head: Uint8Array): Promise<Duplex> {
 function requestHead(
   { method, path, headers }: Pick<ExchangeRequest, "method" | "path" | "headers">,
 ): Uint8Array {
-  const lines = [`${method} ${path} HTTP/1.1`, "host: docker"];
+  const sent: [string, string][] = [["host", "docker"]];
   for (const [name, value] of headers) {
     if (!HEADERS.includes(name)) continue;
     if (!VALUE.test(value)) throw new FleetError("forbidden", `header ${name} is malformed`);
-    lines.push(`${name}: ${value}`);
+    sent.push([name, value]);
   }
   const upgrade = headers.some(([name]) => name === "upgrade");
   // Always send "Connection: close". The engine then closes the connection after responding, unless
   // the response switches protocols. Without the header, the engine would read any further bytes as
   // a second request, which would bypass our checks.
-  lines.push(`connection: ${upgrade ? "Upgrade, close" : "close"}`);
-  return new TextEncoder().encode(`${lines.join("\r\n")}\r\n\r\n`);
+  sent.push(["connection", upgrade ? "Upgrade, close" : "close"]);
+  return encodeHead({ method, target: path, headers: sent });
 }
 
 /** @throws FleetError not-found when the exec instance belongs to another container */

@@ -31,7 +31,7 @@ async function withServer(
   }
 }
 
-const OK = "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\ntrue";
+const OK = "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 4\r\n\r\ntrue";
 
 Deno.test("text from a user is encoded into the request's path, and cannot add a header", async () => {
   await withServer([OK, OK, OK], async (host, seen) => {
@@ -40,7 +40,7 @@ Deno.test("text from a user is encoded into the request's path, and cannot add a
     await client.get("/services/a b\r\nX: y");
     await client.get("/services/ä/../x");
     client.close();
-    assert.deepEqual(seen.map((text) => text.split("\r\n")[0]), [
+    assert.deepEqual(seen.map((text) => text.split("\r\n")[0]!.replace("http://127.0.0.1", "")), [
       "GET /nodes?filters=%7B%22a+b%22%3A1%7D HTTP/1.1",
       "GET /services/a%20bX:%20y HTTP/1.1",
       "GET /services/x HTTP/1.1",
