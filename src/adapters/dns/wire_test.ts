@@ -4,7 +4,6 @@ import { Buffer } from "node:buffer";
 import packet from "dns-packet";
 import type { Packet } from "./dns_packet.d.ts";
 import fc from "fast-check";
-import { SeededRandom } from "../../base/random.ts";
 import { answers, decodeQuery, encodeAnswer, encodeError, withId } from "./wire.ts";
 import type { Query } from "./wire.ts";
 
