@@ -24,7 +24,6 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   raft: () => import("../tests/bench/raft.ts"),
   restart: () => import("../tests/bench/restart.ts"),
   failover: () => import("../tests/bench/failover.ts"),
-  "failover-worker": () => import("../tests/bench/failover_worker.ts"),
   "lost-nodes": () => import("../tests/bench/lost_nodes.ts"),
   schedule: () => import("../tests/bench/schedule.ts"),
   converge: () => import("../tests/bench/converge.ts"),

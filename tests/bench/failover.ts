@@ -1,113 +1,146 @@
+import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
 import { until } from "../../src/adapters/lab_hosts/process.ts";
+import { unixHttpClient } from "../../src/base/outgoing.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable } from "./figures.ts";
-import { formSwarm, leaveSwarm } from "./swarm_peer.ts";
+import { formSwarm } from "./swarm_peer.ts";
 
-const ROUNDS = 20;
-/**
- * Number of rounds for Docker Swarm. It gets fewer rounds than fleet, because each of its rounds
- * takes about ten seconds.
- */
-const PEER_ROUNDS = 5;
-const POLL_MS = 5;
+const ROUNDS = 3;
+const REPLICAS = 6;
+const WAIT_MS = 120_000;
+/** A write that was passed on to a dead leader may get no answer, so the client tries again. */
+const WRITE_TIMEOUT_MS = 500;
+
+/** Each fault resolves to the time at which it struck. */
+const FAULTS = {
+  // The link goes first: a machine without power closes no connection.
+  "power cut": async (host: LabHost): Promise<number> => {
+    await host.link("down");
+    const at = performance.now();
+    await host.crash();
+    return at;
+  },
+  "agent and engine killed": async (host: LabHost): Promise<number> => {
+    const at = performance.now();
+    await Promise.all([host.stop("agent", "SIGKILL"), host.killEngine()]);
+    return at;
+  },
+} as const;
+type Fault = keyof typeof FAULTS;
+
+interface Cluster {
+  readonly lab: FleetLab;
+  readonly isFleet: boolean;
+}
 
 /**
- * Measures the time from the death of the leader until another manager accepts a write: first with
- * fleet, then with Docker Swarm on the same engines.
+ * Measures how long fleet and Docker Swarm take to recover from the same faults of a worker and of
+ * the leader. An argument after the benchmark's name sets the number of rounds.
  */
 export async function run(): Promise<void> {
-  const lab = await FleetLab.up("bench", 3);
-  const rows = [["leader killed -> next accepted write", "median", "max", "rounds"]];
-  try {
-    await lab.form({ managers: 3 });
-    rows.push(row("fleet", await fleetRounds(lab)));
-    for (const host of lab.lab.hosts) await host.stop("agent");
-    await formSwarm(lab.lab, 3);
-    rows.push(row("Docker Swarm", await swarmRounds(lab)));
-    await leaveSwarm(lab.lab);
-  } finally {
-    await lab.down();
+  const rounds = Number(Deno.args[1] ?? ROUNDS);
+  const cases = [
+    ["worker lost -> its tasks run elsewhere", 1, loseWorker],
+    ["leader lost -> next accepted write", 3, loseLeader],
+  ] as const;
+  for (const [title, managers, lose] of cases) {
+    const rows = [[title, "", "median", "max"]];
+    for (const isFleet of [true, false]) {
+      const lab = await FleetLab.up("bench", 3);
+      try {
+        if (isFleet) await lab.form({ managers });
+        else {
+          for (const host of lab.lab.hosts) await host.stop("agent");
+          await formSwarm(lab.lab, managers);
+        }
+        for (const fault of Object.keys(FAULTS) as Fault[]) {
+          const times: number[] = [];
+          for (let i = 0; i < rounds; i++) times.push(await lose({ lab, isFleet }, fault));
+          const seconds = [median(times), Math.max(...times)].map((ms) =>
+            `${(ms / 1000).toFixed(2)} s`
+          );
+          rows.push([fault, isFleet ? "fleet" : "Docker Swarm", ...seconds]);
+        }
+      } finally {
+        await lab.down();
+      }
+    }
+    printTable(rows);
   }
-  printTable(rows);
 }
 
-function row(name: string, times: readonly number[]): string[] {
-  const ms = (value: number) => `${value.toFixed(0)} ms`;
-  return [name, ms(median(times)), ms(Math.max(...times)), String(times.length)];
+async function loseWorker(cluster: Cluster, fault: Fault): Promise<number> {
+  const { lab } = cluster;
+  await leaderOfWhole(cluster);
+  const name = `web-${crypto.randomUUID()}`;
+  const running = async (...hosts: string[]) => {
+    const list = ["ps", "-q", "--filter", `label=com.docker.swarm.service.name=${name}`];
+    const lists = await Promise.all(hosts.map((host) => lab.host(host).docker(list)));
+    return lists.flatMap(({ stdout }) => stdout.split("\n").filter(Boolean)).length;
+  };
+  await docker(cluster, [
+    ...["service", "create", "-d", "--no-resolve-image", "--stop-grace-period", "0s"],
+    ...["--name", name, "--replicas", `${REPLICAS}`, "busybox:latest", "sleep", "100000"],
+  ]);
+  await until(
+    "all tasks run",
+    async () => (await docker(cluster, ["service", "ls"])).includes(`${REPLICAS}/${REPLICAS}`),
+    WAIT_MS,
+  );
+  if (await running("h3") === 0) throw new Error("h3 has no task to lose");
+  const at = await FAULTS[fault](lab.host("h3"));
+  await until("tasks elsewhere", async () => await running("h1", "h2") === REPLICAS, WAIT_MS, 100);
+  const ms = performance.now() - at;
+  await docker(cluster, ["service", "rm", name]);
+  await revive(cluster, lab.host("h3"));
+  return ms;
 }
 
-async function fleetRounds(lab: FleetLab): Promise<number[]> {
-  const times: number[] = [];
-  const back = () =>
-    until(
-      "three managers",
-      async () => (await lab.try("h1", "info")).stdout.includes("3 managers, 3 reachable"),
-      30_000,
-    );
-  await back();
-  for (let round = 0; round < ROUNDS; round++) {
-    const names = ["node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}"];
-    const leader = /^(\S+) Leader$/m.exec(await lab.fleet("h1", ...names))![1]!;
-    const other = leader === "h1" ? "h2" : "h1";
-    lab.host(leader).signal("agent", "SIGKILL");
-    times.push(await untilAccepted(lab.host(other).layout.fleetSocket));
-    await lab.host(leader).stop("agent", "SIGKILL");
-    await lab.host(leader).startAgent();
-    await back();
-  }
-  return times;
+async function loseLeader(cluster: Cluster, fault: Fault): Promise<number> {
+  const leader = cluster.lab.host(await leaderOfWhole(cluster));
+  const other = cluster.lab.host(leader.name === "h1" ? "h2" : "h1");
+  const at = await FAULTS[fault](leader);
+  await untilWritten(cluster, other);
+  const ms = performance.now() - at;
+  await revive(cluster, leader);
+  await untilWritten(cluster, leader);
+  return ms;
 }
 
-async function swarmRounds(lab: FleetLab): Promise<number[]> {
-  const times: number[] = [];
-  const nodes = async (host: string) =>
-    (await lab.host(host).docker([
-      ...["node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}"],
-    ])).stdout;
-  const back = () =>
-    until("three managers", async () => {
-      const lines = (await nodes("h1")).trim().split("\n");
-      return lines.filter((line) => /Ready (Leader|Reachable)$/.test(line)).length === 3;
-    }, 60_000);
-  await back();
-  for (let round = 0; round < PEER_ROUNDS; round++) {
-    const leader = /^(\S+) \S+ Leader$/m.exec(await nodes("h1"))![1]!;
-    const other = leader === "h1" ? "h2" : "h1";
-    lab.host(leader).signal("dockerd", "SIGKILL");
-    times.push(await untilAccepted(lab.host(other).layout.engineSocket));
-    await lab.host(leader).stop("dockerd", "SIGKILL");
-    await lab.host(leader).startEngine();
-    await back();
-  }
-  return times;
+async function revive({ isFleet }: Cluster, host: LabHost): Promise<void> {
+  if (!host.isUp()) await host.boot();
+  await host.startEngine();
+  if (isFleet) await host.startAgent();
 }
 
-let count = 0;
-
-/**
- * Milliseconds until a write through the HTTP API at `socket` is accepted; fleet and Docker Swarm
- * have the same API.
- */
-async function untilAccepted(socket: string): Promise<number> {
-  const at = performance.now();
-  await until("a write is accepted", () => accepts(socket), 60_000, POLL_MS);
-  return performance.now() - at;
+async function docker({ lab, isFleet }: Cluster, args: readonly string[]): Promise<string> {
+  return (await (isFleet ? lab.tryDocker("h1", args) : lab.host("h1").docker(args))).stdout;
 }
 
-async function accepts(socket: string): Promise<boolean> {
-  const client = Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
-  try {
+/** Waits until all nodes are ready and all managers reachable, and returns the leader's name. */
+async function leaderOfWhole(cluster: Cluster): Promise<string> {
+  const list = ["node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}"];
+  let leader: string | undefined;
+  await until("a whole cluster", async () => {
+    const nodes = await docker(cluster, list);
+    leader = /^(\S+) Ready Leader$/m.exec(nodes)?.[1];
+    return leader !== undefined && nodes.match(/ Ready ?(Leader|Reachable)?$/gm)?.length === 3;
+  }, WAIT_MS);
+  return leader!;
+}
+
+async function untilWritten({ isFleet }: Cluster, { layout }: LabHost): Promise<void> {
+  using client = unixHttpClient(isFleet ? layout.fleetSocket : layout.engineSocket);
+  const write = async () => {
     const response = await fetch("http://127.0.0.1/configs/create", {
       method: "POST",
       client,
       headers: { "content-type": "application/json" },
-      body: JSON.stringify({ Name: `round-${count++}`, Data: "eA==" }),
+      body: JSON.stringify({ Name: crypto.randomUUID(), Data: "eA==" }),
+      signal: AbortSignal.timeout(WRITE_TIMEOUT_MS),
     } as RequestInit);
     await response.text();
     return response.status === 201;
-  } catch {
-    return false;
-  } finally {
-    client.close();
-  }
+  };
+  await until("a write is accepted", () => write().catch(() => false), WAIT_MS, 5);
 }
