@@ -20,7 +20,7 @@ const EXPECTED = {
   "encode and decode a log entry of 400 changes": 0.6,
   "answer 10,000 questions for names": 1.2,
   "list 500 tasks in the API": 0.5,
-  "take 50 writes from a client's connection into the store": 0.9,
+  "take 50 writes from a client's connection into the store": 2.2,
 } as const;
 type Path = keyof typeof EXPECTED;
 

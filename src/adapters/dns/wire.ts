@@ -180,7 +180,7 @@ export function encodeError(request: Uint8Array, rcode: Rcode): Uint8Array {
   return answer;
 }
 
-export function idOf(message: Uint8Array): number {
+function idOf(message: Uint8Array): number {
   return word(message, 0);
 }
 

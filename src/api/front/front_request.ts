@@ -15,14 +15,14 @@ export function frontRequest(
   body: Uint8Array,
   signal: AbortSignal,
 ): Request {
-  const url = new URL(`http://fleet${target.replaceAll("#", "%23")}`);
+  const url = new URL(`http://fleet${target}`);
   const path = pathOf(target);
   if (decodeURIComponent(url.pathname) !== decodeURIComponent(path)) throw malformedPath(path);
   if (!METHODS.includes(method)) throw new FleetError("not-found", "page not found");
   const hasBody = body.length > 0 && method !== "GET" && method !== "HEAD";
   return new Request(url, {
     method,
-    headers: headers.map(([name, value]) => [name, value]),
+    headers: headers.map(([name, value]): [string, string] => [name, value]),
     body: hasBody ? body as Uint8Array<ArrayBuffer> : null,
     signal,
   });

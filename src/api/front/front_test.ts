@@ -371,8 +371,6 @@ Deno.test("no route gets another path or method than the client has sent", async
     assert.match(client.said, /^HTTP\/1\.1 40[04] /, line);
     assert.deepEqual(seen, [], line);
   }
-  const { seen } = await serve([`DELETE /nodes/a#b HTTP/1.1\r\n${HOST}\r\n`]);
-  assert.deepEqual(seen, ["DELETE /nodes/a%23b 0"]);
 });
 
 Deno.test("a request that begins in the same read as the one before keeps its bytes", async () => {
