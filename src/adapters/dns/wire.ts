@@ -180,10 +180,6 @@ export function encodeError(request: Uint8Array, rcode: Rcode): Uint8Array {
   return answer;
 }
 
-function idOf(message: Uint8Array): number {
-  return word(message, 0);
-}
-
 /** A copy of the message with another id. */
 export function withId(message: Uint8Array, id: number): Uint8Array {
   // Not `slice`: for a Buffer it returns a view, so the caller's message would change too.
