@@ -82,7 +82,7 @@ export function createApp(
   const words = new EngineWords(engine);
   const app = createRoutes(node, engine, words, options);
   return async (request) => {
-    if (!words.areKnown) await words.learn();
+    await words.learn();
     try {
       const target = targetOf(request.url);
       words.check(target);

@@ -18,10 +18,6 @@ export class EngineWords {
     this.#engine = engine;
   }
 
-  get areKnown(): boolean {
-    return this.#headers.size > 0;
-  }
-
   /** Caches the headers from a response of the engine. */
   note(headers: Headers): void {
     const found = HEADERS.flatMap((name) => {
@@ -43,7 +39,7 @@ export class EngineWords {
    * about the cluster are still served while the engine does not answer.
    */
   async learn(): Promise<void> {
-    if (this.areKnown) return;
+    if (this.#headers.size > 0) return;
     try {
       const response = await this.#engine("/_ping", { method: "HEAD" });
       await response.body?.cancel();

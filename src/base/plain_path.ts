@@ -1,7 +1,5 @@
 // deno-lint-ignore no-control-regex
 const CONTROL = /[\x00-\x1f\x7f]/;
-/** Nearly every path looks like this: its segments begin with a letter or digit, and need no decoding. */
-const ONLY_WORDS = /^(?:\/\w[\w.-]*)+$/;
 
 /**
  * Whether every server reads `path` the same way. Once decoded, the path must begin with a slash
@@ -10,7 +8,6 @@ const ONLY_WORDS = /^(?:\/\w[\w.-]*)+$/;
  * checked.
  */
 export function isPlainPath(path: string): boolean {
-  if (ONLY_WORDS.test(path)) return true;
   let decoded: string;
   try {
     decoded = decodeURIComponent(path);

@@ -6,11 +6,8 @@ import { ownClient } from "../lab/support/own_client.ts";
 import { LabRegistry, REGISTRY_SETTINGS } from "../lab/support/registry.ts";
 
 const HOSTS = 3;
-/**
- * Number of rounds for each image store. containerd's store gets more, because the push methods
- * differ less there.
- */
-const ROUNDS = { classic: 3, containerd: 5 } as const;
+/** An argument after the benchmark's name sets another number. */
+const ROUNDS = Number(Deno.args[1] ?? 3);
 const MIB = 1024 * 1024;
 const BASE_MIB = 480;
 const LAYER_MIB = 20;
@@ -18,7 +15,7 @@ const LAYER_MIB = 20;
 const PROGRAMS = "/usr/bin /usr/lib";
 
 /** The engines' image store. */
-type Store = keyof typeof ROUNDS;
+type Store = "classic" | "containerd";
 
 interface Setting {
   /** Link speed of the hosts, in `tc` notation. With "unlimited", the benchmark is CPU-bound. */
@@ -123,7 +120,7 @@ async function measure(store: Store, { cable, content }: Setting): Promise<strin
       },
     };
     const times: Record<string, number[][]> = {};
-    for (let round = 0; round < ROUNDS[store]; round++) {
+    for (let round = 0; round < ROUNDS; round++) {
       // Rotate the order, so that each push method goes first in one round.
       const all = Object.entries(ways);
       const cut = round % all.length;

@@ -2,7 +2,6 @@ import { createHash } from "node:crypto";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/image.ts";
 import { readPieces } from "./read_pieces.ts";
-import { RecentChecks } from "./recent_checks.ts";
 import { Upload } from "./upload.ts";
 
 /** Maximum number of open uploads, including interrupted ones. */
@@ -25,7 +24,6 @@ export class BlobStore {
   readonly #now: () => number;
   readonly #onFull: () => void;
   readonly #onDamaged: (digest: string) => void;
-  readonly #checks: RecentChecks;
   readonly #uploads = new Map<string, Upload>();
   /**
    * The time when the number of open uploads last rose from zero to one. Meaningless while no
@@ -51,7 +49,6 @@ export class BlobStore {
     this.#folder = folder;
     this.#freeBytes = freeBytes;
     this.#now = now;
-    this.#checks = new RecentChecks(now);
   }
 
   /** Creates the folders, and removes the unfinished uploads of an earlier process. */
@@ -71,11 +68,10 @@ export class BlobStore {
     await this.#ending.get(digest)?.catch(() => {});
     try {
       const path = this.#path(digest);
-      const before = await Deno.stat(path);
+      const { size } = await Deno.stat(path);
       const now = new Date(this.#now());
       await Deno.utime(path, now, now);
-      this.#checks.touched(digest, before, await Deno.stat(path));
-      return before.size;
+      return size;
     } catch {
       return undefined;
     }
@@ -89,8 +85,7 @@ export class BlobStore {
   /**
    * The file's bytes from `offset` up to, but not including, `end`. The pieces share one buffer, so
    * each is only valid until the next one is requested. If the whole file is read, it is checked
-   * against its digest before the last piece is yielded, and deleted if it does not match. The
-   * check is skipped if the file has passed it recently.
+   * against its digest before the last piece is yielded, and deleted if it does not match.
    * @throws FleetError not-found; unavailable if the file is damaged; invalid for a bad `digest`
    */
   async *read(digest: string, offset = 0, end = Infinity): AsyncGenerator<Uint8Array> {
@@ -105,7 +100,7 @@ export class BlobStore {
       const info = await file.stat();
       if (offset > 0) await file.seek(offset, Deno.SeekMode.Start);
       const pieces = readPieces(file, end - offset);
-      const mustCheck = offset === 0 && end >= info.size && !this.#checks.has(digest, info);
+      const mustCheck = offset === 0 && end >= info.size;
       yield* mustCheck ? this.#checked(pieces, digest, info) : pieces;
     } finally {
       file.close();
@@ -177,7 +172,6 @@ export class BlobStore {
       const ending = upload.storeAs(this.#path(found));
       this.#ending.set(found, ending);
       await ending.finally(() => this.#ending.delete(found));
-      this.#checks.add(found, await Deno.stat(this.#path(found)));
       return found;
     } finally {
       await upload.discard();
@@ -270,7 +264,6 @@ export class BlobStore {
       const problem = `${digest} was damaged on the disk of ${Deno.hostname()}, and is deleted`;
       throw new FleetError("unavailable", `${problem}: try again to get it from another node`);
     }
-    this.#checks.add(digest, file);
     if (last) yield last;
   }
 

@@ -136,8 +136,7 @@ class Transport implements RaftTransport {
   send(messages: readonly Message[]): void {
     if (this.closed) return;
     for (const message of messages) this.#send(message);
-    // A second flush for the same member finds nothing to do.
-    for (const { to } of messages) {
+    for (const to of new Set(messages.map((message) => message.to))) {
       (this.#peers.get(to) ?? this.#leaving.get(to))?.flush();
       this.#incoming.get(to)?.replies.flush();
     }
@@ -312,9 +311,7 @@ class Transport implements RaftTransport {
 
   /** @throws FleetError when the batch is malformed or has another node as its sender */
   #receive(id: RaftId, bytes: unknown): void {
-    const batch = bytes instanceof Uint8Array
-      ? decodeBatch(bytes, id, this.#options.nodeId)
-      : "raft messages are bytes";
+    const batch = bytes instanceof Uint8Array ? decodeBatch(bytes) : "raft messages are bytes";
     if (typeof batch === "string") throw new FleetError("invalid", batch);
     this.#checkEnvelope(id, batch.from, batch.to);
     for (const message of batch.messages) {

@@ -3,12 +3,6 @@ import { FleetError } from "../../base/errors.ts";
 
 /** The largest integer that can be encoded. JavaScript numbers are not exact above this value. */
 const MAX_VARINT = Number.MAX_SAFE_INTEGER;
-/**
- * ASCII strings up to this length, such as ids, are copied character by character: for short
- * strings this is faster than `TextEncoder` and `TextDecoder`. Must be below 128, so that the
- * length takes one byte.
- */
-const SHORT_TEXT = 64;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
@@ -43,19 +37,6 @@ export class ByteWriter {
   }
 
   text(value: string): void {
-    const start = this.#length;
-    if (value.length <= SHORT_TEXT) {
-      this.#reserve(value.length + 1);
-      this.#buffer[this.#length++] = value.length;
-      let i = 0;
-      for (; i < value.length; i++) {
-        const code = value.charCodeAt(i);
-        if (code >= 0x80) break;
-        this.#buffer[this.#length++] = code;
-      }
-      if (i === value.length) return;
-      this.#length = start;
-    }
     this.bytes(encoder.encode(value));
   }
 
@@ -123,45 +104,13 @@ export class ByteReader {
     throw this.corrupt("a number is too large");
   }
 
-  /** Reads a string. If it equals `likely`, returns `likely` itself, which saves building it. */
-  text(likely?: string): string {
-    if (likely !== undefined && this.#skip(likely)) return likely;
-    const length = this.#buffer[this.#offset];
-    if (length !== undefined && length <= SHORT_TEXT) {
-      const begin = this.#offset + 1;
-      const end = begin + length;
-      if (end <= this.#buffer.length) {
-        let value = "";
-        let i = begin;
-        for (; i < end; i++) {
-          const code = this.#buffer[i]!;
-          if (code >= 0x80) break;
-          value += String.fromCharCode(code);
-        }
-        if (i === end) {
-          this.#offset = end;
-          return value;
-        }
-      }
-    }
+  text(): string {
     try {
       return decoder.decode(this.bytes());
     } catch (error) {
       if (error instanceof FleetError) throw error;
       throw this.corrupt("a text is not UTF-8");
     }
-  }
-
-  /** Skips the next string if it is `value`, and `value` is short and ASCII. */
-  #skip(value: string): boolean {
-    const begin = this.#offset + 1;
-    if (value.length > SHORT_TEXT || this.#buffer[this.#offset] !== value.length) return false;
-    for (let i = 0; i < value.length; i++) {
-      const code = value.charCodeAt(i);
-      if (code >= 0x80 || this.#buffer[begin + i] !== code) return false;
-    }
-    this.#offset = begin + value.length;
-    return true;
   }
 
   /** Reads a length-prefixed byte string. Returns a view into the buffer, not a copy. */

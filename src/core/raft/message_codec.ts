@@ -49,7 +49,6 @@ const TYPES = new Map<number, BatchMessage["type"]>(
 const ENTRY_CONF = 1;
 const ENTRY_NEXT_INDEX = 2;
 const ENTRY_SAME_TERM = 4;
-/** Room for the ids, a message's numbers and a few other messages. */
 const INITIAL_CAPACITY = 512;
 const MIN_ENTRY_BYTES = 2;
 const MIN_KNOWN_BYTES = 2;
@@ -70,7 +69,7 @@ export class BatchEncoder {
 
   add(message: BatchMessage): void {
     if (!this.#writer) {
-      this.#writer = new ByteWriter(capacityFor(message));
+      this.#writer = new ByteWriter(INITIAL_CAPACITY);
       this.#writer.u8(RAFT_CODEC_VERSION);
       this.#writer.text(this.from);
       this.#writer.text(this.to);
@@ -88,11 +87,6 @@ export class BatchEncoder {
   }
 }
 
-/** The size of a new batch's buffer, so that it need not grow for its first entry. */
-function capacityFor(message: BatchMessage): number {
-  return INITIAL_CAPACITY + (message.type === "append" ? message.entries[0]?.data.length ?? 0 : 0);
-}
-
 export interface Batch {
   readonly from: RaftId;
   readonly to: RaftId;
@@ -101,21 +95,17 @@ export interface Batch {
 
 /**
  * Decodes a batch. For invalid bytes, returns the reason as a sentence instead of throwing. Each
- * entry's `data` is a view into `bytes`, not a copy. `likelyFrom` and `likelyTo` only save time.
+ * entry's `data` is a view into `bytes`, not a copy.
  */
-export function decodeBatch(
-  bytes: Uint8Array,
-  likelyFrom?: RaftId,
-  likelyTo?: RaftId,
-): Batch | string {
+export function decodeBatch(bytes: Uint8Array): Batch | string {
   try {
     const reader = new ByteReader(bytes, "raft message");
     const version = reader.u8();
     if (version !== RAFT_CODEC_VERSION) {
       return `raft messages of version ${version}; this manager speaks ${RAFT_CODEC_VERSION}`;
     }
-    const from = reader.text(likelyFrom);
-    const to = reader.text(likelyTo);
+    const from = reader.text();
+    const to = reader.text();
     const messages: BatchMessage[] = [];
     while (reader.remaining > 0) messages.push(readMessage(reader, from, to));
     return { from, to, messages };
@@ -170,11 +160,7 @@ function readMessage(reader: ByteReader, from: RaftId, to: RaftId): BatchMessage
   const tag = reader.u8();
   const type = TYPES.get(tag);
   if (type === undefined) throw reader.corrupt(`unknown kind ${tag}`);
-  const term = reader.uint();
-  // These two carry every write, and are built in one piece.
-  if (type === "append") return readAppend(reader, from, to, term);
-  if (type === "append-reply") return readAppendReply(reader, from, to, term);
-  const envelope = { from, to, term };
+  const envelope = { from, to, term: reader.uint() };
   switch (type) {
     case "pre-vote":
     case "vote":
@@ -182,6 +168,10 @@ function readMessage(reader: ByteReader, from: RaftId, to: RaftId): BatchMessage
     case "pre-vote-reply":
     case "vote-reply":
       return { type, ...envelope, ...readVoteReply(reader) };
+    case "append":
+      return { type, ...envelope, ...readAppend(reader) };
+    case "append-reply":
+      return { type, ...envelope, ...readAppendReply(reader) };
     case "heartbeat":
       return {
         type,
@@ -237,12 +227,8 @@ function readVoteReply(reader: ByteReader): Body<VoteReply> {
   };
 }
 
-function readAppendReply(reader: ByteReader, from: RaftId, to: RaftId, term: number): AppendReply {
+function readAppendReply(reader: ByteReader): Body<AppendReply> {
   return {
-    type: "append-reply",
-    from,
-    to,
-    term,
     reject: readFlag(reader),
     index: reader.uint(),
     hintIndex: reader.uint(),
@@ -295,7 +281,7 @@ function writeAppend(writer: ByteWriter, message: Append): void {
   }
 }
 
-function readAppend(reader: ByteReader, from: RaftId, to: RaftId, leaderTerm: number): Append {
+function readAppend(reader: ByteReader): Body<Append> {
   const prevIndex = reader.uint();
   const prevTerm = reader.uint();
   const commit = reader.uint();
@@ -312,17 +298,7 @@ function readAppend(reader: ByteReader, from: RaftId, to: RaftId, leaderTerm: nu
     const type = (flags & ENTRY_CONF) !== 0 ? "conf" : "normal";
     entries.push({ index, term, type, data: reader.bytes() });
   }
-  return {
-    type: "append",
-    from,
-    to,
-    term: leaderTerm,
-    prevIndex,
-    prevTerm,
-    entries,
-    commit,
-    expect,
-  };
+  return { prevIndex, prevTerm, commit, expect, entries };
 }
 
 function readFlag(reader: ByteReader): boolean {
