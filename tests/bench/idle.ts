@@ -8,8 +8,7 @@ import { cpuSeconds, median, printTable } from "./figures.ts";
  * starting and joining needed, and have stopped checking their new networks.
  */
 const CALM_SECONDS = 150;
-/** Long enough for the jobs that run every five minutes. */
-const SECONDS = 300;
+const SECONDS = 120;
 
 /**
  * Measures the memory and CPU time of idle agents in each role, all at the same time. The CPU time
