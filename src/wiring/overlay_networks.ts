@@ -8,7 +8,6 @@ import type { Engine } from "../adapters/docker/engine.ts";
 import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { IpvsHost } from "../adapters/network/ipvs_host.ts";
 import { KernelChanges } from "../adapters/network/kernel_changes.ts";
-import { DirectHost } from "../adapters/network/direct_host.ts";
 import { HairpinHost } from "../adapters/network/hairpin_host.ts";
 import { HardwareAddressHost } from "../adapters/network/hardware_addresses.ts";
 import { OverlayHost } from "../adapters/network/overlay_host.ts";
@@ -20,7 +19,6 @@ import { PortRelay } from "../adapters/network/port_relay.ts";
 import { NAME_PORT } from "../core/network/relay/relayed_ports.ts";
 import { NetworkSync } from "../roles/agent/network_sync.ts";
 import type { NetworkSyncOptions } from "../roles/agent/network_sync.ts";
-import { DirectPaths } from "../roles/agent/direct_paths.ts";
 import { Hairpins } from "../roles/agent/hairpins.ts";
 import { HardwareAddresses } from "../roles/agent/hardware_addresses.ts";
 import { OffloadProbe } from "../roles/agent/offload_probe.ts";
@@ -63,7 +61,6 @@ export function overlayNetworks(
     names,
     relays,
     paths: new OffloadProbe({ host: machine, clock: realClock, logger }),
-    direct: new DirectPaths({ host: new DirectHost(engine), clock: realClock, logger }),
     hairpins: new Hairpins({ host: new HairpinHost(engine), clock: realClock, logger }),
     hardware: new HardwareAddresses({
       host: new HardwareAddressHost(engine),

@@ -16,11 +16,8 @@ const MAX_READS = 1_000;
 
 const RTM_NEWNEIGH = 28;
 const RTM_DELNEIGH = 29;
-const NFT_NEW_ELEMENT = 0xa0c;
-const NFT_DELETE_ELEMENT = 0xa0e;
 /** Ends every transaction of nftables. */
 const NFT_NEW_GENERATION = 0xa0f;
-const NFPROTO_NETDEV = 5;
 
 interface Subscription {
   readonly protocol: number;
@@ -45,24 +42,11 @@ const SUBSCRIPTIONS: readonly Subscription[] = [
     // NETLINK_NETFILTER: nftables, which also holds the rules of a modern iptables.
     protocol: 12,
     groups: 0x40,
-    // Each audit renews the lease of the shortcut.
-    isHarmless: (type, body) =>
-      type === NFT_NEW_GENERATION ||
-      ((type === NFT_NEW_ELEMENT || type === NFT_DELETE_ELEMENT) && isLease(body)),
+    isHarmless: (type) => type === NFT_NEW_GENERATION,
   },
   // NETLINK_XFRM: the associations and policies of encrypted networks.
   { protocol: 6, groups: 0x4 | 0x8, optional: true, isHarmless: () => false },
 ];
-
-/** Whether a notification about elements of a set is about the set `lease` of the shortcut. */
-function isLease(body: DataView): boolean {
-  // The body starts with the protocol family. Two attributes follow: the table's name and the set's
-  // name. Each attribute starts with four bytes for its size and type, and is padded to a multiple
-  // of four bytes.
-  const setAt = 4 + aligned(body.getUint16(4, true));
-  const name = new Uint8Array(body.buffer, body.byteOffset + setAt + 4, "lease\0".length);
-  return body.getUint8(0) === NFPROTO_NETDEV && String.fromCharCode(...name) === "lease\0";
-}
 
 const aligned = (size: number): number => (size + 3) & ~3;
 

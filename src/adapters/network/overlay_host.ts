@@ -125,6 +125,10 @@ export class OverlayHost {
       runTool(["nft", "list", "tables"], signal),
     ]);
     this.#engineFilters = ENGINE_TABLE.test(tables.stdout);
+    // Older versions forward frames past the bridges with this table. Each audit tries again.
+    if (tables.stdout.split("\n").includes(`table netdev ${TABLE}`)) {
+      await runTool(["nft", "delete", "table", "netdev", TABLE], signal);
+    }
     const ours = networks.filter(({ Labels }) => Labels?.[NETWORK_LABEL] !== undefined);
     return {
       ...parseLinks(links),

@@ -17,7 +17,6 @@ import { portionOf, subjectsOf } from "../../core/network/portion.ts";
 import type { Picture } from "../../core/network/picture.ts";
 import { Encryption } from "./encryption.ts";
 import { MeshRules, NOT_LISTED } from "./mesh_rules.ts";
-import type { DirectPaths } from "./direct_paths.ts";
 import type { Hairpins } from "./hairpins.ts";
 import type { HardwareAddresses } from "./hardware_addresses.ts";
 import type { NameServer, NetworkHost } from "./network_host.ts";
@@ -39,8 +38,6 @@ export interface PassOptions {
   readonly paths?: {
     look(networks: readonly ProbedNetwork[], signal: AbortSignal): Promise<void>;
   };
-  /** The shortcut between containers on different nodes; see `direct_paths.ts`. */
-  readonly direct?: Pick<DirectPaths, "run" | "update" | "settled">;
   /** Gives containers the MAC addresses that other nodes expect. */
   readonly hardware?: Pick<HardwareAddresses, "run" | "update" | "problems">;
   /** Lets a task reach itself at a virtual address. */
@@ -184,7 +181,6 @@ export class NetworkPasses {
   /** Resolves when the background work of the passes has ended. */
   async settled(): Promise<void> {
     await this.#looking;
-    await this.#options.direct?.settled();
   }
 
   /** Runs the last pass of a node that leaves the cluster. Returns false when a part failed. */
@@ -214,7 +210,6 @@ export class NetworkPasses {
         this.#observed = found;
         this.#loop.onInForce(picture);
         this.#balancing = NOTHING_BALANCED;
-        this.#options.direct?.update([], audit, signal);
         this.#options.hairpins?.update(false, audit);
         this.#options.hardware?.update([], audit);
         return true;
@@ -301,11 +296,6 @@ export class NetworkPasses {
     this.#look(desired, picture, signal);
     this.#options.hairpins?.update(usable.length > 0, audit);
     this.#options.hardware?.update(usable, audit);
-    this.#options.direct?.update(
-      usable,
-      audit || operations.some(({ op }) => op === "add-vxlan" || op === "restore-bridge"),
-      signal,
-    );
     return failures.length === 0 && problems.size === 0;
   }
 

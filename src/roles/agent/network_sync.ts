@@ -161,10 +161,9 @@ export class NetworkSync {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { direct, hardware, hairpins } = this.#options;
+    const { hardware, hairpins } = this.#options;
     await Promise.all([
       this.#run(signal),
-      direct?.run(signal),
       hardware?.run(signal),
       hairpins?.run(signal),
     ]);
@@ -180,7 +179,6 @@ export class NetworkSync {
     this.#picture = EMPTY_PICTURE;
     this.#tellNames();
     const removed = await this.#passes.runLast(signal);
-    await this.#options.direct?.settled();
     if (removed) return;
     this.#options.logger.log("warn", "not all overlay networks could be removed from this node", {
       way:

@@ -7,8 +7,7 @@ const STEPS: readonly (readonly [command: string, matters: boolean])[] = [
   ["true", false],
   ["ip -j -d link show; nft list ruleset; iptables -S; bridge fdb show", false],
   ["ip neigh add 10.9.0.2 lladdr 02:00:00:00:00:02 dev fl-9; ip neigh flush dev fl-9", false],
-  ["nft 'flush set netdev fleet lease; add element netdev fleet lease { ip }'", false],
-  [`nft 'add element netdev fleet far-9 { ${PEER} }'`, true],
+  [`nft 'add element ip fleet peers { ${PEER} }'`, true],
   [`ip neigh del 10.0.0.99 dev flx-9`, true],
   ["true", false],
   [`bridge fdb del ${PEER} dev flx-9 self`, true],
@@ -33,8 +32,7 @@ ip link add flx-9 type vxlan id 9 dstport 4789 nolearning
 ip link set flx-9 addrgenmode none up
 ip neigh add 10.0.0.99 lladdr ${PEER} dev flx-9 nud permanent
 bridge fdb add ${PEER} dev flx-9 dst 192.0.2.1 self permanent
-nft 'add table netdev fleet; add set netdev fleet lease { type ether_type; elements = { ip }; }'
-nft 'add set netdev fleet far-9 { type ether_addr; }'
+nft 'add table ip fleet; add set ip fleet peers { type ether_addr; }'
 iptables -N DOCKER-USER
 iptables -A DOCKER-USER -j RETURN
 ip xfrm policy add src 192.0.2.1 dst 192.0.2.2 dir out

@@ -38,21 +38,6 @@ async function kernelState(lab: FleetLab, host: string) {
   };
 }
 
-async function hasShortCut(lab: FleetLab, host: string): Promise<boolean> {
-  const { code } = await lab.host(host).exec(["nft", "list", "table", "netdev", "fleet"]);
-  return code === 0;
-}
-
-/**
- * Returns how many bytes have taken the fast path. On this path, traffic between this host's
- * containers and other hosts bypasses the bridge.
- */
-async function shortCutBytes(lab: FleetLab, host: string): Promise<number> {
-  const { stdout } = await lab.host(host).exec(["nft", "list", "table", "netdev", "fleet"]);
-  return [...stdout.matchAll(/counter packets \d+ bytes (\d+)/g)]
-    .reduce((sum, [, bytes]) => sum + Number(bytes), 0);
-}
-
 Deno.test("overlay networks connect containers of several hosts", async (t) => {
   await withFleetLab("overlay", 3, async (lab) => {
     await lab.form();
@@ -146,12 +131,6 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
       );
       const [expected, seen] = sums.split("\n").map((line) => line.split(" ")[0]);
       assert.equal(seen, expected);
-      await until("a transfer goes past the bridges of both hosts", async () => {
-        const before = await Promise.all(["h1", "h2"].map((host) => shortCutBytes(lab, host)));
-        await insideMust(lab, "client", "h1", "curl -sS -m 180 http://big/big >/dev/null");
-        const after = await Promise.all(["h1", "h2"].map((host) => shortCutBytes(lab, host)));
-        return after.every((bytes, i) => bytes - before[i]! > 100_000_000);
-      });
     });
 
     await t.step("datagrams that fill a packet arrive whole", async () => {
@@ -393,13 +372,13 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
       await lab.host("h2").exec([
         "sh",
         "-c",
-        `ip link del ${device}; nft delete table ip fleet; nft delete table netdev fleet`,
+        `ip link del ${device}; nft delete table ip fleet`,
       ]);
       await until(
         "the same state again",
         async () => {
           const now = await kernelState(lab, "h2");
-          return JSON.stringify(now) === JSON.stringify(before) && await hasShortCut(lab, "h2");
+          return JSON.stringify(now) === JSON.stringify(before);
         },
         60_000,
         200,
@@ -454,13 +433,13 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
         await lab.host("h3").stop("agent", "SIGKILL");
         // Only name resolution needs the agent. Addresses and load balancing work without it.
         await insideMust(lab, "client", "h3", `curl -sS -m 5 http://${vip}/`);
-        // The rules that bypass the bridge expire when no agent renews them. Simulate the expiry by
-        // flushing the nftables set `lease`.
-        const expire = "nft list set netdev fleet lease && nft flush set netdev fleet lease";
-        assert.equal((await lab.host("h3").exec(["sh", "-c", expire])).code, 0);
+        const oldTable = async (verb: string) =>
+          (await lab.host("h3").exec(["nft", verb, "table", "netdev", "fleet"])).code === 0;
+        assert(await oldTable("add"));
         const address = await replug("h3", { keepMac: true });
         await until("the task with another cable is reached", () => ping(address), 60_000, 50);
         await lab.host("h3").startAgent();
+        await until("an older version's table is gone", async () => !await oldTable("list"));
         await until("ready again", async () =>
           /h3 Ready/.test(
             await lab.fleet("h1", "node", "ls", "--format", "{{.Hostname}} {{.Status}}"),
@@ -543,11 +522,9 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
         "no device is left on any host",
         async () => {
           const states = await Promise.all(HOSTS.map((host) => kernelState(lab, host)));
-          const cuts = await Promise.all(HOSTS.map((host) => hasShortCut(lab, host)));
-          return !cuts.includes(true) &&
-            states.every(({ devices, neighbours }) =>
-              devices.length === 0 && neighbours.length === 0
-            );
+          return states.every(({ devices, neighbours }) =>
+            devices.length === 0 && neighbours.length === 0
+          );
         },
         60_000,
         250,

@@ -58,10 +58,6 @@ export async function checkMeshIsolation(lab: FleetLab): Promise<void> {
       const both = `curl -f -m 5 -H 'Host: bank.lan' ${node} && curl -f -m 5 ${node}:18001`;
       await insideMust(lab, "other", host, both);
     }
-    await until(
-      `${host} has the shortcut`,
-      async () => /fwd to/.test(await onNode(host, "nft list table netdev fleet")),
-    );
     const [{ stdout: task }, node] = await Promise.all([
       inside(lab, "other", host, tryPorts(address, PORTS)),
       onNode(host, tryPorts(address, { undeclared: PORTS.undeclared })),

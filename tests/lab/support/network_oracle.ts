@@ -19,12 +19,6 @@ interface HostNetwork {
   readonly endpoints: readonly Endpoint[];
   readonly forwarding: readonly string[];
   readonly neighbours: readonly string[];
-  /**
-   * MAC addresses in the rules that bypass the bridge: `near` for tasks on this node, and `far` for
-   * containers and gateways on other nodes.
-   */
-  readonly near: readonly string[];
-  readonly far: readonly string[];
 }
 
 interface TaskView {
@@ -156,10 +150,6 @@ function differencesOf(
       here.neighbours,
       remote.map(({ address, mac }) => `${address}=${mac}`),
     );
-    const tasks = here.endpoints.filter(({ service }) => service !== "").map(({ mac }) => mac);
-    const cut = tasks.length > 0 && remote.length > 0;
-    compare("shortcut's tasks here", here.near, cut ? tasks : []);
-    compare("shortcut's far ends", here.far, cut ? remote.map(({ mac }) => mac) : []);
   }
   return wrong;
 }
@@ -321,11 +311,6 @@ async function hostNetworks(lab: FleetLab, host: string): Promise<Map<string, Ho
       });
     }
   }
-  const cuts = (await lab.host(host).exec(["nft", "list", "table", "netdev", "fleet"])).stdout
-    .split(/^\s+(?=(?:set|chain) )/m);
-  const macs = (part: string) =>
-    cuts.find((text) => text.startsWith(`${part} `))?.match(/(?:[0-9a-f]{2}:){5}[0-9a-f]{2}/g) ??
-      [];
   const found = new Map<string, HostNetwork>();
   const bridges = new Set<string>();
   for (const { Name, Options } of networks) {
@@ -359,8 +344,6 @@ async function hostNetworks(lab: FleetLab, host: string): Promise<Map<string, Ho
       neighbours: neighbours.filter(({ dev }) => dev === vxlan).map(({ dst, lladdr }) =>
         `${dst}=${lladdr}`
       ),
-      near: macs(bridge.replace("fl-", "chain in-")),
-      far: macs(bridge.replace("fl-", "set far-")),
     });
   }
   for (const { ifname } of links) {
