@@ -74,8 +74,16 @@ Deno.test("the reader's process reads the stacks of repositories", async (t) => 
       `cache_from: ["type=local,SRC=${outside}"]`,
       `secrets: [{source: s, target: "a,source=${outside}/file"}]`,
       "ssh: [default]",
+      'ssh: ["a,b=.env"]',
+      'context: "https://example.com/a.git#main:../.."',
       `ssh: ["a=.env,${outside}/file"]`,
     ];
+    for (const name of ["Dockerfile.dockerignore", "dockerfile", ".dockerignore"]) {
+      await Deno.mkdir(`${root}/with-${name}`);
+      await Deno.symlink(`${outside}/file`, `${root}/with-${name}/${name}`);
+      builds.push(`context: with-${name}`);
+    }
+    await assert.rejects(read(web("build: {ssh: [default]}")), /build\.ssh: name a key file/);
     for (const keys of builds) {
       await assert.rejects(read(web(`build: {${keys}}`)), { kind: "forbidden" }, keys);
     }
@@ -84,32 +92,37 @@ Deno.test("the reader's process reads the stacks of repositories", async (t) => 
   });
 
   await t.step("docker gets secrets as files of fleet's, and no foreign variable", async () => {
-    const script = `#!/bin/sh\n(echo "$@"; env; cat ./*) >${outside}/seen\ncat 1 >&2\nexit 7\n`;
+    const script =
+      `#!/bin/sh\n(echo "$@"; env; stat -c "mode %a" . 0; cat ./*) >${outside}/seen\n(cat 1; echo " swordfish") >&2\nexit 7\n`;
     await Deno.writeTextFile(`${outside}/docker`, script, { mode: 0o755 });
     await Deno.writeTextFile(`${root}/docker`, "#!/bin/sh\nexit 66\n", { mode: 0o755 });
     const { file, contents, variables } = await read(
-      web("build: {secrets: [a, b], ssh: [k=key]}") +
+      web("build: {secrets: [a, b], ssh: [k=key], args: {A: swordfish}}") +
         'secrets: {a: {environment: PATH}, b: {file: "b,env=TOKEN"}}',
       { ".env": `PATH=${root}`, "b,env=TOKEN": "hunter2", key: "key" },
     );
     const output = new BuildOutput({ PATH: `${outside}:/usr/bin:/bin`, TOKEN: "private" });
     const lookup = (name: string) => new Map(variables).get(name);
     const build = file.services["web"]!.build!;
-    const code = await runRepoBuild({ name: "web", image: "x", build, file, lookup, flags: {} }, {
-      files: new RepoFiles(root, ""),
-      readFile: async (path) => Uint8Array.fromBase64(new Map(contents).get(path)!),
-      output,
-      variables: {},
-      signal: new AbortController().signal,
-    });
-    assert.equal(code, 7);
+    const job = { name: "web", image: "x", file, lookup, flags: {} };
+    const run = (context: string) =>
+      runRepoBuild({ ...job, build: { ...build, context } }, {
+        files: new RepoFiles(root, ""),
+        readFile: async (path) => Uint8Array.fromBase64(new Map(contents).get(path)!),
+        output,
+        variables: {},
+        signal: new AbortController().signal,
+      });
+    await assert.rejects(run(outside), { kind: "forbidden" });
+    assert.equal(await run(root), 7);
     const seen = await Deno.readTextFile(`${outside}/seen`);
     const [, folder] = /--ssh k=(\S+)\/2 --secret id=a,src=\1\/0 --secret id=b,src=\1\/1 /.exec(
       seen,
     )!;
     assert(seen.endsWith(`${root}hunter2key`));
+    assert.match(seen, /mode 700\nmode 600\n/);
     assert.doesNotMatch(seen, /TOKEN|HOME/);
     await assert.rejects(Deno.stat(folder!), Deno.errors.NotFound);
-    assert.equal(messageOf(output.explained(new Error("failed, see above"))), "failed: …");
+    assert.equal(messageOf(output.explained(new Error("failed, see above"))), "failed: … …");
   });
 });

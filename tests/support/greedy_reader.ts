@@ -1,4 +1,5 @@
 /** A reader whose jobs exceed each limit. */
+import { getHeapStatistics } from "node:v8";
 import { serveJobs } from "../../src/adapters/reader/protocol.ts";
 
 export const JOBS = {
@@ -12,6 +13,13 @@ export const JOBS = {
     for (;;);
   },
   answer: () => Array(300_000).fill(0),
+  text: () => "x".repeat(33 * 1024 * 1024),
+  /** Short enough as a value, but six times as long as JSON. */
+  escapes: () => "\0".repeat(6 * 1024 * 1024),
+  endless: () => "x".repeat(2 ** 31),
+  complain: () => Promise.reject(new Error("x".repeat(5_000))),
+  heapMib: () => getHeapStatistics().heap_size_limit / 1024 / 1024,
+  oomScore: () => Number(Deno.readTextFileSync("/proc/self/oom_score_adj")),
   exit: () => Deno.exit(3),
 };
 

@@ -74,3 +74,19 @@ test("all users can read a checkout, whatever the agent's umask", async () => {
     }
   });
 });
+
+test("a server cannot make git print more than 32 MiB", async () => {
+  const commit = "a".repeat(40);
+  let mib = 31;
+  // Git's dumb protocol lists references as text. git prints all that end with the branch's name.
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
+    if (url.endsWith("/HEAD")) return new Response("ref: refs/heads/main\n");
+    const kib = `${commit}\trefs/heads/`.padEnd(1_007, "x") + "/refs/heads/main\n";
+    return new Response(`${commit}\trefs/heads/main\n${kib.repeat(mib * 1024)}`);
+  });
+  const url = `http://127.0.0.1:${server.addr.port}/a.git`;
+  const ask = () => newestCommit({ id: "r", url, branch: "main", secrets: {} }, signal);
+  assert.deepEqual(await ask(), { commit });
+  mib = 33;
+  await assert.rejects(ask(), { kind: "invalid", message: /more than 32 MiB/ });
+});

@@ -45,3 +45,27 @@ Deno.test("callers share one reader in turns, and each has a bounded queue", asy
   assert.equal(new Set(await Promise.all(all)).size, 1);
   assert.equal(order.indexOf("bob"), 1);
 });
+
+Deno.test("answers, errors and the heap are bounded, and the kernel ends the reader first", async () => {
+  await using reader = start({ memoryMib: 512 });
+  assert(await reader.run(ANN, "heapMib") < 512);
+  assert.equal(await reader.run(ANN, "oomScore"), 1000);
+  await assert.rejects(reader.run(ANN, "complain"), { message: /^x{2000}$/ });
+  const tooLarge = { kind: "invalid", message: /too much data/ };
+  const pid = await reader.run(ANN, "pid");
+  await assert.rejects(reader.run(ANN, "text"), tooLarge);
+  await assert.rejects(reader.run(ANN, "endless"), tooLarge);
+  assert.equal(await reader.run(ANN, "pid"), pid, "the reader itself refuses these answers");
+  await assert.rejects(reader.run(ANN, "escapes"), tooLarge);
+  await assert.rejects(Deno.stat(`/proc/${pid}`), Deno.errors.NotFound);
+});
+
+Deno.test("a job that is cancelled while it waits never runs", async () => {
+  await using reader = start();
+  const first = reader.run(ANN, "pid");
+  const stop = new AbortController();
+  const cancelled = reader.run({ ...ANN, signal: stop.signal }, "exit");
+  stop.abort();
+  await assert.rejects(cancelled, { name: "AbortError" });
+  assert.equal(await reader.run(ANN, "pid"), await first);
+});
