@@ -7,6 +7,7 @@ import { proxyFiles, STRUCTURE } from "../../../src/core/web/haproxy_config.ts";
 import { domainName } from "../../../src/model/domain.ts";
 import { domainsIn } from "../../../src/model/service_domains.ts";
 import type { WebSite } from "../../../src/model/session.ts";
+import { realProxy } from "../support/real_proxy.ts";
 
 const SEED = Number(Deno.env.get("FLEET_FUZZ_SEED") ?? 1);
 /** Each run checks one configuration with the accepted ones of 150 services. */
@@ -107,4 +108,20 @@ Deno.test("HAProxy accepts whatever the validator of domains accepts", async () 
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
+});
+
+Deno.test("a site that only HAProxy refuses is left out, also after a restart", async () => {
+  const hosts = ["a.lan", "b.lan", "c.lan"];
+  const good = accepted(hosts.map((host) => ({ "fleet.domain": host })));
+  // No known label gets past the validator, but a node does not validate the names of services.
+  const mixed = good.with(1, { ...good[1]!, service: "two\nlines" });
+  await using proxy = await realProxy();
+  const statuses = async () => (await Promise.all(hosts.map(proxy.status))).map(Number);
+  await proxy.start("t1", good.slice(0, 1));
+  await assert.rejects(proxy.apply("t1", mixed), /cannot serve b\.lan of service two\nlines:/);
+  assert.deepEqual(await statuses(), [308, 404, 308]);
+  await proxy.start("t2", mixed);
+  assert.deepEqual(await statuses(), [308, 404, 308]);
+  await proxy.apply("t2", good);
+  assert.deepEqual(await statuses(), [308, 308, 308]);
 });
