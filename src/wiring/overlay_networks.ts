@@ -8,7 +8,7 @@ import type { Engine } from "../adapters/docker/engine.ts";
 import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { IpvsHost } from "../adapters/network/ipvs_host.ts";
 import { KernelChanges } from "../adapters/network/kernel_changes.ts";
-import { HairpinHost } from "../adapters/network/hairpin_host.ts";
+import { BridgePortHost } from "../adapters/network/bridge_port_host.ts";
 import { HardwareAddressHost } from "../adapters/network/hardware_addresses.ts";
 import { OverlayHost } from "../adapters/network/overlay_host.ts";
 import { OverlaySupportCheck } from "../adapters/network/overlay_support.ts";
@@ -19,7 +19,7 @@ import { PortRelay } from "../adapters/network/port_relay.ts";
 import { NAME_PORT } from "../core/network/relay/relayed_ports.ts";
 import { NetworkSync } from "../roles/agent/network_sync.ts";
 import type { NetworkSyncOptions } from "../roles/agent/network_sync.ts";
-import { Hairpins } from "../roles/agent/hairpins.ts";
+import { BridgePorts } from "../roles/agent/bridge_ports.ts";
 import { HardwareAddresses } from "../roles/agent/hardware_addresses.ts";
 import { OffloadProbe } from "../roles/agent/offload_probe.ts";
 import type { OverlaySupport } from "../model/node.ts";
@@ -61,7 +61,7 @@ export function overlayNetworks(
     names,
     relays,
     paths: new OffloadProbe({ host: machine, clock: realClock, logger }),
-    hairpins: new Hairpins({ host: new HairpinHost(engine), clock: realClock, logger }),
+    bridgePorts: new BridgePorts({ host: new BridgePortHost(engine), clock: realClock, logger }),
     hardware: new HardwareAddresses({
       host: new HardwareAddressHost(engine),
       clock: realClock,

@@ -19,7 +19,6 @@ interface LinkRow {
   readonly ifname: string;
   readonly address?: string;
   readonly link_index?: number;
-  readonly master?: string;
   readonly addr_info?: readonly { readonly local?: string }[];
 }
 
@@ -27,8 +26,6 @@ interface LinkRow {
 export interface ContainerCable {
   readonly device: string;
   readonly index: number;
-  /** The bridge that the device is attached to, if any. */
-  readonly bridge: string | undefined;
   /** The container's own MAC address, and its IPv4 address with prefix length. */
   readonly mac: string;
   readonly address: string;
@@ -66,8 +63,8 @@ export async function cablesOf(
     const end = isThere ? before : await farEnd(engine, id, { mac, address }, signal);
     const link = end && here.get(end.index);
     if (!link) continue;
-    const { ifname: device, ifindex: index, master: bridge } = link;
-    found.set(id, { device, index, bridge, mac: end.mac, address });
+    const { ifname: device, ifindex: index } = link;
+    found.set(id, { device, index, mac: end.mac, address });
   }
   return found;
 }

@@ -137,8 +137,8 @@ function remotesByNetwork({ networks, endpoints }: Picture, facts: NodeFacts) {
 
 function tasksByNetwork({ endpoints }: Picture, facts: NodeFacts): Map<string, string[]> {
   const found = new Map<string, string[]>();
-  for (const { nodeId, container, addresses, serving, draining } of endpoints.values()) {
-    if (nodeId !== facts.nodeId || container !== undefined || !(serving || draining)) continue;
+  for (const { nodeId, addresses } of endpoints.values()) {
+    if (nodeId !== facts.nodeId) continue;
     for (const { networkId, address } of addresses) {
       const own = found.get(networkId);
       if (own) own.push(address);

@@ -26,7 +26,7 @@ export interface DesiredNetwork {
    * Addresses on the network that belong to other nodes and to containers on those nodes, sorted.
    */
   readonly remotes: readonly Remote[];
-  /** Addresses of the tasks that run on this node, sorted. */
+  /** Addresses of the tasks on this node, also of those that have not started yet, sorted. */
   readonly tasks: readonly string[];
   /**
    * For internal networks only: the sorted addresses of local containers that are also attached to

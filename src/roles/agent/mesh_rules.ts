@@ -9,6 +9,7 @@ import { nftBridgeRules, NO_BRIDGE_RULES } from "../../core/network/nftables/bri
 import { nftMemoryScript } from "../../core/network/nftables/memory.ts";
 import { nftPatch } from "../../core/network/nftables/patch.ts";
 import { nftRuleset } from "../../core/network/nftables/ruleset.ts";
+import type { MeshPorts } from "../../core/network/nftables/senders.ts";
 import { routedBridges } from "../../core/network/observed.ts";
 import type { ObservedState } from "../../core/network/observed.ts";
 
@@ -124,8 +125,13 @@ export class MeshRules {
    * Applies the rules for bridges. Call this after {@link apply}, because load balancing is more
    * urgent.
    */
-  async after(desired: DesiredState, audit: boolean, signal: AbortSignal): Promise<void> {
-    const script = nftBridgeRules(desired);
+  async after(
+    desired: DesiredState,
+    audit: boolean,
+    signal: AbortSignal,
+    ports?: MeshPorts,
+  ): Promise<void> {
+    const script = nftBridgeRules(desired, ports);
     if (script !== undefined) {
       // Do not rewrite unchanged rules. The kernel would report the write as a change, and the node
       // only skips an audit if no change was reported.

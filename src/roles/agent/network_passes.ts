@@ -17,7 +17,7 @@ import { portionOf, subjectsOf } from "../../core/network/portion.ts";
 import type { Picture } from "../../core/network/picture.ts";
 import { Encryption } from "./encryption.ts";
 import { MeshRules, NOT_LISTED } from "./mesh_rules.ts";
-import type { Hairpins } from "./hairpins.ts";
+import type { BridgePorts } from "./bridge_ports.ts";
 import type { HardwareAddresses } from "./hardware_addresses.ts";
 import type { NameServer, NetworkHost } from "./network_host.ts";
 import type { PassState } from "./network_waiters.ts";
@@ -40,8 +40,8 @@ export interface PassOptions {
   };
   /** Gives containers the MAC addresses that other nodes expect. */
   readonly hardware?: Pick<HardwareAddresses, "run" | "update" | "problems">;
-  /** Lets a task reach itself at a virtual address. */
-  readonly hairpins?: Pick<Hairpins, "run" | "update">;
+  /** Lets a task reach itself at a virtual address, and finds the tasks' ports. */
+  readonly bridgePorts?: Pick<BridgePorts, "run" | "update" | "onMesh">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -210,7 +210,7 @@ export class NetworkPasses {
         this.#observed = found;
         this.#loop.onInForce(picture);
         this.#balancing = NOTHING_BALANCED;
-        this.#options.hairpins?.update(false, audit);
+        this.#options.bridgePorts?.update(false, audit);
         this.#options.hardware?.update([], audit);
         return true;
       }
@@ -259,7 +259,7 @@ export class NetworkPasses {
     await this.#rules.letGo(desired, audit, signal);
     this.#balancing = countBalancing(desired);
     this.#loop.onInForce(picture);
-    await this.#rules.after(desired, audit, signal);
+    await this.#rules.after(desired, audit, signal, this.#options.bridgePorts?.onMesh);
     const made = {
       ...desired,
       networks: desired.networks.filter(({ id }) => !queued.has(id)),
@@ -294,7 +294,11 @@ export class NetworkPasses {
     this.dropUnwanted();
     this.#observed = { ...assume(desired, observed, later), ...inForce };
     this.#look(desired, picture, signal);
-    this.#options.hairpins?.update(usable.length > 0, audit);
+    this.#options.bridgePorts?.update(
+      usable.length > 0,
+      audit,
+      made.networks.find(({ ingress }) => ingress),
+    );
     this.#options.hardware?.update(usable, audit);
     return failures.length === 0 && problems.size === 0;
   }

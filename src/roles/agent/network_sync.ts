@@ -161,11 +161,14 @@ export class NetworkSync {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { hardware, hairpins } = this.#options;
+    const { hardware, bridgePorts } = this.#options;
     await Promise.all([
       this.#run(signal),
       hardware?.run(signal),
-      hairpins?.run(signal),
+      bridgePorts?.run(signal, () => {
+        this.#changed = true;
+        this.#wake();
+      }),
     ]);
     this.#need.reset();
     await this.#passes.settled();

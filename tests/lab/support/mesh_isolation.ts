@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
 import type { FleetLab } from "./fleet_lab.ts";
+import { checkForgedFrames } from "./forged_frames.ts";
 import { create, inside, insideMust } from "./in_services.ts";
 
 const PORTS = { domain: 8000, published: 8001, hostMode: 8002, undeclared: 8003 };
@@ -65,5 +66,6 @@ export async function checkMeshIsolation(lab: FleetLab): Promise<void> {
     return { host, task, node };
   }));
   assert.deepEqual(found, HOSTS.map((host) => ({ host, task: "", node: "" })));
+  await checkForgedFrames(lab);
   await lab.fleet("h1", "service", "rm", "bank", "other", "teller");
 }

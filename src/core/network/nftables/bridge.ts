@@ -1,5 +1,7 @@
 import type { DesiredState } from "../desired.ts";
 import { TABLE } from "./ruleset.ts";
+import { forgedSenders } from "./senders.ts";
+import type { MeshPorts } from "./senders.ts";
 import { betweenTasks } from "./separation.ts";
 
 /**
@@ -14,9 +16,9 @@ export const NO_BRIDGE_RULES = `table bridge ${TABLE}\ndelete table bridge ${TAB
 export const BRIDGE_CHAINS = ["separate", "preserve"] as const;
 
 /** An idempotent script with all of fleet's rules for bridges; undefined if the node needs none. */
-export function nftBridgeRules(state: DesiredState): string | undefined {
+export function nftBridgeRules(state: DesiredState, ports?: MeshPorts): string | undefined {
   const preserve = nftBridgeScript(state);
-  const rules = betweenTasks(state);
+  const rules = [...ports ? forgedSenders(state, ports) : [], ...betweenTasks(state)];
   if (rules.length === 0) return preserve;
   const chain = `bridge ${TABLE} separate`;
   return (preserve ?? NO_BRIDGE_RULES) + [

@@ -4,7 +4,14 @@ import { macOf } from "../../../model/network.ts";
 import { OWN_MARKS } from "../balancing/ipvs.ts";
 import type { DesiredState } from "../desired.ts";
 
-const setOf = (items: readonly (string | number)[]) => `{ ${items.join(", ")} }`;
+export const setOf = (items: readonly (string | number)[]): string => `{ ${items.join(", ")} }`;
+
+/** The end of a match that compares a MAC address with those of a subnet. */
+export function macInSubnet(subnet: string, operator: "==" | "!=" = "=="): string {
+  const { first, length } = parseCidr(subnet)!;
+  const mask = macOf(intToIPv4(2 ** 32 - 2 ** (32 - length))).replace("02:42", "ff:ff");
+  return `& ${mask} ${operator} ${macOf(intToIPv4(first))}`;
+}
 
 /**
  * Rules for the bridge family that drop frames between tasks. They run before any translation, so a
@@ -15,9 +22,7 @@ export function betweenTasks({ networks, companions = [] }: DesiredState): strin
   const mesh = networks.find(({ ingress }) => ingress);
   if (!mesh?.nodes) return [];
   const { subnet, vxlan, nodes, vips } = mesh;
-  const { first, length } = parseCidr(subnet)!;
-  const mask = macOf(intToIPv4(2 ** 32 - 2 ** (32 - length))).replace("02:42", "ff:ff");
-  const inNetwork = `& ${mask} == ${macOf(intToIPv4(first))}`;
+  const inNetwork = macInSubnet(subnet);
   const toTask = `ip daddr ${subnet} ip daddr != ${setOf([...nodes, ...vips])}`;
   const toOthers = `ether daddr != ${setOf(nodes.map(macOf))}`;
   return [

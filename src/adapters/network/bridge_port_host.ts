@@ -1,10 +1,15 @@
 import { FleetError } from "../../base/errors.ts";
+import type { DesiredNetwork } from "../../core/network/desired_network.ts";
+import type { MeshPorts } from "../../core/network/nftables/senders.ts";
+import { withoutLength } from "../../model/network.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { followEvents } from "../docker/event_stream.ts";
+import { cablesOf } from "./cables.ts";
+import type { ContainerCable } from "./cables.ts";
 import { runTool } from "./run_tool.ts";
 
-/** The engine sends this event after it has attached a container's device to a bridge. */
-const PLUGGED = { type: ["network"], event: ["connect"] };
+/** A container's device is on its bridge at `connect`, but its process is only known at `start`. */
+const PLUGGED = { type: ["network", "container"], event: ["connect", "start"] };
 
 /** The fields of `bridge -j -d link show` that fleet reads. */
 interface BridgePort {
@@ -25,9 +30,10 @@ export function portsWithoutHairpin(listing: string): string[] {
     .map(({ ifname }) => ifname);
 }
 
-/** Hairpin mode on this machine: a bridge may send a frame back to the port that it came from. */
-export class HairpinHost {
+/** The containers' ports on this machine's bridges. */
+export class BridgePortHost {
   readonly #engine: EngineApi;
+  #cables: ReadonlyMap<string, ContainerCable> = new Map();
 
   constructor(engine: EngineApi) {
     this.#engine = engine;
@@ -43,6 +49,29 @@ export class HairpinHost {
     throw new FleetError("internal", `bridge link set hairpin on: ${stderr.trim()}`);
   }
 
+  /** Reads the ports, and keeps the mesh's bridge from learning senders that no rule has seen. */
+  async meshPorts(
+    { name, bridge }: Pick<DesiredNetwork, "name" | "bridge">,
+    signal: AbortSignal,
+  ): Promise<MeshPorts> {
+    // Link-local frames skip nftables. Old versions of Linux and `ip` do not show this option.
+    const { stdout } = await runTool(["ip", "-d", "link", "show", bridge], signal);
+    if (stdout.includes("no_linklocal_learn 0")) {
+      await runTool(
+        ["ip", "link", "set", bridge, "type", "bridge", "no_linklocal_learn", "1"],
+        signal,
+      );
+    }
+    this.#cables = await cablesOf(this.#engine, name, signal, this.#cables);
+    return {
+      known: [...this.#cables.values()].filter(({ address }) => address !== "")
+        .map(({ device, address }) => ({ device, address: withoutLength(address) })),
+      elsewhere: (JSON.parse(await listPorts(signal) || "[]") as BridgePort[])
+        .filter(({ ifname, master = bridge }) => /^veth[\w.-]*$/.test(ifname) && master !== bridge)
+        .map(({ ifname }) => ifname),
+    };
+  }
+
   /** Calls `plugged` when a bridge may have a new port, until `signal` is aborted. */
   watch(plugged: () => void, signal: AbortSignal): Promise<void> {
     return followEvents(this.#engine, PLUGGED, { onEvent: plugged, onGap: plugged }, signal);
@@ -50,7 +79,11 @@ export class HairpinHost {
 }
 
 async function lacking(signal: AbortSignal): Promise<string[]> {
+  return portsWithoutHairpin(await listPorts(signal));
+}
+
+async function listPorts(signal: AbortSignal): Promise<string> {
   const { success, stdout, stderr } = await runTool(["bridge", "-j", "-d", "link", "show"], signal);
   if (!success) throw new FleetError("internal", `bridge link show: ${stderr.trim()}`);
-  return portsWithoutHairpin(stdout);
+  return stdout;
 }

@@ -1,13 +1,19 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
-import { Hairpins } from "./hairpins.ts";
+import { BridgePorts } from "./bridge_ports.ts";
 
 function setUp() {
   const clock = new ManualClock();
-  const node = { portsWithout: 1, refuses: false, logged: [] as unknown[] };
+  const node = {
+    portsWithout: 1,
+    refuses: false,
+    passes: 0,
+    elsewhere: ["veth1"],
+    logged: [] as unknown[],
+  };
   let plugged = () => {};
-  const hairpins = new Hairpins({
+  const bridgePorts = new BridgePorts({
     clock,
     logger: { ...silentLogger, log: (_, __, facts) => void node.logged.push(facts?.["error"]) },
     host: {
@@ -15,11 +21,12 @@ function setUp() {
         if (node.refuses) throw new Error("refused");
         node.portsWithout = 0;
       },
+      meshPorts: async () => ({ known: [], elsewhere: node.elsewhere }),
       watch: async (tell) => void (plugged = tell),
     },
   });
   const abort = new AbortController();
-  const running = hairpins.run(abort.signal);
+  const running = bridgePorts.run(abort.signal, () => node.passes++);
   const plug = () => {
     node.portsWithout++;
     plugged();
@@ -28,15 +35,15 @@ function setUp() {
     abort.abort();
     return running;
   };
-  return { clock, node, hairpins, plug, stop };
+  return { clock, node, bridgePorts, plug, stop };
 }
 
 Deno.test("hairpins: old containers get the mode with the first network, new ones in bursts", async () => {
-  const { clock, node, hairpins, plug, stop } = setUp();
+  const { clock, node, bridgePorts, plug, stop } = setUp();
   plug();
   await clock.advance(1_000);
   deepStrictEqual(node.portsWithout, 2);
-  hairpins.update(true, false);
+  bridgePorts.update(true, false);
   await clock.settle();
   deepStrictEqual(node.portsWithout, 0);
   plug();
@@ -48,12 +55,25 @@ Deno.test("hairpins: old containers get the mode with the first network, new one
 });
 
 Deno.test("hairpins: a failure is logged once, and each audit tries again", async () => {
-  const { clock, node, hairpins, stop } = setUp();
+  const { clock, node, bridgePorts, stop } = setUp();
   for (const refuses of [true, true, false]) {
     node.refuses = refuses;
-    hairpins.update(true, true);
+    bridgePorts.update(true, true);
     await clock.advance(1_000);
   }
   deepStrictEqual([node.portsWithout, node.logged], [0, ["refused"]]);
+  await stop();
+});
+
+Deno.test("only changed ports start a pass, also if hairpin mode fails", async () => {
+  const { clock, node, bridgePorts, plug, stop } = setUp();
+  node.refuses = true;
+  bridgePorts.update(true, false, { name: "ingress", bridge: "fl-1" });
+  for (const [device, passes] of [["veth1", 1], ["veth1", 1], ["veth2", 2]] as const) {
+    node.elsewhere = [device];
+    plug();
+    await clock.advance(1_000);
+    deepStrictEqual([node.passes, bridgePorts.onMesh?.elsewhere], [passes, [device]]);
+  }
   await stop();
 });

@@ -1,5 +1,5 @@
 import { deepStrictEqual } from "node:assert/strict";
-import { portsWithoutHairpin } from "./hairpin_host.ts";
+import { portsWithoutHairpin } from "./bridge_port_host.ts";
 
 Deno.test("only containers on fleet's bridges get hairpin mode", () => {
   const listing = JSON.stringify([

@@ -1,0 +1,95 @@
+import { sleep } from "../../base/clock.ts";
+import type { Clock } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import type { DesiredNetwork } from "../../core/network/desired_network.ts";
+import type { MeshPorts } from "../../core/network/nftables/senders.ts";
+
+type Mesh = Pick<DesiredNetwork, "name" | "bridge">;
+
+export interface BridgePortsOptions {
+  readonly host: {
+    /** Turns hairpin mode on for all containers on fleet's bridges. */
+    ensure(signal: AbortSignal): Promise<void>;
+    meshPorts(mesh: Mesh, signal: AbortSignal): Promise<MeshPorts>;
+    /** Calls `plugged` when a bridge may have a new port. Runs until the signal aborts. */
+    watch(plugged: () => void, signal: AbortSignal): Promise<void>;
+  };
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Pause between two checks, so that one check handles a burst of new containers. */
+const REST_MS = 250;
+const NO_HAIRPINS = "tasks may not reach themselves by their service's name";
+const NO_PORTS = "new tasks can forge each other's addresses on the ingress network";
+
+/**
+ * Follows the containers' ports on bridges, in the background because the engine can be slow. The
+ * rules against forged senders need to know the ports.
+ *
+ * Also lets a task reach itself at its service's virtual address. With `bridge-nf-call-iptables`,
+ * the kernel translates that address on the bridge, and the frame must leave by the port that it
+ * came from. A bridge drops such a frame unless the port is in hairpin mode.
+ */
+export class BridgePorts {
+  readonly #options: BridgePortsOptions;
+  #hasNetworks = false;
+  #due = Promise.withResolvers<void>();
+  #mesh: Mesh | undefined;
+  #onMesh: MeshPorts | undefined;
+  /** The last error of each of the two jobs, by its warning. */
+  readonly #errors = new Map<string, string>();
+
+  constructor(options: BridgePortsOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined until the ports of the mesh's network have been read. */
+  get onMesh(): MeshPorts | undefined {
+    return this.#onMesh;
+  }
+
+  /** Starts a check at the node's first network, at a new `mesh`, and at each `audit`. */
+  update(hasNetworks: boolean, audit: boolean, mesh?: Mesh): void {
+    const isNew = mesh?.bridge !== this.#mesh?.bridge;
+    if (isNew) this.#onMesh = undefined;
+    if (hasNetworks && (audit || isNew || !this.#hasNetworks)) this.#due.resolve();
+    this.#hasNetworks = hasNetworks;
+    this.#mesh = mesh;
+  }
+
+  /** Calls `changed` when {@link onMesh} has new ports. */
+  async run(signal: AbortSignal, changed: () => void): Promise<void> {
+    const { host, clock } = this.#options;
+    const wake = () => this.#due.resolve();
+    signal.addEventListener("abort", wake, { once: true });
+    const watching = host.watch(wake, signal);
+    while (!signal.aborted) {
+      await this.#due.promise;
+      this.#due = Promise.withResolvers();
+      if (signal.aborted || !this.#hasNetworks) continue;
+      await this.#warnIfFails(host.ensure(signal), NO_HAIRPINS, signal);
+      await this.#warnIfFails(this.#readMesh(changed, signal), NO_PORTS, signal);
+      await sleep(clock, REST_MS, signal).catch(() => {});
+    }
+    await watching;
+  }
+
+  async #readMesh(changed: () => void, signal: AbortSignal): Promise<void> {
+    if (!this.#mesh) return;
+    const ports = await this.#options.host.meshPorts(this.#mesh, signal);
+    if (JSON.stringify(ports) === JSON.stringify(this.#onMesh)) return;
+    this.#onMesh = ports;
+    changed();
+  }
+
+  /** Logs a failure once. The next audit tries again. */
+  async #warnIfFails(job: Promise<void>, warning: string, signal: AbortSignal): Promise<void> {
+    const error = await job.then(() => "", messageOf);
+    if (error !== "" && error !== this.#errors.get(warning) && !signal.aborted) {
+      this.#options.logger.log("warn", warning, { error });
+    }
+    this.#errors.set(warning, error);
+  }
+}
