@@ -4,7 +4,7 @@ import { ownCommand } from "./own_command.ts";
 import type { READER_JOBS } from "./reader_jobs.ts";
 
 /** `src/adapters/reader/DESIGN.md` explains these limits. */
-const LIMITS = { memoryMib: 512, cpuSeconds: 60, timeoutMs: 5 * 60_000 };
+const LIMITS = { memoryMib: 512, cpuSeconds: 60, timeoutMs: 5 * 60_000, idleMs: 15_000 };
 
 const { command, args } = ownCommand();
 

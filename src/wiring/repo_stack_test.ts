@@ -67,6 +67,7 @@ Deno.test("the reader's process reads the stacks of repositories", async (t) => 
       'context: "git@example.com:a.git"',
       "dockerfile: link/file",
       'context: "https://example.com/a.git", dockerfile: ../outside/file',
+      `context: "https://example.com/a.git", dockerfile: ${outside}/file`,
       "additional_contexts: {a: link}",
       `additional_contexts: {a: "x:/../..${outside}"}`,
       `additional_contexts: {a: "oci-layout://${outside}"}`,
@@ -88,6 +89,8 @@ Deno.test("the reader's process reads the stacks of repositories", async (t) => 
       await assert.rejects(read(web(`build: {${keys}}`)), { kind: "forbidden" }, keys);
     }
     await read(web('build: {context: "https://example.com/a.git#main:web", cache_from: [a/b:1]}'));
+    const { file } = await read(web("build: {dockerfile: link/../file}"));
+    assert.equal(file.services["web"]!.build!.dockerfile, `${root}/file`);
     await read(web('build: {additional_contexts: {a: linked, b: "docker-image://a:1"}}'));
   });
 

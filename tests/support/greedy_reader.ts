@@ -1,4 +1,5 @@
 /** A reader whose jobs exceed each limit. */
+import { cpuUsage } from "node:process";
 import { getHeapStatistics } from "node:v8";
 import { serveJobs } from "../../src/adapters/reader/protocol.ts";
 
@@ -12,6 +13,12 @@ export const JOBS = {
   spin() {
     for (;;);
   },
+  /** Uses 0.2 s of processor time. */
+  work() {
+    const before = cpuUsage();
+    while (cpuUsage(before).user + cpuUsage(before).system < 200_000);
+  },
+  wait: () => new Promise(() => setInterval(() => {}, 1_000)),
   answer: () => Array(300_000).fill(0),
   text: () => "x".repeat(33 * 1024 * 1024),
   /** Short enough as a value, but six times as long as JSON. */

@@ -4,8 +4,6 @@ import type { Answer, Jobs } from "./protocol.ts";
 import { ReaderProcess } from "./reader_process.ts";
 import type { ReaderOptions } from "./reader_process.ts";
 
-/** The process stays this long after a request, because its start takes seconds on slow machines. */
-const IDLE_MS = 15_000;
 /** Maximum number of one caller's requests that wait. */
 const MAX_WAITING = 32;
 
@@ -79,6 +77,8 @@ export class Reader<J extends Jobs> {
     if (rest.length > 0) this.#queues.set(name, rest);
     const [next] = this.#queues.values();
     if (next) next[0]!();
-    else if (this.#process) this.#idle = setTimeout(() => void this.release(), IDLE_MS);
+    else if (this.#process) {
+      this.#idle = setTimeout(() => void this.release(), this.#options.idleMs);
+    }
   }
 }

@@ -12,6 +12,8 @@ export interface ReaderOptions {
   readonly cpuSeconds: number;
   /** Real time of one request. */
   readonly timeoutMs: number;
+  /** The process stays this long after a request, because its start can take seconds. */
+  readonly idleMs: number;
 }
 
 const WATCH_MS = 100;

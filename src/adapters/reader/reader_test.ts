@@ -1,17 +1,21 @@
 import assert from "node:assert/strict";
 import type { JOBS } from "../../../tests/support/greedy_reader.ts";
+import { until } from "../../../tests/support/until.ts";
 import { Reader } from "./reader.ts";
 import type { ReaderOptions } from "./reader_process.ts";
 
 const PROGRAM = import.meta.resolve("../../../tests/support/greedy_reader.ts");
 const ANN = { name: "ann" };
 
+const ends = (pid: number) =>
+  until("the reader ends", () => Deno.stat(`/proc/${pid}`).then(() => false, () => true), 10_000);
+
 function start(limits: Partial<ReaderOptions> = {}) {
   const reader = new Reader<typeof JOBS>({
     // An agent writes no core dumps either.
     command: "sh",
     args: ["-c", 'ulimit -c 0; exec "$0" run -A --no-config "$1"', Deno.execPath(), PROGRAM],
-    ...{ memoryMib: 256, cpuSeconds: 60, timeoutMs: 300_000, ...limits },
+    ...{ memoryMib: 256, cpuSeconds: 60, timeoutMs: 300_000, idleMs: 300_000, ...limits },
   });
   return Object.assign(reader, { [Symbol.asyncDispose]: () => reader.release() });
 }
@@ -31,8 +35,10 @@ Deno.test("an endless job is ended, and only its processor time counts against t
   await using busy = start({ timeoutMs: 1 });
   await assert.rejects(busy.run(ANN, "spin"), { kind: "timeout" });
   await using patient = start();
+  const pid = await patient.run(ANN, "pid");
   const caller = { ...ANN, signal: AbortSignal.timeout(1) };
-  await assert.rejects(patient.run(caller, "spin"), { name: "TimeoutError" });
+  await assert.rejects(patient.run(caller, "wait"), { name: "TimeoutError" });
+  await ends(pid);
   assert.notEqual(await patient.run(ANN, "pid"), Deno.pid);
 });
 
@@ -68,4 +74,10 @@ Deno.test("a job that is cancelled while it waits never runs", async () => {
   stop.abort();
   await assert.rejects(cancelled, { name: "AbortError" });
   assert.equal(await reader.run(ANN, "pid"), await first);
+});
+
+Deno.test("earlier jobs do not count against a job's time, and an idle reader ends", async () => {
+  await using reader = start({ cpuSeconds: 1.5, idleMs: 1 });
+  await Promise.all(Array.from({ length: 10 }, () => reader.run(ANN, "work")));
+  await ends(await reader.run(ANN, "pid"));
 });
