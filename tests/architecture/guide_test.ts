@@ -78,3 +78,15 @@ Deno.test("a block of the guide that no test can run is found", async () => {
     else assert.equal(said, undefined, text);
   }
 });
+
+Deno.test("the README's figures are those of the performance page", async () => {
+  const rowsOf = async (page: string) =>
+    (await Deno.readTextFile(fromRoot(page))).split("\n")
+      .map((line): string[] => line.match(/(?<=\| )[\d.]+ m?s\b/g) ?? [])
+      .filter((times) => times.length > 0);
+  const [headlines, measured] = [await rowsOf("README.md"), await rowsOf("docs/performance.md")];
+  assert(headlines.length > 0);
+  for (const times of headlines) {
+    assert(measured.some((row) => times.every((time) => row.includes(time))), times.join(", "));
+  }
+});
