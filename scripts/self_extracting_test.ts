@@ -75,7 +75,7 @@ Deno.test("simultaneous first runs unpack once, and all of them work", async () 
   });
 });
 
-Deno.test("only the agent loads all code at its start, from its own bundle", async () => {
+Deno.test("only the agent loads all code at its start", async () => {
   await withPackage(async (folder) => {
     await packSelfExtracting({ ...optionsOf(folder), commandFlags: ["--lazy"] });
     const argumentsOf = async (...args: string[]) =>
