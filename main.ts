@@ -8,7 +8,9 @@ import { cliEnvironment } from "./src/wiring/cli_environment.ts";
 
 if (import.meta.main) {
   const code = Deno.args[0] === "__pack-layer"
-    ? await (await import("./src/wiring/pack_layer.ts")).packLayer(Deno.args.slice(1))
+    ? await (await import("./src/features/images/wiring/pack_layer.ts")).packLayer(
+      Deno.args.slice(1),
+    )
     : Deno.args[0] === "__read-files"
     ? await (await import("./src/wiring/reader_jobs.ts")).readFiles()
     : await runCli(Deno.args, cliEnvironment(buildInfo()));

@@ -7,7 +7,7 @@ import type {
   TaskRow,
   VolumeRow,
 } from "../src/api/ui/rows.ts";
-import { dataAdvice } from "../src/model/data_waits.ts";
+import { dataAdvice } from "../src/features/volumes/model/data_waits.ts";
 import type { Role } from "../src/model/roles.ts";
 
 /** A task counts as recovered when it has run this long after a failure. */

@@ -1,10 +1,10 @@
 import { humanDuration } from "../../src/base/duration.ts";
-import { dataAdvice } from "../../src/model/data_waits.ts";
+import { dataAdvice } from "../../src/features/volumes/model/data_waits.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { restartPolicyOf } from "../../src/model/defaults.ts";
 import { isStopped } from "../../src/model/stopped.ts";
 import { compareStates } from "../../src/model/task_state.ts";
-import type { ListedVolume } from "../../src/model/volume_list.ts";
+import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import type { ApiNode, ApiSchedule, ApiService, ApiTask, FleetInfo } from "../api_types.ts";
 import { hostNameNotes } from "../node/host_names.ts";
 import type { Finding } from "./findings.ts";

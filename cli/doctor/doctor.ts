@@ -1,7 +1,7 @@
 import { jsonText } from "../../src/base/printable.ts";
 import { FleetError, messageOf } from "../../src/base/errors.ts";
 import type { Policy } from "../../src/model/cluster.ts";
-import type { ListedVolume } from "../../src/model/volume_list.ts";
+import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import type { ApiInfo, ApiNode, ApiService, ApiTask } from "../api_types.ts";
 import { ConnectError } from "../client.ts";
 import { EXIT } from "../exit_codes.ts";

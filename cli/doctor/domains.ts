@@ -1,5 +1,5 @@
 import { shellWord } from "../../src/base/shell_words.ts";
-import type { ListedDomain } from "../../src/model/listed_domain.ts";
+import type { ListedDomain } from "../../src/features/domains/model/listed_domain.ts";
 import type { ApiClient } from "../client.ts";
 import { ConnectError } from "../client.ts";
 import { ok, warning } from "./findings.ts";

@@ -1,5 +1,5 @@
 import { shellWord } from "../../src/base/shell_words.ts";
-import type { ListedRepo } from "../../src/model/repo_state.ts";
+import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import type { ApiClient } from "../client.ts";
 import { ConnectError } from "../client.ts";
 import { ok, warning } from "./findings.ts";

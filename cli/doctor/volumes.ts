@@ -2,7 +2,7 @@ import { humanDuration } from "../../src/base/duration.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import type { Policy } from "../../src/model/cluster.ts";
 import { dataTitle } from "../../src/model/task_data.ts";
-import type { ListedVolume } from "../../src/model/volume_list.ts";
+import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import { ok, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 

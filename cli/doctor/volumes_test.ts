@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ListedVolume } from "../../src/model/volume_list.ts";
+import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import type { ApiNode, ApiService, ApiTask } from "../api_types.ts";
 import { nodeStates, services } from "./cluster.ts";
 import { volumePolicy } from "./volumes.ts";

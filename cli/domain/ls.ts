@@ -1,4 +1,4 @@
-import type { ListedDomain } from "../../src/model/listed_domain.ts";
+import type { ListedDomain } from "../../src/features/domains/model/listed_domain.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";

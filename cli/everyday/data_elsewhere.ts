@@ -1,11 +1,11 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
-import { slotsOf } from "../../src/model/left_behind.ts";
+import { slotsOf } from "../../src/features/volumes/model/left_behind.ts";
 import { ownLabel } from "../../src/model/own_labels.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { dataTitle } from "../../src/model/task_data.ts";
 import { VOLUMES_LABEL } from "../../src/model/volume.ts";
-import type { ListedVolume } from "../../src/model/volume_list.ts";
+import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 
 /**
  * Refuses to tie a service to a node while its data is on another one, unless its label lets it

@@ -2,13 +2,13 @@ import { connectedUser } from "../../src/base/connected_user.ts";
 import { splice } from "../../src/base/duplex.ts";
 import type { Duplex } from "../../src/base/duplex.ts";
 import { parseHostPort } from "../../src/base/addresses.ts";
-import { IMAGE_REGISTRY } from "../../src/model/image.ts";
 import { ownNodeId } from "../fleet_info.ts";
 import { connect } from "../client.ts";
 import type { ApiClient } from "../client.ts";
 import { findMachine } from "../machine/find.ts";
 import { getNode } from "../node/shared.ts";
 import type { VerbContext } from "../verb.ts";
+import { IMAGE_REGISTRY } from "../../src/model/cluster_image.ts";
 
 /** A Docker Engine that builds images and pushes them into the cluster. */
 export interface Builder {

@@ -1,4 +1,4 @@
-import type { ListedImage } from "../../src/model/image.ts";
+import type { ListedImage } from "../../src/features/images/model/image.ts";
 import { addInspectFlags } from "../list_flags.ts";
 import type { InspectFlags } from "../list_flags.ts";
 import { segment } from "../query.ts";

@@ -1,4 +1,4 @@
-import type { ListedImage } from "../../src/model/image.ts";
+import type { ListedImage } from "../../src/features/images/model/image.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";

@@ -1,10 +1,10 @@
 import { FleetError } from "../../src/base/errors.ts";
-import { clusterReference } from "../../src/model/image.ts";
 import { isImageReference } from "../../src/model/image_reference.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
 import type { Verb } from "../verb.ts";
 import { chooseBuilder } from "./engines.ts";
 import { pushImage } from "./send_image.ts";
+import { clusterReference } from "../../src/model/cluster_image.ts";
 
 interface Flags {
   readonly from?: string;

@@ -2,11 +2,11 @@ import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
 import { resultOf } from "../../src/base/http/result_lines.ts";
 import { readLines } from "../../src/base/lines.ts";
 import type { LineLimit } from "../../src/base/lines.ts";
-import { IMAGE_REGISTRY } from "../../src/model/image.ts";
-import type { ImportedLayers } from "../../src/model/local_image.ts";
+import type { ImportedLayers } from "../../src/features/images/model/local_image.ts";
 import { ApiError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
 import type { Builder } from "./engines.ts";
+import { IMAGE_REGISTRY } from "../../src/model/cluster_image.ts";
 
 const LINE_LIMIT: LineLimit = {
   maxChars: 1024 * 1024,

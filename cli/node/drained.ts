@@ -1,5 +1,5 @@
 import { compareText } from "../../src/base/compare_text.ts";
-import { readsProxyFolder } from "../../src/model/proxy_folder.ts";
+import { readsProxyFolder } from "../../src/features/domains/model/proxy_folder.ts";
 import type { ApiNode, ApiTask } from "../api_types.ts";
 import { ApiError, ConnectError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
@@ -9,7 +9,7 @@ import { filtersText, segment } from "../query.ts";
 import { fetchNames } from "../tasks.ts";
 import type { VerbContext } from "../verb.ts";
 import { getNode, putNode } from "./shared.ts";
-import { waitsForPerson } from "../../src/model/data_waits.ts";
+import { waitsForPerson } from "../../src/features/volumes/model/data_waits.ts";
 
 export interface WaitFlags {
   readonly wait?: boolean;

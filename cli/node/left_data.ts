@@ -1,7 +1,7 @@
 /** Tells people about the data that a node would leave behind. */
-import { leftBehind, wayOut } from "../../src/model/left_behind.ts";
-import type { Parting } from "../../src/model/left_behind.ts";
-import type { ListedVolume } from "../../src/model/volume_list.ts";
+import { leftBehind, wayOut } from "../../src/features/volumes/model/left_behind.ts";
+import type { Parting } from "../../src/features/volumes/model/left_behind.ts";
+import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import type { ApiClient } from "../client.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";

@@ -3,7 +3,7 @@ import type { ApiNode } from "../api_types.ts";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, NODES, SELF, TASKS } from "../testing/fixture.ts";
-import { proxySpec } from "../../src/core/control/proxy_service.ts";
+import { proxySpec } from "../../src/features/domains/core/proxy_service.ts";
 import { hostNameNotes } from "./host_names.ts";
 
 Deno.test("demote changes no node when one name is ambiguous", async () => {

@@ -1,7 +1,7 @@
 import { NS_PER_MS, parseDuration } from "../../src/base/duration.ts";
 import { FleetError, messageOf } from "../../src/base/errors.ts";
-import { checkRepoUrl, FORGES } from "../../src/model/repo.ts";
-import type { ListedRepo } from "../../src/model/repo_state.ts";
+import { checkRepoUrl, FORGES } from "../../src/features/repos/model/repo.ts";
+import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { segment } from "../query.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb, VerbContext } from "../verb.ts";

@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
-import { shortCommit, waitingStacks } from "../../src/model/repo_state.ts";
-import type { ListedRepo } from "../../src/model/repo_state.ts";
+import { shortCommit, waitingStacks } from "../../src/features/repos/model/repo_state.ts";
+import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { confirm } from "../confirm.ts";
 import { segment } from "../query.ts";
 import type { Verb } from "../verb.ts";

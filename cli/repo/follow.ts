@@ -1,5 +1,5 @@
-import { stackState } from "../../src/model/repo_state.ts";
-import type { ListedRepo } from "../../src/model/repo_state.ts";
+import { stackState } from "../../src/features/repos/model/repo_state.ts";
+import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
 

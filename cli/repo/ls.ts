@@ -1,5 +1,5 @@
-import { shortCommit, stackState } from "../../src/model/repo_state.ts";
-import type { ListedRepo } from "../../src/model/repo_state.ts";
+import { shortCommit, stackState } from "../../src/features/repos/model/repo_state.ts";
+import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";

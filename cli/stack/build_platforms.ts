@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { usualArchitecture } from "../../src/model/architecture.ts";
-import { usesContainerd } from "../../src/model/local_image.ts";
+import { usesContainerd } from "../../src/features/images/model/local_image.ts";
 import type { ApiNode } from "../api_types.ts";
 import type { ApiClient } from "../client.ts";
 import type { VerbContext } from "../verb.ts";

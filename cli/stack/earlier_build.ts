@@ -5,9 +5,9 @@
  * then be replaced.
  */
 import { isOlder } from "../../src/base/versions.ts";
-import { clusterImage } from "../../src/model/image.ts";
 import type { ApiClient } from "../client.ts";
 import type { Builder } from "../image/engines.ts";
+import { clusterImage } from "../../src/model/cluster_image.ts";
 
 /**
  * The oldest engine version that may use the cache of an earlier build. Some older engines build

@@ -1,4 +1,4 @@
-import type { ShownUser } from "../../src/model/user.ts";
+import type { ShownUser } from "../../src/features/accounts/model/user.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";

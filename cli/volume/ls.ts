@@ -1,4 +1,4 @@
-import type { AsideVolume, ListedVolume } from "../../src/model/volume_list.ts";
+import type { AsideVolume, ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";

@@ -6,7 +6,14 @@ import type { Job } from "./job.ts";
 const FOLDERS = ["client", "cli", "src", "ui", "tests", "scripts"];
 const SPEED_TEST = "tests/bench/speed_test.ts";
 /** Each of these folders has its own process, so that the lanes end at about the same time. */
-const LARGE_FOLDERS = ["src/adapters", "src/core", "src/roles", "tests/scenario", "tests/sim"];
+const LARGE_FOLDERS = [
+  "src/adapters",
+  "src/core",
+  "src/features",
+  "src/roles",
+  "tests/scenario",
+  "tests/sim",
+];
 
 /** The checks that every commit must pass. */
 export function okJobs(): Job[] {

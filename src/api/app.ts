@@ -1,11 +1,10 @@
 import { Hono } from "hono";
 import { messageOf } from "../base/errors.ts";
-import type { Person } from "../model/user.ts";
 import { FleetError } from "../base/errors.ts";
 import { isPlainPath } from "../base/plain_path.ts";
 import type { Backend } from "./backend.ts";
 import { asPerson, engineFor, guardRoutes } from "./access/guard.ts";
-import type { Passwords } from "./access/passwords.ts";
+import type { Passwords } from "../features/accounts/routes/passwords.ts";
 import { asActor } from "./actor.ts";
 import { errorResponse } from "./error_status.ts";
 import { apiPath, pathOf } from "./front/route_choice.ts";
@@ -14,18 +13,18 @@ import { containerStartRoute } from "./routes/containers/start.ts";
 import { backupRoutes } from "./routes/cluster/backup.ts";
 import { doctorRoutes } from "./routes/cluster/doctor.ts";
 import type { ProbePort } from "./routes/cluster/doctor.ts";
-import { domainRoutes } from "./routes/domains/domains.ts";
+import { domainRoutes } from "../features/domains/routes/domains.ts";
 import { eventRoutes } from "./routes/cluster/events.ts";
 import { fileObjectRoutes } from "./routes/services/file_objects.ts";
 import { attachmentRoutes } from "./routes/containers/attachments.ts";
 import { logRoutes } from "./routes/services/logs.ts";
 import { networkPruneRoute } from "./routes/networks/prune.ts";
 import { networkRoutes } from "./routes/networks/networks.ts";
-import { imageRoutes } from "./routes/images/images.ts";
-import { registryRoutes } from "./routes/images/registries.ts";
-import { repoRoutes } from "./routes/repos/repos.ts";
-import { volumeBackupRoutes } from "./routes/volumes/backups.ts";
-import { volumeRoutes } from "./routes/volumes/volumes.ts";
+import { imageRoutes } from "../features/images/routes/images.ts";
+import { registryRoutes } from "../features/images/routes/registries.ts";
+import { repoRoutes } from "../features/repos/routes/repos.ts";
+import { volumeBackupRoutes } from "../features/volumes/routes/backups.ts";
+import { volumeRoutes } from "../features/volumes/routes/volumes.ts";
 import { policyRoutes } from "./routes/cluster/policy.ts";
 import { nodeRequestRoutes } from "./routes/nodes/node_requests.ts";
 import { nodeRoutes } from "./routes/nodes/nodes.ts";
@@ -36,9 +35,9 @@ import { remoteContainerRoutes } from "./routes/containers/remote_containers.ts"
 import { uiRoutes } from "./routes/cluster/ui.ts";
 import type { UiLinks } from "./routes/cluster/ui.ts";
 import { taskContainerRoute } from "./routes/containers/task_containers.ts";
-import { accountRoutes } from "./routes/users/account.ts";
-import { signOnRoutes } from "./routes/users/sign_on.ts";
-import { userRoutes } from "./routes/users/users.ts";
+import { accountRoutes } from "../features/accounts/routes/account.ts";
+import { signOnRoutes } from "../features/accounts/routes/sign_on.ts";
+import { userRoutes } from "../features/accounts/routes/users.ts";
 import { tokenRoutes } from "./routes/cluster/tokens.ts";
 import { systemRoutes } from "./routes/cluster/system.ts";
 import type { ComposeReader } from "./stacks/compose_reader.ts";
@@ -50,6 +49,7 @@ import type { LocalNetworks } from "./local_networks.ts";
 import { malformedPath } from "./front/front_request.ts";
 import { withoutFolder } from "./folder_segment.ts";
 import { VIEWER_HEADER, withinSight } from "./sight/hide.ts";
+import type { Person } from "../model/person.ts";
 
 export interface AppOptions {
   /** The name under which the audit log records the user. */

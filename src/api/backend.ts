@@ -1,11 +1,11 @@
 import type { Duplex } from "../base/duplex.ts";
 import type { HttpAnswer } from "../base/http/answer.ts";
 import type { LogLevel } from "../base/log.ts";
-import type { FoundPerson, Proof } from "../core/control/users.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "../core/control/methods.ts";
 import type { BackupFacts } from "../model/backup.ts";
 import type { ExchangeRequest } from "../model/exchange.ts";
 import type { Applied, View } from "../model/view.ts";
+import type { FoundPerson, Proof } from "../model/person.ts";
 
 /** This node's state, for Docker's `Swarm` section in `GET /info`. */
 export interface LocalState {

@@ -1,10 +1,10 @@
-import { WebSettings } from "./certificate.ts";
 import { bool, int, labels, list, map, obj, oneOf, opt, str, uint } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { annotationFields, Driver, metaFields } from "./meta.ts";
 import { RegistryLogin } from "./registry_login.ts";
-import { SignOn } from "./user.ts";
 import { BackupRepository } from "./volume_backup.ts";
+import { SignOn } from "./sign_on.ts";
+import { WebSettings } from "./web_settings.ts";
 
 export const ExternalCA = obj({
   Protocol: opt(str),

@@ -1,16 +1,16 @@
 import { Audit } from "./audit.ts";
-import { Certificate } from "./certificate.ts";
+import { Certificate } from "../features/domains/model/certificate.ts";
 import { Cluster } from "./cluster.ts";
 import { Config } from "./config.ts";
-import { Image } from "./image.ts";
+import { Image } from "../features/images/model/image.ts";
 import { canonical } from "./json.ts";
 import { Network } from "./network.ts";
 import { Node } from "./node.ts";
-import { Repo } from "./repo.ts";
+import { Repo } from "../features/repos/model/repo.ts";
 import { Secret } from "./secret.ts";
 import { Service } from "./service.ts";
 import { Task } from "./task.ts";
-import { User } from "./user.ts";
+import { User } from "../features/accounts/model/user.ts";
 import { Volume } from "./volume.ts";
 
 /** The replicated tables, with the schemas of their objects. */

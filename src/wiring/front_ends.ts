@@ -3,16 +3,16 @@ import type { Engine } from "../adapters/docker/engine.ts";
 import { probePort } from "../adapters/host/tcp_probe.ts";
 import { createApp } from "../api/app.ts";
 import type { AppOptions } from "../api/app.ts";
-import type { Passwords } from "../api/access/passwords.ts";
+import type { Passwords } from "../features/accounts/routes/passwords.ts";
 import type { Backend } from "../api/backend.ts";
 import { requestRoute } from "../api/request_route.ts";
 import type { Meter } from "../base/meter.ts";
 import type { Tracer } from "../base/tracer.ts";
-import type { Person } from "../model/user.ts";
 import { EventHistory } from "../api/events/event_history.ts";
 import { tracedApi } from "./tracing.ts";
 import type { RunningUi } from "./ui.ts";
 import { composeReaderOf } from "./file_reader.ts";
+import type { Person } from "../model/person.ts";
 
 export type Api = (user: string, person?: Person) => (request: Request) => Promise<Response>;
 

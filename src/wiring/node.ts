@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers";
 import { exists } from "../adapters/host/maybe_file.ts";
 import type { Logger } from "../base/log.ts";
-import { domainTools } from "./domains.ts";
+import { domainTools } from "../features/domains/wiring/tools.ts";
 import { issuerOf } from "../core/pki/roots.ts";
 import { probe, signExternally } from "../adapters/cfssl/external_ca.ts";
 import * as certificates from "../adapters/crypto/certificates.ts";
@@ -9,7 +9,7 @@ import { checkEngine } from "../adapters/docker/executor.ts";
 import { stateFiles } from "../adapters/host/data_directory.ts";
 import { DataKeys } from "../adapters/host/data_keys.ts";
 import { SealableFiles } from "../adapters/host/sealable_files.ts";
-import { openPublic } from "../adapters/images/public_registry.ts";
+import { openPublic } from "../features/images/adapters/public_registry.ts";
 import { runHelper } from "../adapters/host/run_helper.ts";
 import { machineAnswers } from "../adapters/host/machine_answers.ts";
 import { realClock, realInterfaces, realRandom } from "../adapters/host/real_clock.ts";

@@ -27,11 +27,11 @@ import { renewalTime } from "../core/pki/renewal_schedule.ts";
 import type { OverlaySupport } from "../model/node.ts";
 import { helperProgram, isHelperName } from "../model/registry_login.ts";
 import type { NetworkState } from "../roles/agent/network_sync.ts";
-import type { WebProxy } from "../roles/agent/web_proxy.ts";
+import type { WebProxy } from "../features/domains/node/web_proxy.ts";
 import type { OwnAnswers } from "../roles/exchange/node.ts";
 
-import type { OwnImages } from "./images.ts";
-import type { OwnVolumes } from "./volumes.ts";
+import type { OwnImages } from "../features/images/wiring/images.ts";
+import type { OwnVolumes } from "../features/volumes/wiring/volumes.ts";
 
 type OverlayCheck = (signal: AbortSignal) => Promise<OverlaySupport>;
 

@@ -5,11 +5,11 @@ import type { Figures } from "./figures.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import type { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { OwnAnswers } from "../roles/exchange/node.ts";
-import type { WebProxy } from "../roles/agent/web_proxy.ts";
+import type { WebProxy } from "../features/domains/node/web_proxy.ts";
 import type { NetworkSync } from "../roles/agent/network_sync.ts";
-import type { OwnImages } from "./images.ts";
-import type { OwnRepos } from "./repos.ts";
-import type { OwnVolumes } from "./volumes.ts";
+import type { OwnImages } from "../features/images/wiring/images.ts";
+import type { OwnRepos } from "../features/repos/wiring/tools.ts";
+import type { OwnVolumes } from "../features/volumes/wiring/volumes.ts";
 import type { OverlaySupport } from "../model/node.ts";
 
 /**

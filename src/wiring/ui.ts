@@ -4,13 +4,13 @@ import { createUi } from "../api/ui/app.ts";
 import { UiSessions } from "../api/ui/sessions.ts";
 import type { UiLinks } from "../api/routes/cluster/ui.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
-import type { BegunLogin } from "../adapters/sign_on/open_id.ts";
-import type { Passwords } from "../api/access/passwords.ts";
+import type { BegunLogin } from "../features/accounts/adapters/open_id.ts";
+import type { Passwords } from "../features/accounts/routes/passwords.ts";
 import type { Backend } from "../api/backend.ts";
-import type { SignOnProvider } from "../api/ui/sign_on.ts";
-import type { Person } from "../model/user.ts";
+import type { SignOnProvider } from "../features/accounts/routes/sign_on_page.ts";
 import { composeReaderOf } from "./file_reader.ts";
 import { loadUiAssets } from "./ui_assets.ts";
+import type { Person } from "../model/person.ts";
 
 export interface ServeUiOptions {
   readonly address: string;
@@ -89,7 +89,7 @@ export async function serveUi(options: ServeUiOptions): Promise<RunningUi> {
 function lazySignOn(): SignOnProvider<BegunLogin> {
   let loaded: Promise<SignOnProvider<BegunLogin>> | undefined;
   const provider = () =>
-    loaded ??= import("../adapters/sign_on/open_id.ts").then(({ OpenIdProvider }) =>
+    loaded ??= import("../features/accounts/adapters/open_id.ts").then(({ OpenIdProvider }) =>
       new OpenIdProvider()
     );
   return {

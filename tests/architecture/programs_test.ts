@@ -47,14 +47,14 @@ const BY_NAME = new Map([
   ["scripts/run.ts", "command!"],
   ["src/adapters/docker/task_files.ts", "command"],
   // The user's own DNS program.
-  ["src/adapters/acme/dns_hook.ts", "program"],
-  // The `docker` client. The program's name is passed in from `src/wiring/repo_build.ts`.
-  ["src/adapters/git/builds.ts", "command"],
+  ["src/features/domains/adapters/acme/dns_hook.ts", "program"],
+  // The `docker` client. The program's name is passed in from `src/features/repos/wiring/repo_build.ts`.
+  ["src/features/repos/adapters/builds.ts", "command"],
   // The credential helper from the user's Docker settings or from the cluster's login.
   ["src/adapters/host/run_helper.ts", "command"],
   // fleet itself.
   ["src/adapters/reader/reader_process.ts", "command"],
-  ["src/adapters/images/pack_process.ts", "command"],
+  ["src/features/images/adapters/pack_process.ts", "command"],
   ["src/adapters/lab_hosts/host.ts", "command!"],
   ["src/adapters/lab_hosts/process.ts", "command!"],
   ["src/adapters/network/run_tool.ts", "command"],

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { withoutSops } from "../../src/adapters/git/sops.ts";
+import { withoutSops } from "../../src/features/repos/adapters/sops.ts";
 import { fuzzTexts, refusal } from "../support/fuzzed_text.ts";
 import type { Dice } from "../support/fuzzed_text.ts";
 import { AGE_KEY, SOPS_FILES, sopsText } from "../support/sops_files.ts";

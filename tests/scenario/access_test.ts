@@ -5,7 +5,7 @@ import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import type { MemoryStore } from "../../src/core/store/memory_store.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { ROLES } from "../../src/model/roles.ts";
-import { personOf } from "../../src/model/user.ts";
+import { personOf } from "../../src/features/accounts/model/user.ts";
 import { makeTask } from "../support/make_task.ts";
 import { specOf, withContainer, world } from "./accounts_world.ts";
 import type { Answer } from "./accounts_world.ts";

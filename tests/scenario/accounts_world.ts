@@ -3,7 +3,7 @@ import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { ROLES } from "../../src/model/roles.ts";
 import type { Role } from "../../src/model/roles.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
-import { personOf } from "../../src/model/user.ts";
+import { personOf } from "../../src/features/accounts/model/user.ts";
 import { api } from "./cluster_api.ts";
 
 export interface Answer {

@@ -8,14 +8,13 @@ import { EventHistory } from "../../src/api/events/event_history.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { bootstrap } from "../../src/core/control/bootstrap.ts";
 import type { ControlContext } from "../../src/core/control/context.ts";
-import { findPerson } from "../../src/core/control/users.ts";
-import type { Proof } from "../../src/core/control/users.ts";
-import type { Person } from "../../src/model/user.ts";
+import { findPerson } from "../../src/features/accounts/core/users.ts";
 import { fakePasswords } from "../support/fake_access.ts";
 import { perform } from "../../src/core/control/perform.ts";
 import { MemoryStore } from "../../src/core/store/memory_store.ts";
 import { decodeChanges, encodeChanges } from "../../src/core/store/codec.ts";
 import { Transaction } from "../../src/core/store/transaction.ts";
+import type { Person, Proof } from "../../src/model/person.ts";
 
 const NOT_HERE = () => Promise.reject(new Error("not part of this"));
 

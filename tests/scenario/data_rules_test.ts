@@ -1,8 +1,8 @@
 /** The rules on data, through the control methods, the orchestrator and the scheduler. */
 import assert from "node:assert/strict";
-import { dueCopies } from "../../src/core/volumes/copies.ts";
-import { dueTakeOvers } from "../../src/core/volumes/take_overs.ts";
-import { dataAdvice } from "../../src/model/data_waits.ts";
+import { dueCopies } from "../../src/features/volumes/core/copies.ts";
+import { dueTakeOvers } from "../../src/core/data/take_overs.ts";
+import { dataAdvice } from "../../src/features/volumes/model/data_waits.ts";
 import { timeText } from "../../src/model/meta.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { DataCluster } from "../support/data_cluster.ts";

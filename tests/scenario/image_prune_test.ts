@@ -1,6 +1,6 @@
 /** `POST /fleet/images/prune` removes the cluster's unneeded images. */
 import assert from "node:assert/strict";
-import type { ListedImage } from "../../src/model/image.ts";
+import type { ListedImage } from "../../src/features/images/model/image.ts";
 import { api } from "./cluster_api.ts";
 
 Deno.test("two people can prune images at once", async () => {

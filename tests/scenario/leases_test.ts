@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { FleetError } from "../../src/base/errors.ts";
-import { copiedSetOf } from "../../src/core/volumes/copied_sets.ts";
-import { mayStillRun, takeOverNote } from "../../src/core/volumes/lease_notes.ts";
-import { hasCurrentLease } from "../../src/core/volumes/lease_terms.ts";
-import { waitsForData } from "../../src/core/volumes/reasons.ts";
+import { copiedSetOf } from "../../src/core/data/copied_sets.ts";
+import { mayStillRun, takeOverNote } from "../../src/core/data/lease_notes.ts";
+import { hasCurrentLease } from "../../src/core/data/lease_terms.ts";
+import { waitsForData } from "../../src/core/data/reasons.ts";
 import { LEFT_CLUSTER, removedSentence } from "../../src/model/node_removal.ts";
 import { isEvicted } from "../../src/model/task.ts";
 import { LeaseWorld } from "../support/lease_world.ts";

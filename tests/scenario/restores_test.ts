@@ -1,12 +1,12 @@
 /** Whose data backups save, and where restores put it, with the orchestrator and the scheduler. */
 import assert from "node:assert/strict";
-import { doubtVolumes } from "../../src/core/control/volume_backups.ts";
-import { dueBackups } from "../../src/core/volumes/backups.ts";
-import { dueCopies } from "../../src/core/volumes/copies.ts";
-import { slotsOn } from "../../src/core/volumes/holdings.ts";
-import { planAsideRestore, planRestores } from "../../src/core/volumes/restore_plan.ts";
-import type { RestorePlan, RestoreWish } from "../../src/core/volumes/restore_plan.ts";
-import { dueTakeOvers } from "../../src/core/volumes/take_overs.ts";
+import { doubtVolumes } from "../../src/features/volumes/core/control/volume_backups.ts";
+import { dueBackups } from "../../src/features/volumes/core/backups.ts";
+import { dueCopies } from "../../src/features/volumes/core/copies.ts";
+import { slotsOn } from "../../src/features/volumes/core/holdings.ts";
+import { planAsideRestore, planRestores } from "../../src/features/volumes/core/restore_plan.ts";
+import type { RestorePlan, RestoreWish } from "../../src/features/volumes/core/restore_plan.ts";
+import { dueTakeOvers } from "../../src/core/data/take_overs.ts";
 import { timeText } from "../../src/model/meta.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import type { PlannedRestore, Snapshot } from "../../src/model/volume_backup.ts";

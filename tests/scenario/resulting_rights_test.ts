@@ -5,7 +5,7 @@ import { checkChange } from "../../src/api/access/changes.ts";
 import { checkName } from "../../src/api/access/own_files.ts";
 import { answerConnection } from "../../src/base/http/answer.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
-import { personOf } from "../../src/model/user.ts";
+import { personOf } from "../../src/features/accounts/model/user.ts";
 import { specOf, withContainer, world } from "./accounts_world.ts";
 import type { Answer } from "./accounts_world.ts";
 

@@ -1,5 +1,5 @@
-import { nodesToAsk } from "../../src/core/volumes/looks.ts";
-import { dataNote } from "../../src/core/volumes/reasons.ts";
+import { nodesToAsk } from "../../src/core/data/looks.ts";
+import { dataNote } from "../../src/core/data/reasons.ts";
 import type { Mount } from "../../src/model/container_spec.ts";
 import { timeText } from "../../src/model/meta.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";

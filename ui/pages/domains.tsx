@@ -1,4 +1,4 @@
-import type { ListedDomain } from "../../src/model/listed_domain.ts";
+import type { ListedDomain } from "../../src/features/domains/model/listed_domain.ts";
 import { getJson, isOperator, send } from "../api.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
 import { Dialog, Empty, Name, Table, WhenLoaded } from "../parts/basics.tsx";

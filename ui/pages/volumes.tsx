@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { AsideVolume, ListedVolume } from "../../src/model/volume_list.ts";
+import type { AsideVolume, ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import { getJson, isOperator, send } from "../api.ts";
 import { ago, bytes } from "../format.ts";
 import { backTo, showPage, useLoaded, useNow, useParameter, useStore } from "../hooks.ts";

@@ -1,6 +1,6 @@
-import { isSpare, leftBehind, nextToMove } from "../../src/model/left_behind.ts";
-import type { Parting } from "../../src/model/left_behind.ts";
-import type { ListedVolume } from "../../src/model/volume_list.ts";
+import { isSpare, leftBehind, nextToMove } from "../../src/features/volumes/model/left_behind.ts";
+import type { Parting } from "../../src/features/volumes/model/left_behind.ts";
+import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import { getJson, send } from "../api.ts";
 import { useLoaded } from "../hooks.ts";
 import { Warnings } from "./basics.tsx";

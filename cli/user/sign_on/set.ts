@@ -1,8 +1,8 @@
 import { FleetError } from "../../../src/base/errors.ts";
 import { ROLES } from "../../../src/model/roles.ts";
-import type { SignOnRule } from "../../../src/model/user.ts";
 import type { Verb } from "../../verb.ts";
 import { secretIn } from "../shared.ts";
+import type { SignOnRule } from "../../../src/model/sign_on.ts";
 
 interface Flags {
   readonly claim?: string;

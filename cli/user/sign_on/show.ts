@@ -1,6 +1,6 @@
-import type { SignOn } from "../../../src/model/user.ts";
 import { Blocks } from "../../render/blocks.ts";
 import type { Verb } from "../../verb.ts";
+import type { SignOn } from "../../../src/model/sign_on.ts";
 
 export const verb: Verb = {
   define(command) {

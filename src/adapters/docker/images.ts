@@ -1,7 +1,6 @@
 import { abortable } from "../../base/abortable.ts";
 import { NO_VARIANT, usualArchitecture } from "../../model/architecture.ts";
 import { messageOf } from "../../base/errors.ts";
-import { clusterImage, IMAGE_REGISTRY, storedAs } from "../../model/image.ts";
 import { pullSentence } from "../../model/pull_progress.ts";
 import { registryOf } from "../../model/registry_login.ts";
 import { taggedImage } from "../../model/tagged_image.ts";
@@ -9,6 +8,7 @@ import { limiter } from "./limiter.ts";
 import { runsHere } from "./emulation.ts";
 import { engineCall, EngineError, engineJson, isDiskFull, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
+import { clusterImage, IMAGE_REGISTRY, storedAs } from "../../model/cluster_image.ts";
 
 /**
  * After a pull, the image is not pulled again for this long, because a service's replicas tend to

@@ -6,8 +6,8 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { Applied, View } from "../../model/view.ts";
 import { clusterOf } from "../../model/view.ts";
-import { backupFigures } from "./backup_figures.ts";
-import { repoFigures } from "./repo_figures.ts";
+import { backupFigures } from "../../features/volumes/adapters/backup_figures.ts";
+import { repoFigures } from "../../features/repos/adapters/repo_figures.ts";
 import { refusalReason } from "./refusal_reason.ts";
 import { PREFIX } from "./registry.ts";
 

@@ -1,5 +1,4 @@
 import { FleetError, kindOf } from "../../base/errors.ts";
-import type { Person } from "../../model/user.ts";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { header } from "../front/request_head.ts";
@@ -11,6 +10,7 @@ import { refusal } from "./changes.ts";
 import { checkRequest } from "./guard.ts";
 import { clientOfCertificate, clientOfToken, isStanding, tokenIn } from "./identify.ts";
 import type { Client } from "./identify.ts";
+import type { Person } from "../../model/person.ts";
 
 type App = (request: Request) => Promise<Response>;
 

@@ -3,14 +3,14 @@ import { FleetError } from "../../base/errors.ts";
 import { findVersion } from "../../core/control/lookup.ts";
 import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
 import { fileIds } from "../../model/file_versions.ts";
-import { coversStack } from "../../model/user.ts";
-import type { Person } from "../../model/user.ts";
 import type { View } from "../../model/view.ts";
 import { deployersReachHosts } from "./host_access.ts";
 import { checkAuthor, checkName, checkNotKept, checkReaders } from "./own_files.ts";
 import { checkEdit, checkFallback, checkRollback, withMarkedVolumes } from "./service_change.ts";
 import { isUpkeep } from "./upkeep.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
+import { coversStack } from "../../model/person.ts";
+import type { Person } from "../../model/person.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 type Check<M extends ControlMethod> = (view: View, person: Person, args: ControlArgs<M>) => void;

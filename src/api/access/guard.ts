@@ -1,7 +1,6 @@
 import type { Hono } from "hono";
 import { FleetError } from "../../base/errors.ts";
 import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
-import type { Person } from "../../model/user.ts";
 import { withCall } from "../actor.ts";
 import type { Backend } from "../backend.ts";
 import type { EngineFetch } from "../engine_fetch.ts";
@@ -11,6 +10,7 @@ import { actionOf } from "./actions.ts";
 import { authorised, checkStack, refusal } from "./changes.ts";
 import { noteRefusedChange, noteRefusedRequest } from "./refusals.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
+import type { Person } from "../../model/person.ts";
 
 /**
  * Checks that the person's role allows this method and path. The changes that the request then

@@ -1,7 +1,6 @@
 import { FleetError, kindOf } from "../../base/errors.ts";
-import type { FoundPerson } from "../../core/control/users.ts";
-import type { Person } from "../../model/user.ts";
 import type { Backend } from "../backend.ts";
+import type { FoundPerson, Person } from "../../model/person.ts";
 
 /** A client of the API: its name in the audit log, and its account if it has one. */
 export interface Client {

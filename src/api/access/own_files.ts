@@ -1,13 +1,13 @@
 import { FleetError } from "../../base/errors.ts";
-import { PROXY_NAME } from "../../core/control/proxy_service.ts";
+import { PROXY_NAME } from "../../features/domains/core/proxy_service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { AUTHOR_LABEL, VERSION_LABEL } from "../../model/stack_version.ts";
-import { coversStack } from "../../model/user.ts";
-import type { Person } from "../../model/user.ts";
 import type { View } from "../../model/view.ts";
 import { keptName } from "../stacks/kept_name.ts";
 import { deployersReachHosts, hostAccessOf } from "./host_access.ts";
 import { stackOf } from "./uses.ts";
+import { coversStack } from "../../model/person.ts";
+import type { Person } from "../../model/person.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 type Named = { readonly Name?: string; readonly Labels?: Labels };

@@ -6,15 +6,15 @@ import { plainVolumes, withPlainVolumes } from "../../model/plain_volumes.ts";
 import { isPaused, isRollingOut } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
-import type { Person } from "../../model/user.ts";
 import type { View } from "../../model/view.ts";
 import { volumesToMark } from "./added_volumes.ts";
-import { checkDomains, checkTakeOver } from "./domains.ts";
+import { checkDomains, checkTakeOver } from "../../features/domains/routes/rights.ts";
 import { addedHostAccess, deployersReachHosts, hostAccessOf } from "./host_access.ts";
-import { checkImages } from "./images.ts";
+import { checkImages } from "../../features/images/routes/rights.ts";
 import { withoutRotations } from "./rotated_files.ts";
 import { isUpkeep } from "./upkeep.ts";
 import { checkUses, stackOf } from "./uses.ts";
+import type { Person } from "../../model/person.ts";
 
 const reachesHosts = (view: View, { role }: Person): boolean =>
   role === "deployer" && deployersReachHosts(view);

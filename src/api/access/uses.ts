@@ -2,13 +2,13 @@ import { FleetError } from "../../base/errors.ts";
 import { globMatcher } from "../../base/glob.ts";
 import { deployersReachHosts, hostAccessOf } from "./host_access.ts";
 import { STACK_LABEL } from "../../core/stack/naming.ts";
-import { isRepoSecret } from "../../model/repo.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
-import { coversStack } from "../../model/user.ts";
-import type { Person } from "../../model/user.ts";
 import type { View } from "../../model/view.ts";
 import { ownLabel } from "../../model/own_labels.ts";
 import { addedVolumes, volumesOf } from "./added_volumes.ts";
+import { coversStack } from "../../model/person.ts";
+import type { Person } from "../../model/person.ts";
+import { isRepoSecret } from "../../model/repo_names.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 

@@ -3,9 +3,9 @@ import { replicasOf } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import { taskName } from "../../model/task.ts";
 import type { Applied } from "../../model/view.ts";
-import { backupEvent } from "./backup_event.ts";
-import { dataEvent } from "./data_event.ts";
-import { repoEvent } from "./repo_event.ts";
+import { backupEvent } from "../../features/volumes/core/backup_event.ts";
+import { dataEvent } from "../../features/volumes/core/data_event.ts";
+import { repoEvent } from "../../features/repos/core/repo_event.ts";
 
 /**
  * The tables whose objects have `create`, `update` and `remove` events. Unlike Docker, fleet also

@@ -1,4 +1,4 @@
-import { dataNote } from "../../core/volumes/reasons.ts";
+import { dataNote } from "../../core/data/reasons.ts";
 import { restartWait } from "../../model/restart_wait.ts";
 import type { NetworkAttachment, Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";

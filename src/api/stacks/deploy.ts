@@ -3,12 +3,12 @@ import { applyPlan } from "../../core/stack/apply_plan.ts";
 import { pruneProblem } from "../../core/stack/plan.ts";
 import type { ServicePlan } from "../../core/stack/plan.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
-import type { Person } from "../../model/user.ts";
 import type { Backend } from "../backend.ts";
 import type { ComposeReader } from "./compose_reader.ts";
 import { prepareStack } from "./plan.ts";
 import { idsIn } from "./refusals.ts";
 import { keepFile, versionsOf } from "./versions.ts";
+import type { Person } from "../../model/person.ts";
 
 /**
  * Calls the API on behalf of the user who sent the current request.

@@ -1,5 +1,5 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { findImage } from "../../core/images/catalogue.ts";
+import { findImage } from "../../features/images/core/catalogue.ts";
 import type { PlannedFile } from "../../core/stack/apply_plan.ts";
 import type { DesiredStack } from "../../core/stack/desired.ts";
 import { checkStackName, STACK_LABEL } from "../../core/stack/naming.ts";
@@ -7,11 +7,9 @@ import { planStack, pruneProblem } from "../../core/stack/plan.ts";
 import type { ObservedStack, StackPlan } from "../../core/stack/plan.ts";
 import { referencesOf } from "../../core/stack/references.ts";
 import { planLines } from "../../core/stack/plan_text.ts";
-import { clusterImage } from "../../model/image.ts";
 import { checkHostAccess } from "../../model/host_access.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { isTerminal } from "../../model/task_state.ts";
-import type { Person } from "../../model/user.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
@@ -21,6 +19,8 @@ import type { ComposeReader } from "./compose_reader.ts";
 import { plannedFile, withLabelStep } from "./planned_file.ts";
 import { refusalsOf } from "./refusals.ts";
 import { stackWarnings } from "../../core/stack/warnings.ts";
+import { clusterImage } from "../../model/cluster_image.ts";
+import type { Person } from "../../model/person.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;

@@ -1,11 +1,11 @@
 import { hasFileLabels } from "../../core/stack/apply_plan.ts";
 import type { PlannedFile } from "../../core/stack/apply_plan.ts";
 import type { FileRequest } from "../../core/stack/convert_files.ts";
-import { isRepoSecret } from "../../model/repo.ts";
-import { coversStack } from "../../model/user.ts";
-import type { Person } from "../../model/user.ts";
 import type { View } from "../../model/view.ts";
 import { stackOf } from "../access/uses.ts";
+import { coversStack } from "../../model/person.ts";
+import type { Person } from "../../model/person.ts";
+import { isRepoSecret } from "../../model/repo_names.ts";
 
 /** Compares a secret or config with the one in the cluster. `person` is the requesting user. */
 export function plannedFile(view: View, file: FileRequest, person?: Person): PlannedFile {

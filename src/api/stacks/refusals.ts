@@ -6,9 +6,9 @@ import type { StackPlan } from "../../core/stack/plan.ts";
 import { referencesOf, withIds } from "../../core/stack/references.ts";
 import type { ResolvedReferences } from "../../core/stack/references.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
-import type { Person } from "../../model/user.ts";
 import type { View } from "../../model/view.ts";
 import { checkChange } from "../access/changes.ts";
+import type { Person } from "../../model/person.ts";
 
 /**
  * Returns one message for each change in a deployment that the person may not make. Checking up

@@ -4,10 +4,9 @@ import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { isPlainPath } from "../../base/plain_path.ts";
 import type { Random } from "../../base/random.ts";
-import type { Person } from "../../model/user.ts";
 import { noteRefusedRequest } from "../access/refusals.ts";
 import { standingStream } from "../access/standing.ts";
-import type { Passwords } from "../access/passwords.ts";
+import type { Passwords } from "../../features/accounts/routes/passwords.ts";
 import { asActor } from "../actor.ts";
 import type { Backend } from "../backend.ts";
 import { errorResponse } from "../error_status.ts";
@@ -16,7 +15,7 @@ import { apiPath } from "../front/route_choice.ts";
 import { dayOfNode, dayOfService } from "./day.ts";
 import { bodyText } from "./body.ts";
 import { eventStream } from "./event_stream.ts";
-import { heardHook } from "./hooks.ts";
+import { heardHook } from "../../features/repos/routes/hooks.ts";
 import { LiveFeed } from "./live_feed.ts";
 import { NewerImages } from "./newer_image.ts";
 import { OtherDashboards } from "./other_dashboards.ts";
@@ -24,7 +23,7 @@ import { checkForwarded, checkPlan } from "./rights.ts";
 import { isSameOrigin, securityHeaders } from "./security.ts";
 import { crossSite, sessionRoutes } from "./session_routes.ts";
 import type { Variables } from "./session_routes.ts";
-import type { SignOnProvider } from "./sign_on.ts";
+import type { SignOnProvider } from "../../features/accounts/routes/sign_on_page.ts";
 import type { UiSession, UiSessions } from "./sessions.ts";
 import type { ComposeReader } from "../stacks/compose_reader.ts";
 import { stackPlan } from "../stacks/plan.ts";
@@ -34,6 +33,7 @@ import { openTunnel } from "./tunnel.ts";
 import { usageOf } from "./usage.ts";
 import { withoutFolder } from "../folder_segment.ts";
 import { VIEWER_HEADER } from "../sight/hide.ts";
+import type { Person } from "../../model/person.ts";
 
 /** A static file of the dashboard, already compressed. */
 export interface UiAsset {

@@ -3,15 +3,15 @@ import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
 import { parseJson } from "../../base/parse_json.ts";
 import { clientOfToken, isStanding, tokenIn } from "../access/identify.ts";
-import type { Passwords } from "../access/passwords.ts";
+import type { Passwords } from "../../features/accounts/routes/passwords.ts";
 import type { Backend } from "../backend.ts";
 import { bodyText } from "./body.ts";
-import { LogIn } from "./log_in.ts";
-import type { Origin } from "./log_in.ts";
+import { LogIn } from "../../features/accounts/routes/log_in.ts";
+import type { Origin } from "../../features/accounts/routes/log_in.ts";
 import { cookiesOf, endedCookie, isSameOrigin, pageSecretOf, sessionCookie } from "./security.ts";
 import type { UiSession, UiSessions } from "./sessions.ts";
-import { SignOns } from "./sign_on.ts";
-import type { SignOnProvider } from "./sign_on.ts";
+import { SignOns } from "../../features/accounts/routes/sign_on_page.ts";
+import type { SignOnProvider } from "../../features/accounts/routes/sign_on_page.ts";
 
 export interface Variables {
   Variables: {

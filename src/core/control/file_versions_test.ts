@@ -5,7 +5,7 @@ import { controlContext } from "../../../tests/support/control_context.ts";
 import { createFileObject, removeFileObject } from "./file_objects.ts";
 import { rotateFileObject } from "./file_versions.ts";
 import { createService } from "./services.ts";
-import { createUser } from "./users.ts";
+import { createUser } from "../../features/accounts/core/users.ts";
 
 function world() {
   const context = controlContext();

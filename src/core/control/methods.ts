@@ -1,16 +1,16 @@
 import type { Lapse, NodeLease } from "../../model/lease.ts";
-import type { SIGNERS, WebSettings } from "../../model/certificate.ts";
+import type { SIGNERS } from "../../features/domains/model/certificate.ts";
 import type { ClusterSpec, Policy } from "../../model/cluster.ts";
 import type { ConfigSpec } from "../../model/config.ts";
-import type { PushedImage } from "../../model/image.ts";
+import type { PushedImage } from "../../features/images/model/image.ts";
 import type { NetworkSpec } from "../../model/network.ts";
 import type { NodeSpec } from "../../model/node.ts";
 import type { RegistryLogin } from "../../model/registry_login.ts";
-import type { Repo, RepoSecret, RepoSpec, RepoStack } from "../../model/repo.ts";
+import type { Repo, RepoSecret, RepoSpec, RepoStack } from "../../features/repos/model/repo.ts";
 import type { SecretSpec } from "../../model/secret.ts";
 import type { UpdateOrder } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
-import type { SignOn, UserChange, UserSpec } from "../../model/user.ts";
+import type { UserChange, UserSpec } from "../../features/accounts/model/user.ts";
 import type { CopyPlan, MoveResult, NodeData, VolumeCopy, VolumeMove } from "../../model/volume.ts";
 import type {
   BackupPlan,
@@ -19,6 +19,8 @@ import type {
   RestorePart,
   VolumeJob,
 } from "../../model/volume_backup.ts";
+import type { SignOn } from "../../model/sign_on.ts";
+import type { WebSettings } from "../../model/web_settings.ts";
 
 /**
  * All control methods by name. Arguments and results are plain JSON, because a follower forwards

@@ -7,7 +7,7 @@ import type { Service, UpdateOrder } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { isSameSpec, makesSameTasks } from "../../model/significant_spec.ts";
 import type { ControlContext } from "./context.ts";
-import { makeRoom, settleDomains } from "./domains.ts";
+import { makeRoom, settleDomains } from "../../features/domains/core/domains.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 import { withCheckedDomains } from "../../model/checked_labels.ts";
 

@@ -9,11 +9,11 @@ import {
   removeCertificate,
   retryCertificate,
   updateWeb,
-} from "./certificates.ts";
+} from "../../features/domains/core/certificates.ts";
 import { updateCluster } from "./cluster.ts";
 import { createFileObject, removeFileObject, updateFileObject } from "./file_objects.ts";
 import { rotateFileObject } from "./file_versions.ts";
-import { placeImage, putImage, removeImage } from "./images.ts";
+import { placeImage, putImage, removeImage } from "../../features/images/core/control.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "./methods.ts";
 import {
   attachContainer,
@@ -24,12 +24,17 @@ import {
 } from "./networks.ts";
 import { removeNode, updateNode } from "./nodes.ts";
 import { updatePolicy } from "./policy.ts";
-import { logIn, logOut } from "./registries.ts";
+import { logIn, logOut } from "../../features/images/core/registries.ts";
 import { requestRebalance } from "./rebalance.ts";
-import { createRepo, lookAtRepo, recordLook, removeRepo } from "./repos.ts";
+import {
+  createRepo,
+  lookAtRepo,
+  recordLook,
+  removeRepo,
+} from "../../features/repos/core/control.ts";
 import { createService, removeService, updateService } from "./services.ts";
 import { openTerminal } from "./terminals.ts";
-import { setSignOn } from "./sign_on.ts";
+import { setSignOn } from "../../features/accounts/core/sign_on.ts";
 import { createToken, revokeToken } from "./tokens.ts";
 import {
   createUser,
@@ -41,15 +46,39 @@ import {
   removeUserToken,
   setPassword,
   updateUser,
-} from "./users.ts";
-import { planBackups, recordPrune, removeRepository, setRepository } from "./volume_backups.ts";
-import { cancelJob, endJob, progressJob } from "./volume_job_ends.ts";
-import { startJob } from "./volume_jobs.ts";
-import { endTakeOver, planCopies, recordCopy, takeOver } from "./volume_copies.ts";
-import { endLoss, recordDoubt, recordLease, releaseWitness } from "./volume_leases.ts";
-import { cancelMove, endMove, moveVolume, progressMove } from "./volume_moves.ts";
-import { recordLooks, reportVolumes } from "./volume_reports.ts";
-import { forgetVolume, resetVolume } from "./volumes.ts";
+} from "../../features/accounts/core/users.ts";
+import {
+  planBackups,
+  recordPrune,
+  removeRepository,
+  setRepository,
+} from "../../features/volumes/core/control/volume_backups.ts";
+import {
+  cancelJob,
+  endJob,
+  progressJob,
+} from "../../features/volumes/core/control/volume_job_ends.ts";
+import { startJob } from "../../features/volumes/core/control/volume_jobs.ts";
+import {
+  endTakeOver,
+  planCopies,
+  recordCopy,
+  takeOver,
+} from "../../features/volumes/core/control/volume_copies.ts";
+import {
+  endLoss,
+  recordDoubt,
+  recordLease,
+  releaseWitness,
+} from "../../features/volumes/core/control/volume_leases.ts";
+import {
+  cancelMove,
+  endMove,
+  moveVolume,
+  progressMove,
+} from "../../features/volumes/core/control/volume_moves.ts";
+import { recordLooks, reportVolumes } from "../../features/volumes/core/control/volume_reports.ts";
+import { forgetVolume, resetVolume } from "../../features/volumes/core/control/volumes.ts";
 
 type Handlers = {
   [M in ControlMethod]: (context: ControlContext, args: ControlArgs<M>) => ControlResult<M>;

@@ -15,7 +15,7 @@ import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { generateName } from "./generated_name.ts";
 import { find, findVersion } from "./lookup.ts";
-import { makeRoom, settleDomains } from "./domains.ts";
+import { makeRoom, settleDomains } from "../../features/domains/core/domains.ts";
 import { ensureIngress } from "./networks.ts";
 import { leavesRollout, rollBackService, storeNewSpec } from "./new_spec.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";

@@ -5,9 +5,9 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { hasCopyOf, placeOn, slotsAtHome } from "../volumes/home.ts";
-import { dataOf, nextTaskOf } from "../volumes/task_data.ts";
-import { withPlace } from "../volumes/uses.ts";
+import { hasCopyOf, placeOn, slotsAtHome } from "../data/home.ts";
+import { dataOf, nextTaskOf } from "../data/task_data.ts";
+import { withPlace } from "../data/uses.ts";
 
 /** Stores a volume's record if it has changed, and removes a record with nothing left in it. */
 export function saveVolume(tx: Transaction, changed: Volume): void {

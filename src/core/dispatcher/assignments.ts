@@ -6,7 +6,7 @@ import { isOnNode } from "../../model/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { addNetworks, networkOf, serviceOf, taskEndpoint } from "./network_assignments.ts";
-import { addWeb } from "./web_assignments.ts";
+import { addWeb } from "../../features/domains/core/web_assignments.ts";
 import { withLabelsForNode } from "./task_labels.ts";
 
 type Kind = Assignment["kind"];

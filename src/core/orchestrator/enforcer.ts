@@ -6,7 +6,7 @@ import { DATA_MOVES, REJECTED_BY_ENFORCER } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { assertTransition, isOnNode } from "../../model/task_transitions.ts";
 import type { Change, View } from "../../model/view.ts";
-import { mustLeaveData } from "../volumes/switching.ts";
+import { mustLeaveData } from "../data/switching.ts";
 import { isDirty } from "./dirty.ts";
 import { outcomeOf } from "./outcome.ts";
 import type { Outcome, Situation } from "./outcome.ts";

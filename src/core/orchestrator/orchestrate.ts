@@ -5,8 +5,8 @@ import { reconcileGlobal } from "./global.ts";
 import { reconcileGlobalJob, reconcileReplicatedJob } from "./jobs.ts";
 import type { Outcome, Situation } from "./outcome.ts";
 import { reconcileReplicated } from "./replicated.ts";
-import { keepSchedule } from "./schedule.ts";
-import { judgeRestart } from "./scheduled_restart.ts";
+import { keepSchedule } from "../../features/schedules/core/schedule.ts";
+import { judgeRestart } from "../../features/schedules/core/scheduled_restart.ts";
 
 /**
  * Returns the changes that one service needs now. If the service was deleted, the changes remove

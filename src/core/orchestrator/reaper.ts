@@ -8,7 +8,7 @@ import type { Change } from "../../model/view.ts";
 import { outcomeOf } from "./outcome.ts";
 import type { Outcome, Situation } from "./outcome.ts";
 import { iterationOf } from "./runs.ts";
-import { lastBeforeRestart } from "./scheduled_restart.ts";
+import { lastBeforeRestart } from "../../features/schedules/core/scheduled_restart.ts";
 import { isGone, isLive, isWanted, slotsOf } from "./slots.ts";
 import { countsAsFailure } from "./update.ts";
 

@@ -4,8 +4,8 @@ import { managerWithout } from "../../model/view.ts";
 import type { Change, View } from "../../model/view.ts";
 import { MAX_VOLUMES } from "../../model/volume.ts";
 import type { Volume } from "../../model/volume.ts";
-import { dataOf } from "../volumes/task_data.ts";
-import { withUse } from "../volumes/uses.ts";
+import { dataOf } from "../data/task_data.ts";
+import { withUse } from "../data/uses.ts";
 
 /**
  * Records which data the tasks of one scheduling pass will use. The records are stored before the

@@ -4,12 +4,12 @@ import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
-import { bundleOf } from "../volumes/bundle.ts";
-import { homeOf, isLeft, placeOn } from "../volumes/home.ts";
-import { obstacle } from "../volumes/obstacles.ts";
-import { waitsForData, waitsForSibling } from "../volumes/reasons.ts";
-import { dataOf, staysWithData } from "../volumes/task_data.ts";
-import { mayJoin } from "../volumes/whereabouts.ts";
+import { bundleOf } from "../data/bundle.ts";
+import { homeOf, isLeft, placeOn } from "../data/home.ts";
+import { obstacle } from "../data/obstacles.ts";
+import { waitsForData, waitsForSibling } from "../data/reasons.ts";
+import { dataOf, staysWithData } from "../data/task_data.ts";
+import { mayJoin } from "../data/whereabouts.ts";
 import type { Claims } from "./claims.ts";
 import type { Placed, PlacementGroup } from "./group.ts";
 

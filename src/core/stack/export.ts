@@ -1,7 +1,6 @@
 import type { ContainerSpec, Mount } from "../../model/container_spec.ts";
 import { dependenciesOf, DEPENDS_LABEL } from "../../model/dependencies.ts";
 import { modeOf } from "../../model/service.ts";
-import { REPO_LABEL } from "../../model/repo.ts";
 import type { ServiceSpec, TaskSpec, UpdateConfig } from "../../model/service_spec.ts";
 import { dropEmpty } from "./convert_service.ts";
 import { IMAGE_LABEL, runsLabelledImage, STACK_LABEL } from "./naming.ts";
@@ -17,6 +16,7 @@ import type {
   VolumeUse,
 } from "./stack_file.ts";
 import { PLAIN_VOLUMES_LABEL } from "../../model/plain_volumes.ts";
+import { REPO_LABEL } from "../../model/repo_names.ts";
 
 /** The objects of a running stack. Networks are referred to by name, not by id. */
 export interface RunningStack {

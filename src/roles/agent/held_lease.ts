@@ -8,8 +8,8 @@ import {
   renewed,
   renewEveryMs,
   witnessesToRenew,
-} from "../../core/volumes/lease.ts";
-import type { Moment, Renewal } from "../../core/volumes/lease.ts";
+} from "../../core/data/lease.ts";
+import type { Moment, Renewal } from "../../core/data/lease.ts";
 import { decode, list, num, obj, opt, str } from "../../model/json.ts";
 import { LeaseTerms } from "../../model/lease.ts";
 import { overlaps } from "../../model/task_data.ts";

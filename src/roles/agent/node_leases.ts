@@ -6,7 +6,7 @@ import { newId } from "../../base/ids.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { Executor } from "../../core/task/controller.ts";
-import { renewEveryMs } from "../../core/volumes/lease.ts";
+import { renewEveryMs } from "../../core/data/lease.ts";
 import { decode } from "../../model/json.ts";
 import { LeaseTerms } from "../../model/lease.ts";
 import type { LeaseState } from "../../model/lease.ts";

@@ -23,7 +23,7 @@ import type { Applied, Change, View } from "../../model/view.ts";
 import { networksOfTask } from "../../model/relations.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import { LeaderExchanges } from "../exchange/leader.ts";
-import type { LeaderImages } from "../images/leader_images.ts";
+import type { LeaderImages } from "../../features/images/leader/leader_images.ts";
 import { AgentSession, commonSettings } from "./agent_session.ts";
 import type { SessionOptions } from "./agent_session.ts";
 import { Drains } from "./drains.ts";

@@ -1,7 +1,7 @@
 import type { ExchangeMessage } from "../../model/exchange.ts";
 import type { RpcContext, RpcStream } from "../../model/rpc.ts";
 import type { BulkStream } from "../bulk_streams.ts";
-import type { LeaderImages } from "../images/leader_images.ts";
+import type { LeaderImages } from "../../features/images/leader/leader_images.ts";
 
 /** The work that only the leader does. Each term of leadership gets a new object. */
 export interface LeaderWork {

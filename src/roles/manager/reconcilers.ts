@@ -7,7 +7,7 @@ import { orchestrate } from "../../core/orchestrator/orchestrate.ts";
 import { reap } from "../../core/orchestrator/reaper.ts";
 import { isGone, isLive } from "../../core/orchestrator/slots.ts";
 import { forgetSuperseded } from "../../core/orchestrator/superseded.ts";
-import { mustLeaveData } from "../../core/volumes/switching.ts";
+import { mustLeaveData } from "../../core/data/switching.ts";
 import { Scheduler } from "../../core/scheduler/scheduler.ts";
 import { rotateRoot } from "../../core/pki/root_rotation.ts";
 import type { RotationTools } from "../../core/pki/root_rotation.ts";

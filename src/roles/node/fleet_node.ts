@@ -11,17 +11,16 @@ import type { HttpAnswer } from "../../base/http/answer.ts";
 import { newId } from "../../base/ids.ts";
 import type { LogLevel } from "../../base/log.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "../../core/control/methods.ts";
-import type { FoundPerson, Proof } from "../../core/control/users.ts";
-import { findImage } from "../../core/images/catalogue.ts";
+import { findImage } from "../../features/images/core/catalogue.ts";
 import type { BackupFacts } from "../../model/backup.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Applied, View } from "../../model/view.ts";
 import { openExchange } from "../exchange/open.ts";
 import { openThroughLeader } from "../exchange/routes.ts";
 import type { Manager } from "../manager/manager.ts";
-import { LeaderStreams } from "../images/leader_stream.ts";
-import { NodeImages } from "../images/node_images.ts";
-import { Accounts } from "./accounts.ts";
+import { LeaderStreams } from "../../features/images/node/leader_stream.ts";
+import { NodeImages } from "../../features/images/node/node_images.ts";
+import { Accounts } from "../../features/accounts/node/accounts.ts";
 import { Attachments } from "./attachments.ts";
 import { IDENTITY, loadIdentity } from "./identity.ts";
 import { MemberLife } from "./member_life.ts";
@@ -32,6 +31,7 @@ import { heardManagersState, managersState, memberState, outsideState } from "./
 import { LOCKED, NOT_A_MANAGER, WORKER } from "./sentences.ts";
 import { unlockKeys } from "./autolock.ts";
 import type { Running } from "./running.ts";
+import type { FoundPerson, Proof } from "../../model/person.ts";
 
 /** The API's backend: represents this machine, whether or not it has joined a cluster. */
 export class FleetNode implements Backend {

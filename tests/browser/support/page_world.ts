@@ -5,7 +5,7 @@
  */
 import type { Page } from "playwright-core";
 import { realClock, realRandom } from "../../../src/adapters/host/real_clock.ts";
-import { OpenIdProvider } from "../../../src/adapters/sign_on/open_id.ts";
+import { OpenIdProvider } from "../../../src/features/accounts/adapters/open_id.ts";
 import { createUi } from "../../../src/api/ui/app.ts";
 import { UiSessions } from "../../../src/api/ui/sessions.ts";
 import type { UiRole } from "../../../src/api/ui/sessions.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { FleetError } from "../../../src/base/errors.ts";
-import { proxyFiles, STRUCTURE } from "../../../src/core/web/haproxy_config.ts";
+import { proxyFiles, STRUCTURE } from "../../../src/features/domains/core/haproxy_config.ts";
 import { domainName } from "../../../src/model/domain.ts";
 import { domainsIn } from "../../../src/model/service_domains.ts";
 import type { WebSite } from "../../../src/model/session.ts";

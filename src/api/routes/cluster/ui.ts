@@ -2,10 +2,10 @@ import type { Hono } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { obj, opt, str } from "../../../model/json.ts";
 import { LINK_LIFE_MS } from "../../ui/sessions.ts";
-import type { Person } from "../../../model/user.ts";
 import type { Continued, LinkedAccount, UiRole } from "../../ui/sessions.ts";
-import { ownLogin } from "../users/account.ts";
+import { ownLogin } from "../../../features/accounts/routes/account.ts";
 import { bodyOf } from "../query.ts";
+import type { Person } from "../../../model/person.ts";
 
 /** Creates links that log in to the dashboard. */
 export interface UiLinks {

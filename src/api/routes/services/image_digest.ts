@@ -5,8 +5,8 @@ import { pinnedSpec } from "../../../model/pinned_image.ts";
 import type { Distribution } from "../../../model/pinned_image.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
-import { askWithLogins } from "../images/lookup_logins.ts";
-import type { LookupLogins } from "../images/lookup_logins.ts";
+import { askWithLogins } from "./lookup_logins.ts";
+import type { LookupLogins } from "./lookup_logins.ts";
 import { looseBoolean } from "../query.ts";
 
 /** Starting with this minor API version, clients pin images to a digest themselves. */

@@ -13,7 +13,7 @@ import type { Backend } from "../../backend.ts";
 import { serviceJson, serviceStatus } from "../../projection/service.ts";
 import { taskJson } from "../../projection/task.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
-import { lookupLogins } from "../images/lookup_logins.ts";
+import { lookupLogins } from "./lookup_logins.ts";
 import { pinImage } from "./image_digest.ts";
 import { lookUp } from "../lookup.ts";
 import {

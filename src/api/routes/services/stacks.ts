@@ -3,13 +3,13 @@ import { FleetError } from "../../../base/errors.ts";
 import type { ErrorKind } from "../../../base/errors.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
 import { bool, int, obj, opt, str } from "../../../model/json.ts";
-import type { Person } from "../../../model/user.ts";
 import type { Backend } from "../../backend.ts";
 import type { ComposeReader } from "../../stacks/compose_reader.ts";
 import type { Ask } from "../../stacks/deploy.ts";
 import { removeStack } from "../../stacks/remove.ts";
 import { bodyOf } from "../query.ts";
 import { read } from "../read.ts";
+import type { Person } from "../../../model/person.ts";
 
 const FileBody = obj({ File: str, Prune: opt(bool), After: opt(int) });
 /** Maps the API's HTTP statuses to error kinds. Any other status maps to `invalid`. */

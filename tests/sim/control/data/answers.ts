@@ -1,4 +1,4 @@
-/** A simulated machine's answers to the leader's requests, as in `src/wiring/volumes.ts`. */
+/** A simulated machine's answers to the leader's requests, as in `src/features/volumes/wiring/volumes.ts`. */
 import { sleep } from "../../../../src/base/clock.ts";
 import type { Clock } from "../../../../src/base/clock.ts";
 import { FleetError } from "../../../../src/base/errors.ts";
@@ -7,7 +7,7 @@ import { resultLines } from "../../../../src/base/http/result_lines.ts";
 import type { SeededRandom } from "../../../../src/base/random.ts";
 import type { NodeData } from "../../../../src/model/volume.ts";
 import type { Snapshot } from "../../../../src/model/volume_backup.ts";
-import type { BackupRequest } from "../../../../src/roles/volumes/backup_requests.ts";
+import type { BackupRequest } from "../../../../src/features/volumes/leader/backup_requests.ts";
 import type { FakeExecutor } from "../../../support/fake_executor.ts";
 import type { Disk } from "./disk.ts";
 import { isEmpty, isPath } from "./history.ts";

@@ -1,0 +1,113 @@
+import { bool, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import { metaFields, timeMs } from "../../../model/meta.ts";
+import { ROLES } from "../../../model/roles.ts";
+import type { Role } from "../../../model/roles.ts";
+import type { Person } from "../../../model/person.ts";
+import { SignOn } from "../../../model/sign_on.ts";
+
+export const UserSpec = obj({
+  Name: str,
+  Role: oneOf(ROLES),
+  /** Patterns for the names of the stacks that the person may change; absent means all stacks. */
+  Stacks: opt(list(str)),
+  /**
+   * The person's identity at the single sign-on provider: the `sub` claim, or a verified e-mail
+   * address.
+   */
+  SignOn: opt(str),
+  Disabled: opt(bool),
+});
+export type UserSpec = Infer<typeof UserSpec>;
+
+/**
+ * An update to an account. Omitted fields keep their values; an empty list or string clears a
+ * field.
+ */
+export const UserChange = obj({
+  Role: opt(oneOf(ROLES)),
+  Stacks: opt(list(str)),
+  SignOn: opt(str),
+  Disabled: opt(bool),
+});
+export type UserChange = Infer<typeof UserChange>;
+
+/** Applies `change` to the spec and drops the fields that are then empty. */
+export function changedUserSpec(spec: UserSpec, change: UserChange): UserSpec {
+  // Viewers and administrators have no list of stacks, so clear the list left from the previous
+  // role.
+  const old = change.Role === "viewer" || change.Role === "administrator"
+    ? { ...spec, Stacks: [] }
+    : spec;
+  const { Stacks = [], SignOn = "", Disabled, ...rest } = { ...old, ...change };
+  return {
+    ...rest,
+    ...(Stacks.length > 0 ? { Stacks } : {}),
+    ...(SignOn === "" ? {} : { SignOn }),
+    ...(Disabled ? { Disabled } : {}),
+  };
+}
+
+/** An API token for use by programs. The cluster stores only a hash of the token. */
+const UserToken = obj({
+  ID: str,
+  Name: str,
+  /** Internal: SHA-256 of the token's text, in hexadecimal. */
+  Hash: str,
+  CreatedAt: str,
+  ExpiresAt: str,
+  /** The day on which the token was last used, such as 2026-01-31. */
+  UsedOn: opt(str),
+});
+type UserToken = Infer<typeof UserToken>;
+
+/** A login to the dashboard, valid on every manager. */
+const UserSession = obj({
+  ID: str,
+  CreatedAt: str,
+  ExpiresAt: str,
+  /** The address that the browser connected from. */
+  From: opt(str),
+});
+type UserSession = Infer<typeof UserSession>;
+
+export const User = obj({
+  ...metaFields,
+  Spec: UserSpec,
+  /** Internal: the password's hash, with the parameters of the hash function. */
+  Password: opt(str),
+  /**
+   * Whether a single sign-on rule created the account. If so, the rules also determine its role.
+   */
+  ByRule: opt(bool),
+  /**
+   * The sign-on provider that issued the identity in `Spec.SignOn`. Absent if the account was
+   * created before the cluster had any provider. The identity is then assumed to come from
+   * whichever provider the cluster gets first.
+   */
+  Issuer: opt(str),
+  Tokens: list(UserToken),
+  Sessions: list(UserSession),
+});
+export type User = Infer<typeof User>;
+
+/** A user as the API shows it, without hashes. Times are RFC 3339. */
+export interface ShownUser {
+  readonly ID: string;
+  readonly Name: string;
+  readonly Role: Role;
+  readonly Stacks?: readonly string[];
+  readonly SignOn?: string;
+  readonly Disabled: boolean;
+  readonly HasPassword: boolean;
+  readonly CreatedAt: string;
+  readonly Tokens: readonly Omit<UserToken, "Hash">[];
+  readonly Sessions: readonly (UserSession & { readonly Current?: true })[];
+}
+
+export function personOf({ ID, Spec: { Name, Role, Stacks } }: User): Person {
+  return { id: ID, name: Name, role: Role, ...(Stacks === undefined ? {} : { stacks: Stacks }) };
+}
+
+export const isCurrent = ({ ExpiresAt }: { readonly ExpiresAt: string }, nowMs: number): boolean =>
+  timeMs(ExpiresAt) > nowMs;

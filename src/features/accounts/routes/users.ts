@@ -1,0 +1,133 @@
+import type { Context, Hono } from "hono";
+import { NS_PER_MS } from "../../../base/duration.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { updateArgs } from "../core/users.ts";
+import { int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import { ROLES } from "../../../model/roles.ts";
+import { changedUserSpec, isCurrent, UserChange } from "../model/user.ts";
+import type { ShownUser, User } from "../model/user.ts";
+import type { View } from "../../../model/view.ts";
+import { base36 } from "../../../base/ids.ts";
+import { hashOfToken, TOKEN_PREFIX } from "../../../api/access/identify.ts";
+import type { Passwords } from "./passwords.ts";
+import type { Backend } from "../../../api/backend.ts";
+import { bodyOf } from "../../../api/routes/query.ts";
+import { read } from "../../../api/routes/read.ts";
+
+const CreateBody = obj({
+  Name: str,
+  Role: opt(oneOf(ROLES)),
+  Stacks: opt(list(str)),
+  SignOn: opt(str),
+  /**
+   * The new password. If omitted, a password is generated and returned in the response. Pass an
+   * empty string for a person who only uses single sign-on.
+   */
+  Password: opt(str),
+});
+const PasswordBody = obj({ Password: opt(str) });
+/** `TTL` is in nanoseconds, like all durations in Docker's API. */
+const TokenBody = obj({ Name: str, TTL: int });
+
+const TOKEN_BYTES = 32;
+/** The length of a generated password, not counting hyphens. This gives 124 random bits. */
+const PASSWORD_LENGTH = 24;
+const PASSWORD_BYTES = 16;
+
+/** Routes under /fleet/users that manage user accounts. Administrators only. */
+export function userRoutes(app: Hono, backend: Backend, passwords: Passwords): void {
+  const userOf = async (c: Context) =>
+    (await backend.read((view) => findUser(view, c.req.param("name") ?? ""))).value;
+
+  app.get(
+    "/fleet/users",
+    (c) =>
+      read(
+        c,
+        backend,
+        (view) =>
+          [...view.all("user")].sort((a, b) => a.Spec.Name < b.Spec.Name ? -1 : 1)
+            .map((user) => shownUser(user)),
+      ),
+  );
+  app.post("/fleet/users", async (c) => {
+    const { Name, Password, ...given } = await bodyOf(c, CreateBody, "user");
+    const spec = changedUserSpec({ Name, Role: "viewer" }, given);
+    const made = Password ?? newPassword();
+    const { id } = await backend.call("user.create", {
+      spec,
+      ...(made === "" ? {} : { password: await passwords.hash(made) }),
+    }, c.req.raw.signal);
+    return c.json({ ID: id, ...(Password === undefined ? { Password: made } : {}) }, 201);
+  });
+  app.post("/fleet/users/:name/update", async (c) => {
+    const change = await bodyOf(c, UserChange, "user");
+    await backend.call("user.update", updateArgs(await userOf(c), change), c.req.raw.signal);
+    return c.body(null, 200);
+  });
+  app.delete("/fleet/users/:name", async (c) => {
+    const { ID } = await userOf(c);
+    await backend.call("user.remove", { id: ID }, c.req.raw.signal);
+    return c.body(null, 204);
+  });
+  app.post("/fleet/users/:name/password", async (c) => {
+    const { Password } = await bodyOf(c, PasswordBody, "password");
+    const { ID } = await userOf(c);
+    const made = Password ?? newPassword();
+    const password = await passwords.hash(made);
+    await backend.call("user.set-password", { id: ID, password }, c.req.raw.signal);
+    return c.json(Password === undefined ? { Password: made } : {});
+  });
+  app.post("/fleet/users/:name/tokens", async (c) => createToken(c, backend, (await userOf(c)).ID));
+  app.delete("/fleet/users/:name/tokens/:token", async (c) => {
+    const args = { id: (await userOf(c)).ID, token: c.req.param("token") };
+    await backend.call("user.remove-token", args, c.req.raw.signal);
+    return c.body(null, 204);
+  });
+  app.delete("/fleet/users/:name/sessions", async (c) => {
+    await backend.call("user.end-sessions", { id: (await userOf(c)).ID }, c.req.raw.signal);
+    return c.body(null, 204);
+  });
+}
+
+/** Creates a token and responds with its text. This is the only time the text is revealed. */
+export async function createToken(c: Context, backend: Backend, id: string): Promise<Response> {
+  const { Name, TTL } = await bodyOf(c, TokenBody, "token");
+  const random = crypto.getRandomValues(new Uint8Array(TOKEN_BYTES));
+  const text = TOKEN_PREFIX + random.toBase64({ alphabet: "base64url", omitPadding: true });
+  const args = { id, name: Name, hash: await hashOfToken(text), ttlMs: TTL / NS_PER_MS };
+  const made = await backend.call("user.create-token", args, c.req.raw.signal);
+  return c.json({ ID: made.id, Token: text }, 201);
+}
+
+/** @throws FleetError not-found */
+export function findUser(view: View, reference: string): User {
+  const found = view.get("user", reference) ?? view.byName("user", reference);
+  if (found) return found;
+  throw new FleetError("not-found", `user ${reference} not found: fleet user ls shows all`);
+}
+
+/** The account as the API shows it: without hashes, and without expired sessions. */
+export function shownUser(user: User, session?: string): ShownUser {
+  const { ID, CreatedAt, Password, Spec: { Disabled = false, ...spec } } = user;
+  const now = Date.now();
+  return {
+    ID,
+    ...spec,
+    Disabled,
+    HasPassword: Password !== undefined,
+    CreatedAt,
+    Tokens: user.Tokens.map(({ Hash: _, ...token }) => token),
+    Sessions: user.Sessions.filter((one) => isCurrent(one, now))
+      .map((one) => one.ID === session ? { ...one, Current: true } : one),
+  };
+}
+
+/**
+ * Generates a password that is easy to read aloud: four groups of six letters and digits, such as
+ * `k3x9ab-…`.
+ */
+function newPassword(): string {
+  const random = crypto.getRandomValues(new Uint8Array(PASSWORD_BYTES));
+  return base36(random, PASSWORD_LENGTH + 1).slice(1).match(/.{6}/g)!.join("-");
+}

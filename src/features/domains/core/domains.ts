@@ -1,0 +1,116 @@
+import { FleetError } from "../../../base/errors.ts";
+import {
+  DOMAIN_LABEL,
+  freeDomains,
+  isOnHost,
+  publishesWeb,
+} from "../../../model/service_domains.ts";
+import type { Service } from "../../../model/service.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { ControlContext } from "../../../core/control/context.ts";
+import { ensureIngress } from "../../../core/control/networks.ts";
+import { checkPublishedPorts } from "../../../core/control/published_ports.ts";
+import { PROXY_NAME, proxySpec } from "./proxy_service.ts";
+import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import { ownLabel } from "../../../model/own_labels.ts";
+
+type Context = Pick<ControlContext, "tx" | "newId">;
+
+export interface ServiceDomains {
+  /** Fields to store with the service; empty if the service has no domains. */
+  readonly stored: Pick<Service, "Domains">;
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Returns the domains that a new or updated service declares in its labels. Creates the proxy
+ * service when the cluster gets its first domain.
+ * @throws FleetError conflict if another service already uses a domain named in `fleet.domain`,
+ * invalid if the service cannot have a domain, unavailable while a manager is too old to support
+ * domains
+ */
+export function settleDomains(
+  { tx, newId }: Context,
+  spec: ServiceSpec,
+  id: string,
+): ServiceDomains {
+  const isOwn = ownLabel(spec.Labels, DOMAIN_LABEL) !== undefined;
+  const { domains, remarks, taken } = freeDomains(tx, spec, id);
+  if (isOwn && taken.length > 0) {
+    throw new FleetError("conflict", `${taken[0]}: remove it there first`);
+  }
+  const warnings = [...remarks, ...taken];
+  if (domains.length === 0) return { stored: {}, warnings };
+  try {
+    checkManagersKnow(tx, "domains");
+    if (isOnHost(tx, spec)) {
+      throw new FleetError(
+        "invalid",
+        "a service on network host or none cannot have a domain: the proxy reaches tasks by their own addresses",
+      );
+    }
+    ensureProxy({ tx, newId }, spec, id);
+  } catch (error) {
+    // A problem with Traefik labels is only a warning, because a service with such labels must stay
+    // deployable even if fleet cannot use the labels.
+    if (isOwn || !(error instanceof FleetError)) throw error;
+    return {
+      stored: {},
+      warnings: [...warnings, `its labels for Traefik are ignored: ${error.message}`],
+    };
+  }
+  ensureIngress(tx, newId);
+  return { stored: { Domains: domains }, warnings };
+}
+
+/**
+ * If `spec` publishes port 80 or 443, removes fleet's proxy to free the port. The proxy stays if
+ * any service has the label `fleet.domain`.
+ *
+ * Domains from Traefik labels do not keep the proxy, and are removed along with it. The reason is
+ * that `spec` may be Traefik itself. Docker's client creates a stack's services in any order, so
+ * the services with Traefik labels may have started fleet's proxy before Traefik is created.
+ */
+export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, id: string): void {
+  const cluster = clusterOf(tx);
+  const { ServiceID: proxy, ...web } = cluster?.Web ?? {};
+  if (!cluster || proxy === undefined || id === proxy) return;
+  if (!publishesWeb(spec.EndpointSpec?.Ports)) return;
+  const others = [...tx.all("service")].filter(({ ID }) => ID !== id);
+  const hasDomain = (one: ServiceSpec) => ownLabel(one.Labels, DOMAIN_LABEL) !== undefined;
+  if (hasDomain(spec) || others.some(({ Spec }) => hasDomain(Spec))) return;
+  for (const { Domains, ...service } of others) if (Domains) tx.update("service", service);
+  if (tx.get("service", proxy)) tx.remove("service", proxy);
+  tx.update("cluster", { ...cluster, Web: web });
+}
+
+/**
+ * Creates the proxy service unless it already exists. The proxy listens on ports 80 and 443 of all
+ * nodes. `wanted` is the new spec of the service that needs the proxy.
+ * @throws FleetError invalid if another service or `wanted` publishes one of the ports, conflict if
+ * another service has the proxy's name
+ */
+function ensureProxy({ tx, newId }: Context, wanted: ServiceSpec, wantedId: string): void {
+  const cluster = clusterOf(tx);
+  if (!cluster || tx.get("service", cluster.Web?.ServiceID ?? "")) return;
+  const spec = proxySpec(tx.byName("network", "host")?.ID ?? "host");
+  if (tx.byName("service", PROXY_NAME)) {
+    throw new FleetError(
+      "conflict",
+      `domains need a service ${PROXY_NAME} of their own, and there is one already: remove it or give it another name`,
+    );
+  }
+  const id = newId();
+  // Check that the proxy's ports are free. Skip the service `wantedId`: its stored ports are being
+  // replaced, and its new ports are checked below.
+  checkPublishedPorts(tx, spec, wantedId);
+  tx.create("service", {
+    ID: id,
+    Spec: spec,
+    SpecVersion: { Index: 1 },
+    Endpoint: { Spec: spec.EndpointSpec!, Ports: spec.EndpointSpec!.Ports! },
+  });
+  tx.update("cluster", { ...cluster, Web: { ...cluster.Web, ServiceID: id } });
+  checkPublishedPorts(tx, wanted, wantedId);
+}

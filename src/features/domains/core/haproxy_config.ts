@@ -1,0 +1,321 @@
+import { compareText } from "../../../base/compare_text.ts";
+import { domainName } from "../../../model/domain.ts";
+import { PROXY_SOCKETS } from "../model/proxy_folder.ts";
+import type { WebAssignment, WebSite } from "../../../model/session.ts";
+import { withAdditions } from "./additions.ts";
+import type { WebServer } from "./state.ts";
+import { backendNames, loginListNames } from "./section_names.ts";
+
+export interface WebCertificate {
+  /** The file's name in the proxy's folder. */
+  readonly file: string;
+}
+
+export interface ProxyState {
+  readonly web: WebAssignment;
+  readonly certificates: readonly WebCertificate[];
+  /** The tasks of each service, by the service's id. */
+  readonly servers: ReadonlyMap<string, readonly WebServer[]>;
+  /** Path of the proxy's folder inside the proxy's container. */
+  readonly folder: string;
+  readonly hasIPv6: boolean;
+  /** Whether the files are only for validation by HAProxy, not for running the proxy. */
+  readonly isTrial?: boolean;
+}
+
+/**
+ * The proxy's configuration files. When {@link structure} changes, HAProxy must reload; all other
+ * changes can be sent to the running proxy.
+ */
+export interface ProxyFiles {
+  readonly structure: string;
+  readonly config: string;
+  readonly hosts: string;
+  readonly wildcards: string;
+  readonly certificates: string;
+  readonly backends: readonly Backend[];
+}
+
+export interface Backend {
+  readonly name: string;
+  readonly serviceId: string;
+  readonly servers: readonly BackendServer[];
+}
+
+export interface BackendServer extends WebServer {
+  /** `address:port` with the options of a `server` line. */
+  readonly line: string;
+}
+
+/**
+ * Placeholder for the hash of {@link ProxyFiles.structure}. The running proxy reports the hash of
+ * the configuration that it has loaded. If the reported hash differs from the new one, the proxy
+ * must reload. No path or login can contain it, because of the colons.
+ */
+export const STRUCTURE = "@:STRUCTURE:@";
+
+/** HAProxy's configuration for the cluster's domains. */
+export function proxyFiles(state: ProxyState): ProxyFiles {
+  const { web: { sites, config = "" }, certificates, folder } = state;
+  /**
+   * Each version of `ProxyFiles.structure` has its own folder, so that validating a new version
+   * does not change the files in use.
+   */
+  const own = `${folder}/${STRUCTURE}`;
+  const sorted = [...sites].sort((a, b) =>
+    (b.Path ?? "").length - (a.Path ?? "").length || compareText(domainName(a), domainName(b))
+  );
+  const names = backendNames(sorted, config);
+  const lists = loginListNames(names, config);
+  const backends = sorted.map((site) => ({
+    name: names.get(site)!,
+    site,
+    servers: site.To === undefined ? serversOf(site, state) : [],
+  }));
+  const map = (isWild: boolean) =>
+    sorted.filter(({ Host, Path }) => Path === undefined && Host.startsWith("*.") === isWild)
+      .map((site) => `${site.Host.replace(/^\*\./, "")} ${names.get(site)}\n`).join("");
+  const hosts = map(false);
+  const wildcards = map(true);
+  const list = certificates.map(({ file }) => `${folder}/${file}\n`).join("");
+  const text = withAdditions(
+    [
+      ...globals(folder),
+      ...frontends({ ...state, folder: own }, names),
+      ...backends.flatMap(({ site, name }) => [
+        ...(lists.get(site) === `logins-${name}` ? loginLines(site, lists.get(site)!) : []),
+        ...backendLines(site, name, lists.get(site)!),
+      ]),
+    ].join("\n") + "\n",
+    config,
+    state.isTrial,
+  );
+  return {
+    structure: [text, hosts, wildcards, list].join("\n--\n"),
+    config: withServers(text, new Map(backends.map(({ name, servers }) => [name, servers]))),
+    hosts,
+    wildcards,
+    certificates: list,
+    backends: backends.map(({ name, site, servers }) => ({
+      name,
+      serviceId: site.serviceId,
+      servers,
+    })),
+  };
+}
+
+function globals(folder: string): string[] {
+  return [
+    "global",
+    `  description ${STRUCTURE}`,
+    `  stats socket ${folder}/${PROXY_SOCKETS.worker} mode 600 level admin expose-fd listeners`,
+    // After a reload, the old process may serve its open connections for this long.
+    "  hard-stop-after 1h",
+    "  mworker-max-reloads 100",
+    // Drop privileges, so that only the master process keeps running as root. 99 is the id of the
+    // unprivileged user in HAProxy's official image.
+    "  uid 99",
+    "  gid 99",
+    "  ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets",
+    "  ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20",
+    "",
+    "defaults",
+    "  mode http",
+    "  option redispatch 1",
+    "  retries 3",
+    "  timeout connect 5s",
+    "  timeout http-request 30s",
+    "  timeout http-keep-alive 60s",
+    // Uploads, server-sent events and long polls can be idle for a long time.
+    "  timeout client 1h",
+    "  timeout server 1h",
+    "  timeout tunnel 24h",
+    "  timeout client-fin 30s",
+    "",
+  ];
+}
+
+function frontends(
+  { web: { thumbprint }, certificates, folder, hasIPv6 }: ProxyState,
+  names: ReadonlyMap<WebSite, string>,
+): string[] {
+  const bind = (port: number, options = "") => [
+    `  bind :${port}${options}`,
+    ...(hasIPv6 ? [`  bind :::${port} v6only${options}`] : []),
+  ];
+  const token = "{ path -m reg ^/\\.well-known/acme-challenge/[A-Za-z0-9_-]+$ }";
+  const { acls, condition } = answeredChallenges([...names.keys()], token);
+  // Strip the port from the host name, and the trailing dot that DNS allows.
+  const host = "  http-request set-var(txn.host) req.hdr(host),field(1,:),rtrim(.),lower";
+  return [
+    "frontend http",
+    ...bind(80),
+    host,
+    ...acls,
+    ...(thumbprint === undefined ? [] : [
+      `  http-request return status 200 content-type text/plain lf-string "%[path,field(4,/)].${thumbprint}" if ${condition}`,
+    ]),
+    ...rules("http", folder, names),
+    "",
+    // HAProxy refuses to start if this frontend has no certificate.
+    ...(certificates.length === 0 ? [] : [
+      "frontend https",
+      ...bind(443, ` ssl strict-sni crt-list ${folder}/certificates alpn h2,http/1.1`),
+      host,
+      ...rules("https", folder, names),
+      "",
+    ]),
+    "backend nothing",
+    '  http-request return status 404 content-type text/plain string "No service of this cluster has this name."',
+    "",
+  ];
+}
+
+/**
+ * Builds the HAProxy condition under which the proxy answers an ACME challenge itself. The
+ * condition excludes a host if all domains on that host use plain HTTP. Such a host's challenges
+ * are forwarded to its service, which may be ordering its own certificates.
+ */
+function answeredChallenges(
+  sites: readonly WebSite[],
+  token: string,
+): { readonly acls: readonly string[]; readonly condition: string } {
+  const secure = new Set(sites.filter(({ Plain }) => !Plain).map(({ Host }) => Host));
+  const plain = [...new Set(sites.map(({ Host }) => Host))].filter((host) => !secure.has(host));
+  const names = plain.filter((host) => !host.startsWith("*."));
+  const below = plain.filter((host) => host.startsWith("*."));
+  const others = [...secure].filter((host) => below.includes(host.replace(/^[^.]+/, "*")));
+  return {
+    acls: [
+      ...names.map((name) => `  acl plain var(txn.host) -m str ${name}`),
+      ...below.map((name) => `  acl below ${PARENT} -m str ${name.slice(2)}`),
+      ...others.map((name) => `  acl secure var(txn.host) -m str ${name}`),
+    ],
+    condition: [
+      token,
+      ...(names.length > 0 ? ["!plain"] : []),
+      ...(below.length > 0 ? ["!below"] : []),
+      ...(others.length > 0 ? [`or ${token} secure`] : []),
+    ].join(" "),
+  };
+}
+
+/** The host without its first label, to look up wildcards: `example.com` for `a.example.com`. */
+const PARENT = "var(txn.host),field(2,.,0)";
+
+function rules(scheme: string, folder: string, names: ReadonlyMap<WebSite, string>): string[] {
+  const isWild = ({ Host }: WebSite) => Host.startsWith("*.");
+  const withPath = [...names.keys()].filter(({ Path }) => Path !== undefined)
+    .sort((a, b) => Number(isWild(a)) - Number(isWild(b)));
+  const lookUp = (what: string, map: string) => [
+    `  http-request set-var(txn.site) ${what},map_str(${folder}/${map}.map) if !{ var(txn.site) -m found }`,
+  ];
+  const use = (site: WebSite) => {
+    const isHost = isWild(site)
+      ? `{ ${PARENT} -m str ${site.Host.slice(2)} } !{ var(txn.exact) -m found }`
+      : `{ var(txn.host) -m str ${site.Host} }`;
+    const [path, below] = [
+      `{ path ${quoted(site.Path!)} }`,
+      `{ path_beg ${quoted(`${site.Path}/`)} }`,
+    ];
+    return `  use_backend ${names.get(site)} if ${isHost} ${path} or ${isHost} ${below}`;
+  };
+  return [
+    "  http-request del-header Forwarded",
+    "  http-request set-header X-Forwarded-For %[src]",
+    "  http-request set-header X-Real-IP %[src]",
+    `  http-request set-header X-Forwarded-Proto ${scheme}`,
+    "  http-request set-header X-Forwarded-Host %[req.hdr(host)]",
+    ...lookUp("var(txn.host)", "hosts"),
+    // A site for the exact host takes precedence over a wildcard site with a path, so save the
+    // exact match before looking up the wildcards.
+    ...(withPath.some(isWild) ? ["  http-request set-var(txn.exact) var(txn.site)"] : []),
+    ...lookUp(PARENT, "wildcards"),
+    ...withPath.map(use),
+    "  use_backend %[var(txn.site)] if { var(txn.site) -m found }",
+    "  default_backend nothing",
+  ];
+}
+
+function loginLines({ Logins = [] }: WebSite, list: string): string[] {
+  if (Logins.length === 0) return [];
+  return [
+    `userlist ${list}`,
+    ...Logins.map((login) => {
+      const at = login.indexOf(":");
+      // musl, the proxy's C library, does not support bcrypt's $2b$ prefix. $2y$ is equivalent.
+      const hash = login.slice(at + 1).replace(/^\$2b/, () => "$2y");
+      return `  user ${quoted(login.slice(0, at))} password ${quoted(hash)}`;
+    }),
+    "",
+  ];
+}
+
+function backendLines(site: WebSite, name: string, logins: string): string[] {
+  const { Plain, Logins = [], Path = "", Strip, To } = site;
+  // `redirect scheme` would keep the port of the HTTP request, so use `redirect prefix`.
+  const secure = Plain
+    ? []
+    : ["  http-request redirect prefix https://%[var(txn.host)] code 308 unless { ssl_fc }"];
+  if (To !== undefined) {
+    return [
+      `backend ${name}`,
+      `  http-request redirect prefix ${Plain ? "http" : "https"}://${To} code 308`,
+      "",
+    ];
+  }
+  return [
+    `backend ${name}`,
+    serversMark(name, site),
+    "  balance leastconn",
+    ...secure,
+    ...(Logins.length === 0 ? [] : [
+      `  http-request auth realm ${quoted(site.Host)} unless { http_auth(${logins}) }`,
+    ]),
+    ...(Strip ? [`  http-request replace-path ${quoted(`${literal(Path)}/?(.*)`)} '/\\1'`] : []),
+    `  http-error status 503 content-type text/plain hdr Retry-After 5 string ${
+      quoted(`No task of service ${site.service} is ready.`)
+    }`,
+    "",
+  ];
+}
+
+function serversOf(site: WebSite, { servers }: ProxyState): BackendServer[] {
+  const options = site.Scheme === "https"
+    ? " ssl verify none"
+    : site.Scheme === "h2c"
+    ? " proto h2"
+    : "";
+  return [...servers.get(site.serviceId) ?? []].sort((a, b) => compareText(a.name, b.name))
+    .map((server) => ({ ...server, line: `${server.address}:${site.Port}${options}` }));
+}
+
+/**
+ * Returns the marker comment after which a backend's `server` lines are inserted. The marker
+ * includes the servers' port and scheme, so that a change to either also changes
+ * {@link ProxyFiles.structure} and causes a reload.
+ */
+const serversMark = (name: string, { Port, Scheme = "http" }: WebSite): string =>
+  `  # servers of ${name} at ${Scheme} ${Port}`;
+const SERVERS_MARK = /^ {2}# servers of (\S+) at .*$/gm;
+
+/**
+ * Adds a `server` line for each task that gets new requests. HAProxy reads these lines when it
+ * starts or reloads.
+ */
+function withServers(
+  text: string,
+  servers: ReadonlyMap<string, readonly BackendServer[]>,
+): string {
+  return text.replace(SERVERS_MARK, (mark, backend: string) =>
+    [
+      mark,
+      ...(servers.get(backend) ?? []).filter(({ drains }) => !drains)
+        .map(({ name, line }) => `  server ${name} ${line}`),
+    ].join("\n"));
+}
+
+/** Wraps text in single quotes, inside which HAProxy treats only the quote itself as special. */
+const quoted = (text: string): string => `'${text.replace(/'/g, "'\\''")}'`;
+
+const literal = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");

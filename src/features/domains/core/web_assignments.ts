@@ -1,0 +1,99 @@
+import type { Assignment, WebAssignment, WebSite } from "../../../model/session.ts";
+import { compareStates, isTerminal } from "../../../model/task_state.ts";
+import type { Task } from "../../../model/task.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { View } from "../../../model/view.ts";
+import { wildcardFor } from "../model/listed_domain.ts";
+import { authorityOf } from "../model/certificate.ts";
+import type { Domain } from "../../../model/domain.ts";
+import { servable } from "../model/servable_domains.ts";
+import type { Service } from "../../../model/service.ts";
+import { DATA_LEVEL } from "../../../model/volume.ts";
+
+/** The assignments computed from the store at the Raft index `index`. All sessions share them. */
+interface Shared {
+  readonly index: number;
+  readonly assignments: readonly Assignment[];
+}
+
+const cache = new WeakMap<View, Shared>();
+
+/** Adds the domains and certificates that the proxy needs, if the node runs a task of the proxy. */
+export function addWeb(
+  set: Map<string, Assignment>,
+  view: View,
+  ownTasks: readonly Task[],
+): void {
+  const proxy = clusterOf(view)?.Web?.ServiceID;
+  const isHere = proxy !== undefined &&
+    ownTasks.some(({ ServiceID, Status, DesiredState }) =>
+      ServiceID === proxy && !isTerminal(Status.State) && compareStates(DesiredState, "remove") < 0
+    );
+  if (!isHere) return;
+  let known = cache.get(view);
+  if (known?.index !== view.index) {
+    known = { index: view.index, assignments: webAssignments(view, proxy) };
+    cache.set(view, known);
+  }
+  const level = view.get("node", ownTasks[0]?.NodeID ?? "")?.Description?.Volumes?.Level ?? 0;
+  for (const item of known.assignments) {
+    set.set(`${item.kind}/${item.id}`, level < DATA_LEVEL ? forOlderNode(item) : item);
+  }
+}
+
+function webAssignments(view: View, proxy: string): Assignment[] {
+  const { Web = {} } = clusterOf(view) ?? {};
+  const account = Web.Accounts?.find(({ Authority }) => Authority === authorityOf(Web));
+  const web: WebAssignment = {
+    proxy,
+    sites: sitesOf(view),
+    ...(account ? { thumbprint: account.Thumbprint } : {}),
+    ...(Web.Config === undefined ? {} : { config: Web.Config }),
+  };
+  const certificates = [...view.all("certificate")].flatMap((one): Assignment[] => {
+    const { ID: id, Chain, Key } = one;
+    if (Chain === undefined || Key === undefined) return [];
+    // If a wildcard certificate covers the host, omit the host's cluster-signed certificate.
+    // Browsers do not trust the cluster's CA, yet HAProxy would prefer the cluster-signed
+    // certificate because it matches the host name exactly.
+    if (one.Signer === "cluster" && wildcardFor(view, one.Spec.Name)) return [];
+    return [{ kind: "certificate", id, pem: `${Chain.trim()}\n${Key.trim()}\n` }];
+  });
+  return [{ kind: "web", id: proxy, web }, ...certificates.sort((a, b) => a.id < b.id ? -1 : 1)];
+}
+
+/**
+ * True if the host's certificate has been issued, which usually takes only a moment. A new site is
+ * sent to the proxies only together with its certificate, so that the proxies reload once instead
+ * of twice.
+ */
+const hasCertificate = (view: View, host: string): boolean =>
+  (view.byName("certificate", host) ?? wildcardFor(view, host))?.Chain !== undefined;
+
+const checked = new WeakMap<Service, readonly Domain[]>();
+
+/** Older nodes give HAProxy whatever they get, so bad domains stay here. */
+function domainsOf(service: Service): readonly Domain[] {
+  if (!service.Domains) return [];
+  if (!checked.has(service)) checked.set(service, servable(service.Domains));
+  return checked.get(service)!;
+}
+
+/** An older node names a section after each site, and has a section `nothing` of its own. */
+function forOlderNode(item: Assignment): Assignment {
+  const clashes = ({ Host, Path }: WebSite) => Host === "nothing" && Path === undefined;
+  if (item.kind !== "web" || !item.web.sites.some(clashes)) return item;
+  return { ...item, web: { ...item.web, sites: item.web.sites.filter((site) => !clashes(site)) } };
+}
+
+function sitesOf(view: View): WebSite[] {
+  return [...view.all("service")].sort((a, b) => a.ID < b.ID ? -1 : 1).flatMap((service) =>
+    domainsOf(service).filter(({ Host, Plain }) => Plain || hasCertificate(view, Host)).map((
+      domain,
+    ) => ({
+      ...domain,
+      serviceId: service.ID,
+      service: service.Spec.Name ?? service.ID,
+    }))
+  );
+}

@@ -1,0 +1,144 @@
+import assert from "node:assert/strict";
+import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { TestCluster } from "../../../../tests/support/test_cluster.ts";
+import { Group } from "../../../base/group.ts";
+import { silentLogger } from "../../../base/log.ts";
+import { SeededRandom } from "../../../base/random.ts";
+import { authorityOf } from "../model/certificate.ts";
+import type { Ordered } from "../model/certificate_order.ts";
+import { startDomains } from "./leader_domains.ts";
+import type { DomainTools } from "./tools.ts";
+
+const DAY_MS = 86_400_000;
+
+/** Sets up a leader with a fake certificate authority. `order` handles the certificate orders. */
+function world(order: DomainTools["order"]) {
+  const cluster = new TestCluster();
+  const clock = new ManualClock(cluster.nowMs);
+  const JoinTokens = { Worker: "", Manager: "" };
+  cluster.write((tx) =>
+    tx.create("cluster", {
+      ID: "c",
+      Spec: {},
+      RootCA: { CACert: "", JoinTokens },
+      Web: { DnsHook: "/set-txt" },
+    })
+  );
+  /** The account's mail address at the authority, and the number of requests to change it. */
+  const authority = { email: undefined as string | undefined, changes: 0, isDown: false };
+  const tools: DomainTools = {
+    order,
+    register: ({ directory }, email) => {
+      authority.email = email;
+      return Promise.resolve({ Authority: directory, Key: "K", URL: "U", Thumbprint: "T" });
+    },
+    setContact: (_authority, _account, email) => {
+      authority.changes++;
+      if (authority.isDown) return Promise.reject(new Error("the authority is down"));
+      authority.email = email;
+      return Promise.resolve();
+    },
+    renewalTime: () => Promise.resolve(undefined),
+    look: () => Promise.resolve({ addresses: ["10.1.0.1"], answers: true }),
+    runHook: () => Promise.resolve(),
+    createRoot: () => ({ cert: "C", key: "K" }),
+    signHost: (_root, _host, nowMs) => ({ chain: "C", key: "K", untilMs: nowMs + 90 * DAY_MS }),
+  };
+  const group = new Group();
+  startDomains(group, {
+    store: cluster.store,
+    clock,
+    random: new SeededRandom(1),
+    logger: silentLogger,
+    tools,
+    perform: (method, args) => Promise.resolve(cluster.perform(method, args)),
+  });
+  const serve = (name: string) =>
+    cluster.perform("service.create", {
+      spec: {
+        Name: name.replace(/\W/g, "-").replace(/^-+/, "all-"),
+        Labels: { "fleet.domain": name },
+        TaskTemplate: { ContainerSpec: { Image: "app:1" } },
+      },
+    });
+  const signer = (name: string) => cluster.store.byName("certificate", name)?.Signer;
+  const setEmail = (Email: string) => cluster.perform("web.update", { settings: { Email } });
+  return { cluster, clock, group, serve, signer, authority, setEmail };
+}
+
+const signAtOnce: DomainTools["order"] = () => {
+  const fromMs = new TestCluster().nowMs;
+  return Promise.resolve({ chain: "P", key: "K", fromMs, untilMs: fromMs + 90 * DAY_MS });
+};
+
+Deno.test("a new name does not wait for the order of another name's certificate", async () => {
+  const ordered = Promise.withResolvers<Ordered>();
+  const { clock, group, serve, signer } = world(() => ordered.promise);
+  serve("slow.example.com");
+  await clock.advance(5_000);
+  serve("shop.lan");
+  await clock.settle();
+  assert.deepEqual([signer("slow.example.com"), signer("shop.lan")], ["cluster", "cluster"]);
+  const fromMs = clock.now();
+  ordered.resolve({ chain: "P", key: "K", fromMs, untilMs: fromMs + 90 * DAY_MS });
+  await clock.settle();
+  assert.deepEqual([signer("slow.example.com"), signer("shop.lan")], ["public", "cluster"]);
+  await group.stop();
+});
+
+Deno.test("no certificate is ordered for a name that a new wildcard certificate covers", async () => {
+  const ordered: string[] = [];
+  const { clock, group, serve } = world(({ host }) => {
+    ordered.push(host);
+    const fromMs = clock.now();
+    return Promise.resolve({ chain: "P", key: "K", fromMs, untilMs: fromMs + 90 * DAY_MS });
+  });
+  for (const name of ["*.example.com", "shop.example.com", "example.com"]) serve(name);
+  await clock.advance(120_000);
+  assert.deepEqual(ordered, ["*.example.com", "example.com"]);
+  await group.stop();
+});
+
+Deno.test("the authority gets each change of the mail address once", async () => {
+  const { clock, group, serve, authority, setEmail } = world(signAtOnce);
+  setEmail("ann@example.com");
+  serve("shop.example.com");
+  await clock.advance(5_000);
+  assert.deepEqual([authority.email, authority.changes], ["ann@example.com", 0]);
+  setEmail("bob@example.com");
+  await clock.settle();
+  assert.equal(authority.email, "bob@example.com");
+  setEmail("");
+  await clock.advance(DAY_MS);
+  assert.deepEqual([authority.email, authority.changes], [undefined, 2]);
+  await group.stop();
+});
+
+Deno.test("an account of an older version gets the mail address", async () => {
+  const { cluster, clock, group, authority, setEmail } = world(signAtOnce);
+  setEmail("ann@example.com");
+  const account = { Authority: authorityOf({}), Key: "K", URL: "U", Thumbprint: "T" };
+  cluster.perform("web.keep", { account });
+  await clock.advance(5_000);
+  assert.deepEqual([authority.email, authority.changes], ["ann@example.com", 1]);
+  await group.stop();
+});
+
+Deno.test("a mail address that was not accepted is sent again later, and delays no order", async () => {
+  const { clock, group, serve, signer, authority, setEmail } = world(signAtOnce);
+  serve("shop.example.com");
+  await clock.advance(5_000);
+  authority.isDown = true;
+  setEmail("ann@example.com");
+  await clock.settle();
+  serve("blog.example.com");
+  await clock.advance(60_000);
+  assert.deepEqual([signer("blog.example.com"), authority.changes], ["public", 1]);
+  setEmail("bob@example.com");
+  await clock.settle();
+  assert.equal(authority.changes, 2, "another address does not wait");
+  authority.isDown = false;
+  await clock.advance(16 * 60_000);
+  assert.equal(authority.email, "bob@example.com");
+  await group.stop();
+});

@@ -1,0 +1,58 @@
+import type { Clock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { Random } from "../../../base/random.ts";
+import type { ControlArgs, ControlResult } from "../../../core/control/methods.ts";
+import type { MemoryStore } from "../../../core/store/memory_store.ts";
+import type { Account, Authority, NameLook, Order, Ordered } from "../model/certificate_order.ts";
+
+/** The external operations needed to obtain certificates; `src/wiring` provides them. */
+export interface DomainTools {
+  register(authority: Authority, email: string | undefined, signal: AbortSignal): Promise<Account>;
+  /** Replaces or removes the account's mail address. @throws FleetError */
+  setContact(
+    authority: Authority,
+    account: Account,
+    email: string | undefined,
+    signal: AbortSignal,
+  ): Promise<void>;
+  /**
+   * Orders a certificate.
+   * @throws FleetError, whose `retryMs` says how long the certificate authority requires us to wait
+   * before the next request
+   */
+  order(order: Order, signal: AbortSignal): Promise<Ordered>;
+  renewalTime(
+    authority: Authority,
+    account: Account,
+    chain: string,
+    signal: AbortSignal,
+  ): Promise<number | undefined>;
+  look(host: string, thumbprint: string, signal: AbortSignal): Promise<NameLook>;
+  /** Runs the user's program that sets or removes a TXT record. @throws FleetError */
+  runHook(program: string, args: readonly string[], signal: AbortSignal): Promise<void>;
+  createRoot(nowMs: number): { readonly cert: string; readonly key: string };
+  signHost(
+    root: { readonly cert: string; readonly key: string },
+    host: string,
+    nowMs: number,
+  ): { readonly chain: string; readonly key: string; readonly untilMs: number };
+}
+
+export interface LeaderDomainsOptions {
+  readonly store: MemoryStore;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly tools: DomainTools;
+  readonly perform: <M extends DomainMethod>(
+    method: M,
+    args: ControlArgs<M>,
+  ) => Promise<ControlResult<M>>;
+}
+
+type DomainMethod =
+  | "web.keep"
+  | "certificate.put"
+  | "certificate.failed"
+  | "certificate.plan"
+  | "certificate.remove";

@@ -1,0 +1,54 @@
+import { int, obj, oneOf, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import { metaFields } from "../../../model/meta.ts";
+import { WebSettings } from "../../../model/web_settings.ts";
+
+/**
+ * Who signed a certificate:
+ * - `public`: an ACME authority, such as Let's Encrypt.
+ * - `cluster`: the cluster itself. Used for private names, and as a stopgap for public names until
+ *   an authority issues a certificate.
+ * - `own`: any authority; a user supplied the certificate.
+ */
+export const SIGNERS = ["public", "cluster", "own"] as const;
+
+/** A domain's TLS certificate, and the state of the attempts to obtain it. Times are RFC 3339. */
+export const Certificate = obj({
+  ...metaFields,
+  /** `Name` is the host, such as `www.example.com` or `*.example.com`. */
+  Spec: obj({ Name: str }),
+  Signer: opt(oneOf(SIGNERS)),
+  /** The certificate chain in PEM format, starting with the domain's own certificate. */
+  Chain: opt(str),
+  /** Internal: the private key, PEM. */
+  Key: opt(str),
+  Until: opt(str),
+  /** When to renew the certificate. */
+  RenewAt: opt(str),
+  /** Why there is no new certificate yet. */
+  Problem: opt(str),
+  /** Attempts that failed since the last success. */
+  Failures: opt(int),
+  RetryAt: opt(str),
+});
+export type Certificate = Infer<typeof Certificate>;
+
+/** Suffixes of names that exist only in private networks. No public authority signs such names. */
+const PRIVATE_ENDINGS =
+  /(^|\.)(localhost|local|lan|home|home\.arpa|internal|intranet|private|corp|test|invalid|example)$/;
+
+/** Whether a public authority could sign a certificate for this host. */
+export const isPublicHost = (host: string): boolean =>
+  host.includes(".") && !PRIVATE_ENDINGS.test(host);
+
+/** The default authority: Let's Encrypt. */
+const PUBLIC_AUTHORITY = "https://acme-v02.api.letsencrypt.org/directory";
+
+/** Address of the authority's ACME directory, or {@link NO_AUTHORITY}. */
+export const authorityOf = ({ Authority = PUBLIC_AUTHORITY }: WebSettings): string => Authority;
+
+/**
+ * Value of `Authority` for clusters without a public authority: the cluster signs all certificates
+ * itself.
+ */
+export const NO_AUTHORITY = "cluster";

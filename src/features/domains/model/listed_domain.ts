@@ -1,0 +1,130 @@
+import { authorityOf, isPublicHost, NO_AUTHORITY } from "./certificate.ts";
+import type { Certificate, SIGNERS } from "./certificate.ts";
+import { domainName } from "../../../model/domain.ts";
+import { timeMs } from "../../../model/meta.ts";
+import type { Service } from "../../../model/service.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { View } from "../../../model/view.ts";
+import { hostProblems } from "./servable_domains.ts";
+
+/** A domain as the API shows it. */
+export interface ListedDomain {
+  readonly Name: string;
+  readonly ServiceID: string;
+  readonly Service: string;
+  readonly Port: number;
+  /** The host that browsers are redirected to. */
+  readonly To?: string;
+  /** Who signed the domain's certificate; absent without a certificate. */
+  readonly Signer?: typeof SIGNERS[number];
+  readonly Until?: string;
+  /** What is wrong with the domain, and how to solve it. */
+  readonly Problem?: string;
+}
+
+/** A certificate that expires within this time is overdue for renewal. */
+const LATE_MS = 5 * 24 * 3_600_000;
+
+/** All domains, sorted by name, each with its most serious problem. */
+export function listDomains(view: View, nowMs: number): ListedDomain[] {
+  const { Web = {} } = clusterOf(view) ?? {};
+  const silence = proxyProblem(view, Web.ServiceID ?? "");
+  const found = [...view.all("service")].flatMap((service) => {
+    const invalid = hostProblems(service.Domains ?? []);
+    return (service.Domains ?? []).map((domain): ListedDomain => {
+      const certificate = domain.Plain ? undefined : certificateFor(view, domain.Host);
+      const problem = invalid.get(domain.Host) ?? silence ??
+        certificateProblem(view, domain.Host, { certificate, isPlain: domain.Plain, nowMs }) ??
+        (domain.To === undefined ? taskProblem(view, service) : undefined);
+      return {
+        Name: domainName(domain),
+        ServiceID: service.ID,
+        Service: service.Spec.Name ?? service.ID,
+        Port: domain.Port,
+        ...(domain.To === undefined ? {} : { To: domain.To }),
+        ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
+        ...(certificate?.Until ? { Until: certificate.Until } : {}),
+        ...(problem === undefined ? {} : { Problem: problem }),
+      };
+    });
+  });
+  return found.sort((a, b) => a.Name < b.Name ? -1 : 1);
+}
+
+function proxyProblem(view: View, id: string): string | undefined {
+  const proxy = view.get("service", id);
+  if (!proxy) return "the cluster's proxy was removed: any update of the service brings it back";
+  for (const { Status } of view.tasksOfService(id)) {
+    if (Status.State === "running") return undefined;
+  }
+  return `no node answers: fleet service ps ${proxy.Spec.Name}`;
+}
+
+function taskProblem(view: View, { ID, Spec }: Service): string | undefined {
+  for (const { Status } of view.tasksOfService(ID)) {
+    if (Status.State === "running") return undefined;
+  }
+  return `no task of service ${Spec.Name} runs: fleet service ps ${Spec.Name}`;
+}
+
+function certificateProblem(
+  view: View,
+  host: string,
+  { certificate, isPlain = false, nowMs }: {
+    readonly certificate: Certificate | undefined;
+    readonly isPlain: boolean | undefined;
+    readonly nowMs: number;
+  },
+): string | undefined {
+  if (isPlain) return undefined;
+  if (!certificate?.Chain) return certificate?.Problem ?? "its certificate is being made";
+  const { Signer, Until, Problem } = certificate;
+  const leftMs = timeMs(Until) - nowMs;
+  if (Signer === "own") {
+    const word = leftMs < 0 ? "ended" : "ends";
+    return leftMs > LATE_MS
+      ? undefined
+      : `its certificate ${word} on ${
+        Until?.slice(0, 10)
+      }: set a new one with fleet domain certificate`;
+  }
+  if (Signer === "cluster" && !isSignedHere(view, host)) {
+    return Problem ?? "its public certificate is being ordered";
+  }
+  return leftMs > LATE_MS ? undefined : Problem;
+}
+
+/** The certificate served for a host: the host's own certificate, or a wildcard certificate. */
+function certificateFor(view: View, host: string): Certificate | undefined {
+  const own = view.byName("certificate", host);
+  if (own?.Chain && own.Signer !== "cluster") return own;
+  const wildcard = wildcardFor(view, host);
+  return wildcard ?? own;
+}
+
+/**
+ * The wildcard certificate that covers a host. Cluster-signed certificates are ignored, because
+ * browsers do not trust the cluster.
+ */
+export function wildcardFor(view: View, host: string): Certificate | undefined {
+  if (host.startsWith("*.")) return undefined;
+  const wildcard = view.byName("certificate", host.replace(/^[^.]+/, "*"));
+  return wildcard?.Chain && wildcard.Signer !== "cluster" ? wildcard : undefined;
+}
+
+/** The hosts that the proxy answers over HTTPS. */
+export function secureHosts(view: View): string[] {
+  const hosts = new Set<string>();
+  for (const { Domains = [] } of view.all("service")) {
+    for (const { Host, Plain } of Domains) if (!Plain) hosts.add(Host);
+  }
+  return [...hosts].sort();
+}
+
+/**
+ * True if the host's certificates can only come from the cluster's own CA. This is the case if the
+ * host name is private, or if the cluster uses no public certificate authority.
+ */
+export function isSignedHere(view: View, host: string): boolean {
+  return !isPublicHost(host) || authorityOf(clusterOf(view)?.Web ?? {}) === NO_AUTHORITY;
+}

@@ -1,0 +1,24 @@
+import { placeProblem } from "../../../model/domain.ts";
+import type { Domain } from "../../../model/domain.ts";
+import { isLogin } from "../../../model/domain_logins.ts";
+
+/**
+ * Finds the hosts of one service that the proxy cannot serve, with the reasons. Older managers
+ * store such domains. A bad path takes its whole host with it, because its requests would otherwise
+ * reach a shorter path, which may ask for another login.
+ */
+export function hostProblems(domains: readonly Domain[]): ReadonlyMap<string, string> {
+  return new Map(domains.flatMap((domain) => {
+    const problem = domain.Logins?.length && !domain.Logins.some(isLogin)
+      ? "none of its logins is valid: create them again with htpasswd -nB NAME"
+      : placeProblem(domain);
+    return problem === undefined ? [] : [[domain.Host, problem]];
+  }));
+}
+
+/** The domains of one service without bad hosts, and without malformed logins. */
+export function servable<T extends Domain>(domains: readonly T[]): T[] {
+  const problems = hostProblems(domains);
+  return domains.filter(({ Host }) => !problems.has(Host))
+    .map((domain) => domain.Logins ? { ...domain, Logins: domain.Logins.filter(isLogin) } : domain);
+}

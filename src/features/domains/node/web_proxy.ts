@@ -1,0 +1,218 @@
+import type { Clock } from "../../../base/clock.ts";
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import { applyToPicture, EMPTY_PICTURE } from "../../../core/network/picture.ts";
+import type { Picture } from "../../../core/network/picture.ts";
+import { TemporaryError } from "../../../core/task/controller.ts";
+import type { ProxyTask, WebServer, WebState } from "../core/state.ts";
+import type { Assignments, WebAssignment } from "../../../model/session.ts";
+import type { Task } from "../../../model/task.ts";
+import type { LocalTask } from "../../../roles/agent/worker.ts";
+
+/** Configures the proxies; `src/adapters/web_proxy` implements it. */
+export interface ProxyHost {
+  /** @throws FleetError if the proxy does not accept all of `state` */
+  apply(task: ProxyTask, state: WebState, signal: AbortSignal): Promise<void>;
+  /** Returns why HAProxy refuses the configuration for this state; undefined if it accepts. */
+  check(task: ProxyTask, state: WebState, signal: AbortSignal): Promise<string | undefined>;
+  /** Requests since the last reload, by service. */
+  requests(task: ProxyTask, state: WebState): Promise<Readonly<Record<string, number>>>;
+}
+
+export interface WebProxyOptions {
+  readonly host: ProxyHost;
+  readonly tasks: () => readonly LocalTask[];
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** How often the proxy's state is compared with the desired one. */
+const AUDIT_EVERY_MS = 5_000;
+/**
+ * The longest time that this node waits for its proxy to apply a change. After that, the node
+ * reports the change as applied anyway. Other nodes wait for this report before they stop a task.
+ */
+const SETTLE_MS = 5_000;
+const APPLY_TIMEOUT_MS = 60_000;
+
+/**
+ * Keeps this node's proxy in sync with the desired state from the managers: the domains, their
+ * certificates, and the tasks that serve the domains.
+ */
+export class WebProxy {
+  readonly #options: WebProxyOptions;
+  #picture: Picture = EMPTY_PICTURE;
+  #web: WebAssignment | undefined;
+  #certificates = new Map<string, string>();
+  #isTold = false;
+  /**
+   * The number of changes to the desired state so far. {@link #applied} is how many of these
+   * changes the proxy has applied or failed to apply.
+   */
+  #wanted = 0;
+  #applied = 0;
+  #waiting: (() => void)[] = [];
+  #wake: () => void = () => {};
+  #problem: string | undefined;
+
+  constructor(options: WebProxyOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * The reason why the proxy is not in its desired state, under the key "proxy". Empty if there is
+   * no problem, or if this node has no proxy.
+   */
+  get problems(): ReadonlyMap<string, string> {
+    const problem = this.#web && this.#problem;
+    return new Map(problem === undefined ? [] : [["proxy", problem]]);
+  }
+
+  apply(assignments: Assignments): void {
+    const { kind, update, remove } = assignments;
+    const before = this.#picture;
+    this.#picture = applyToPicture(before, assignments);
+    let isNew = this.#picture !== before;
+    if (kind === "complete") {
+      this.#isTold = true;
+      this.#web = undefined;
+      this.#certificates = new Map();
+      isNew = true;
+    }
+    for (const item of update) {
+      if (item.kind === "web") this.#web = item.web;
+      else if (item.kind === "certificate") this.#certificates.set(item.id, item.pem);
+      else continue;
+      isNew = true;
+    }
+    for (const { kind: what, id } of remove) {
+      if (what === "web") this.#web = undefined;
+      else if (what === "certificate") this.#certificates.delete(id);
+    }
+    if (!isNew) return;
+    this.#wanted++;
+    if (this.#web) this.#wake();
+  }
+
+  /**
+   * Resolves when the proxy has applied or refused the last assignments, at the latest after
+   * {@link SETTLE_MS}.
+   */
+  settled(): Promise<void> {
+    if (!this.#web || this.#applied >= this.#wanted || this.#tasks().length === 0) {
+      return Promise.resolve();
+    }
+    return new Promise((resolve) => {
+      const cancel = this.#options.clock.after(SETTLE_MS, resolve);
+      this.#waiting.push(() => {
+        cancel();
+        resolve();
+      });
+    });
+  }
+
+  /**
+   * Writes the files that a proxy task needs at startup.
+   * @throws TemporaryError if the managers have not sent the domains yet
+   * @throws FleetError forbidden if the task does not belong to the cluster's proxy service
+   */
+  async prepare({ ID: taskId, ServiceID }: Task, signal: AbortSignal): Promise<void> {
+    const state = this.#state();
+    if (state && state.web.proxy !== ServiceID) {
+      throw new FleetError("forbidden", "only the cluster's own proxy gets the certificates' keys");
+    }
+    if (!state) {
+      throw new TemporaryError(
+        this.#isTold ? "no domains have arrived yet" : "no session with the managers yet",
+      );
+    }
+    await this.#options.host.apply({ taskId }, state, signal);
+  }
+
+  /**
+   * Checks `config`, extra text for HAProxy's configuration. Returns the reason if HAProxy rejects
+   * it, otherwise undefined.
+   * @throws FleetError not-found if no proxy runs on this node
+   */
+  async check(config: string, signal: AbortSignal): Promise<string | undefined> {
+    const state = this.#state();
+    const task = this.#tasks().find(({ containerId }) => containerId !== undefined);
+    if (!state || !task) throw new FleetError("not-found", "no proxy runs on this node");
+    const { config: _, ...web } = state.web;
+    return await this.#options.host.check(task, {
+      ...state,
+      web: config === "" ? web : { ...web, config },
+    }, signal);
+  }
+
+  /** Requests that this node's proxy has passed on since its last reload, by service. */
+  async requests(): Promise<Readonly<Record<string, number>>> {
+    const state = this.#state();
+    const task = this.#tasks().find(({ containerId }) => containerId !== undefined);
+    return state && task ? await this.#options.host.requests(task, state) : {};
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    signal.addEventListener("abort", () => this.#wake(), { once: true });
+    while (!signal.aborted) {
+      const before = this.#wanted;
+      if (this.#web) await this.#sync(signal);
+      this.#applied = before;
+      if (this.#wanted !== before) continue;
+      for (const done of this.#waiting.splice(0)) done();
+      if (!signal.aborted) await this.#rest();
+    }
+  }
+
+  async #sync(signal: AbortSignal): Promise<void> {
+    const state = this.#state();
+    if (!state) return;
+    try {
+      for (const task of this.#tasks()) {
+        const limited = AbortSignal.any([signal, AbortSignal.timeout(APPLY_TIMEOUT_MS)]);
+        await this.#options.host.apply(task, state, limited);
+      }
+      this.#problem = undefined;
+    } catch (error) {
+      if (signal.aborted) return;
+      const problem = messageOf(error);
+      if (problem !== this.#problem) this.#options.logger.log("warn", problem);
+      this.#problem = problem;
+    }
+  }
+
+  #tasks(): ProxyTask[] {
+    return this.#options.tasks().filter(({ serviceId, state }) =>
+      serviceId === this.#web?.proxy && ["ready", "starting", "running"].includes(state)
+    );
+  }
+
+  #state(): WebState | undefined {
+    if (!this.#web) return undefined;
+    const mesh = [...this.#picture.networks].find(([, { ingress }]) => ingress)?.[0];
+    const services = new Set(this.#web.sites.map(({ serviceId }) => serviceId));
+    const servers = new Map<string, WebServer[]>();
+    for (const [name, endpoint] of this.#picture.endpoints) {
+      const { serviceId = "", addresses, serving, draining } = endpoint;
+      const address = addresses.find(({ networkId }) => networkId === mesh)?.address;
+      if (!services.has(serviceId) || address === undefined || !(serving || draining)) continue;
+      const of = servers.get(serviceId) ?? [];
+      of.push({ name, address, drains: !serving });
+      servers.set(serviceId, of);
+    }
+    return { web: this.#web, certificates: this.#certificates, servers };
+  }
+
+  #rest(): Promise<void> {
+    return new Promise((resolve) => {
+      // A node without a proxy has nothing to audit, so set no timer and avoid waking the process.
+      const cancel = this.#web ? this.#options.clock.after(AUDIT_EVERY_MS, () => done()) : () => {};
+      const done = () => {
+        cancel();
+        this.#wake = () => {};
+        resolve();
+      };
+      this.#wake = done;
+    });
+  }
+}

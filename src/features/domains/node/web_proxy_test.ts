@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { silentLogger } from "../../../base/log.ts";
+import type { Assignments } from "../../../model/session.ts";
+import { WebProxy } from "./web_proxy.ts";
+import type { ProxyHost } from "./web_proxy.ts";
+
+const web = { kind: "web", id: "p", web: { proxy: "p", sites: [] } } as const;
+const changes = (more: Partial<Assignments>): Assignments => ({
+  ...{ kind: "incremental", appliesTo: 1, resultsIn: 2, update: [], remove: [] },
+  ...more,
+});
+
+/** A node with a running task of the proxy; `apply` takes the place of HAProxy. */
+function world(apply: ProxyHost["apply"]) {
+  const clock = new ManualClock();
+  const host: ProxyHost = {
+    apply,
+    check: () => Promise.resolve(undefined),
+    requests: () => Promise.resolve({}),
+  };
+  const tasks = () =>
+    [{ taskId: "t", serviceId: "p", containerId: "c", state: "running" }] as const;
+  return { clock, proxy: new WebProxy({ host, tasks, clock, logger: silentLogger }) };
+}
+
+Deno.test("a node from which the proxy has moved away reports no problem of the proxy", async () => {
+  const { clock, proxy } = world(() => Promise.reject(new Error("refused")));
+  const stop = new AbortController();
+  const run = proxy.run(stop.signal);
+  proxy.apply(changes({ kind: "complete", update: [web] }));
+  await clock.settle();
+  assert.deepEqual([...proxy.problems.values()], ["refused"]);
+  proxy.apply(changes({ remove: [{ kind: "web", id: "p" }] }));
+  await clock.advance(60_000);
+  assert.deepEqual([...proxy.problems.values()], []);
+  stop.abort();
+  await run;
+});
+
+Deno.test("an agent that stops while its proxy takes a change does not wait for the next check", async () => {
+  const applied = Promise.withResolvers<void>();
+  const { clock, proxy } = world(() => applied.promise);
+  const stop = new AbortController();
+  let hasEnded = false;
+  const run = proxy.run(stop.signal).then(() => hasEnded = true);
+  proxy.apply(changes({ kind: "complete", update: [web] }));
+  await clock.settle();
+  stop.abort();
+  applied.resolve();
+  await clock.settle();
+  assert.equal(hasEnded, true);
+  await run;
+});

@@ -1,0 +1,90 @@
+import { FleetError } from "../../../base/errors.ts";
+import { domainName } from "../../../model/domain.ts";
+import { isSwarmCronjob } from "../../../model/schedule.ts";
+import {
+  DOMAIN_LABEL,
+  domainsIfValid,
+  domainsIn,
+  replacesProxy,
+} from "../../../model/service_domains.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import type { View } from "../../../model/view.ts";
+import { stackOf } from "../../../api/access/uses.ts";
+import { ownLabel } from "../../../model/own_labels.ts";
+import { withCheckedDomains } from "../../../model/checked_labels.ts";
+import { coversStack } from "../../../model/person.ts";
+import type { Person } from "../../../model/person.ts";
+
+/**
+ * Refuses a new domain in `spec` whose host name already routes to a service outside the person's
+ * stacks. The new domain could take requests away from that service by using a longer path, or an
+ * exact name in place of a wildcard. Domains that were already in `before` are not checked.
+ * @throws FleetError forbidden
+ */
+export function checkDomains(
+  view: View,
+  person: Person,
+  spec: ServiceSpec,
+  before: ServiceSpec | undefined,
+): void {
+  const namesOf = (one: ServiceSpec) => domainsIn(one, { traefik: true }).domains;
+  const stored = view.byName("service", before?.Name ?? "") ?? {};
+  const old = withCheckedDomains(before ?? {}, stored);
+  const had = new Set(domainsIfValid(() => domainsIn(old, { traefik: true })).map(domainName));
+  // If the leader ignores the label's other spelling, the labels for Traefik apply instead.
+  const wanted = [spec, withCheckedDomains(spec, stored)].flatMap(namesOf)
+    .filter((domain) => !had.has(domainName(domain)));
+  if (wanted.length === 0) return;
+  for (const { Spec, Domains = [] } of view.all("service")) {
+    if (coversStack(person, stackOf(Spec.Labels))) continue;
+    const taken = wanted.find(({ Host }) => Domains.some((other) => overlap(Host, other.Host)));
+    if (!taken) continue;
+    throw new FleetError(
+      "forbidden",
+      `${taken.Host} leads to the service ${Spec.Name}, which does not belong to the stacks of ${person.name}: choose another name, or ask an administrator`,
+    );
+  }
+}
+
+/**
+ * Refuses a service that would take over the schedules or domains of other stacks:
+ * - swarm-cronjob would run the schedules of all stacks.
+ * - Traefik, or any service that publishes port 80 or 443, would make fleet's proxy stop serving
+ *   the domains that are defined by Traefik labels.
+ * @throws FleetError forbidden
+ */
+export function checkTakeOver(
+  view: View,
+  person: Person,
+  spec: ServiceSpec,
+  before: ServiceSpec | undefined,
+): void {
+  if (person.stacks !== undefined && isSwarmCronjob(spec) && !(before && isSwarmCronjob(before))) {
+    throw new FleetError(
+      "forbidden",
+      `${spec.Name} is swarm-cronjob by its image, which keeps the schedules of all stacks: only administrators may deploy it, and not ${person.name}`,
+    );
+  }
+  if (!replacesProxy(spec, before)) return;
+  for (const { Spec, Domains } of view.all("service")) {
+    const isTheirs = Domains && ownLabel(Spec.Labels, DOMAIN_LABEL) === undefined;
+    if (!isTheirs || coversStack(person, stackOf(Spec.Labels))) continue;
+    throw new FleetError(
+      "forbidden",
+      `${spec.Name} takes the domains of ${Spec.Name}, which does not belong to the stacks of ${person.name}, away: publish other ports, or ask an administrator`,
+    );
+  }
+}
+
+/** Whether two host names overlap. Either can be a wildcard. */
+function overlap(one: string, other: string): boolean {
+  return one === other || isBelow(one, other) || isBelow(other, one);
+}
+
+/**
+ * Whether `name` lies directly below `wildcard`: `*.example.com` covers `www.example.com`, but not
+ * `a.b.example.com`.
+ */
+const isBelow = (name: string, wildcard: string): boolean =>
+  wildcard.startsWith("*.") && !name.startsWith("*.") &&
+  name.slice(name.indexOf(".")) === wildcard.slice(1);

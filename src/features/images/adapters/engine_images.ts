@@ -1,0 +1,37 @@
+import { messageOf } from "../../../base/errors.ts";
+import { unreadableImage, usesContainerd } from "../model/local_image.ts";
+import type { LocalImage, PackedImage } from "../model/local_image.ts";
+import { engineJson } from "../../../adapters/docker/engine.ts";
+import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import { CLASSIC_DRIVER } from "./classic_store.ts";
+import type { ClassicStore } from "./classic_store.ts";
+import { openPackedImage } from "./containerd_store.ts";
+
+interface EngineInfo {
+  readonly Driver: string;
+  readonly DriverStatus?: readonly (readonly string[])[] | null;
+  readonly DockerRootDir: string;
+}
+
+/**
+ * Locates an image in the engine's data folder. Works with both of Docker's image stores.
+ * @throws FleetError unimplemented if the image cannot be read from that folder
+ */
+export async function openEngineImage(
+  engine: EngineApi,
+  classic: ClassicStore,
+  reference: string,
+  signal: AbortSignal,
+): Promise<LocalImage | PackedImage> {
+  const get = <T>(path: string) => engineJson<T>(engine, "GET", path, { signal });
+  try {
+    const { Driver, DriverStatus, DockerRootDir } = await get<EngineInfo>("/info");
+    const { Id } = await get<{ Id: string }>(`/images/${reference}/json`);
+    if (usesContainerd(DriverStatus)) return await openPackedImage(DockerRootDir, Id);
+    if (Driver !== CLASSIC_DRIVER) throw new Error(`its storage driver is ${Driver}`);
+    return await classic.open(DockerRootDir, Id);
+  } catch (error) {
+    signal.throwIfAborted();
+    throw unreadableImage(messageOf(error));
+  }
+}

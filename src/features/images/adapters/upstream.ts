@@ -1,0 +1,181 @@
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import { HUB } from "../../../model/registry_login.ts";
+
+/** The host of Docker Hub's registry API. */
+const HUB_HOST = "registry-1.docker.io";
+const ACCEPT = [
+  "application/vnd.oci.image.index.v1+json",
+  "application/vnd.docker.distribution.manifest.list.v2+json",
+  "application/vnd.oci.image.manifest.v1+json",
+  "application/vnd.docker.distribution.manifest.v2+json",
+].join(", ");
+const ANSWER_TIMEOUT_MS = 10_000;
+/** The download of a layer fails after this time without data. */
+const STALL_MS = 60_000;
+const CERTIFICATES = "/etc/docker/certs.d";
+
+/** One repository of a registry, with the login for it. */
+export interface Repository {
+  /** `host[:port]`, or `docker.io`. */
+  readonly registry: string;
+  readonly name: string;
+  readonly login?: { readonly username: string; readonly password: string };
+  /** True if the engine's settings allow plain HTTP. */
+  readonly isInsecure: boolean;
+}
+
+export interface FetchedManifest {
+  readonly bytes: Uint8Array<ArrayBuffer>;
+  readonly mediaType: string;
+}
+
+/** Reads images from registries outside the cluster, as an engine does. */
+export class Upstream {
+  /**
+   * Caches each repository's `Authorization` header, together with the login that produced it. The
+   * key is the registry and the repository name. Tokens expire after some minutes, so a 401
+   * response causes the header to be replaced.
+   */
+  readonly #authorization = new Map<string, { readonly login: string; readonly header: string }>();
+
+  /** @throws FleetError unavailable, unauthorized, not-found */
+  async manifest(
+    repository: Repository,
+    digest: string,
+    signal: AbortSignal,
+  ): Promise<FetchedManifest> {
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(ANSWER_TIMEOUT_MS)]);
+    const response = await this.#get(repository, `manifests/${digest}`, limit);
+    return {
+      bytes: new Uint8Array(await response.arrayBuffer()),
+      mediaType: response.headers.get("content-type") ?? "",
+    };
+  }
+
+  /** @throws FleetError unavailable, unauthorized, not-found */
+  async *blob(
+    repository: Repository,
+    digest: string,
+    signal: AbortSignal,
+  ): AsyncGenerator<Uint8Array> {
+    const stalled = new AbortController();
+    const fail = () =>
+      stalled.abort(new FleetError("unavailable", `${repository.registry} sends nothing more`));
+    let timer = setTimeout(fail, STALL_MS);
+    try {
+      const limit = AbortSignal.any([signal, stalled.signal]);
+      const response = await this.#get(repository, `blobs/${digest}`, limit);
+      for await (const piece of response.body ?? []) {
+        clearTimeout(timer);
+        yield piece;
+        timer = setTimeout(fail, STALL_MS);
+      }
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async #get(repository: Repository, path: string, signal: AbortSignal): Promise<Response> {
+    const { registry, name, isInsecure } = repository;
+    const host = registry === HUB ? HUB_HOST : registry;
+    const key = `${registry}/${name}`;
+    const login = JSON.stringify(repository.login ?? null);
+    const client = clientFor(registry);
+    let failure: unknown;
+    for (const protocol of isInsecure ? ["https", "http"] : ["https"]) {
+      const ask = (authorization: string | undefined) =>
+        fetch(`${protocol}://${host}/v2/${name}/${path}`, {
+          headers: { accept: ACCEPT, ...(authorization ? { authorization } : {}) },
+          signal,
+          ...(client ? { client } : {}),
+        });
+      try {
+        const known = this.#authorization.get(key);
+        let response = await ask(known?.login === login ? known.header : undefined);
+        if (response.status === 401) {
+          await response.body?.cancel();
+          const challenge = response.headers.get("www-authenticate") ?? "";
+          const authorization = await authorize(challenge, repository, signal, client);
+          this.#authorization.set(key, { login, header: authorization });
+          response = await ask(authorization);
+        }
+        if (response.ok) return response;
+        await response.body?.cancel();
+        const { status } = response;
+        const kind = status === 404
+          ? "not-found"
+          : [401, 403].includes(status)
+          ? "unauthorized"
+          : "unavailable";
+        throw new FleetError(kind, `${registry} answers with status ${status}`);
+      } catch (error) {
+        signal.throwIfAborted();
+        if (error instanceof FleetError) throw error;
+        failure = error;
+      }
+    }
+    throw new FleetError("unavailable", `${registry} cannot be reached: ${messageOf(failure)}`);
+  }
+}
+
+/**
+ * Returns the `Authorization` header that a registry's challenge asks for (RFC 7235): the login
+ * itself, or a token that the registry issues. Tokens for public images need no login.
+ */
+async function authorize(
+  challenge: string,
+  { registry, name, login }: Repository,
+  signal: AbortSignal,
+  client: Deno.HttpClient | undefined,
+): Promise<string> {
+  const basic = login &&
+    `Basic ${new TextEncoder().encode(`${login.username}:${login.password}`).toBase64()}`;
+  if (/^basic/i.test(challenge)) {
+    if (basic) return basic;
+    throw new FleetError("unauthorized", `${registry} wants a login`);
+  }
+  const values = new Map(
+    [...challenge.matchAll(/(\w+)="([^"]*)"/g)].map(([, key, value]) => [key!, value!]),
+  );
+  const realm = values.get("realm");
+  if (!realm || !/^https?:/.test(realm)) {
+    throw new FleetError("unavailable", `${registry} does not say how to log in`);
+  }
+  const url = new URL(realm);
+  url.searchParams.set("service", values.get("service") ?? "");
+  url.searchParams.set("scope", `repository:${name}:pull`);
+  const response = await fetch(url, {
+    ...(basic ? { headers: { authorization: basic } } : {}),
+    signal,
+    ...(client ? { client } : {}),
+  });
+  if (!response.ok) {
+    await response.body?.cancel();
+    throw new FleetError("unauthorized", `${registry} refuses the login (${response.status})`);
+  }
+  const { token, access_token: other } = await response.json() as Record<string, string>;
+  return `Bearer ${token ?? other}`;
+}
+
+const clients = new Map<string, Deno.HttpClient | undefined>();
+
+/**
+ * Returns an HTTP client that trusts the CA certificates that the engine has for this registry.
+ * Returns undefined if the engine has no such certificates.
+ */
+function clientFor(registry: string): Deno.HttpClient | undefined {
+  if (clients.has(registry)) return clients.get(registry);
+  let certificates: string[] = [];
+  try {
+    const folder = `${CERTIFICATES}/${registry}`;
+    certificates = [...Deno.readDirSync(folder)].filter(({ name }) => name.endsWith(".crt"))
+      .map(({ name }) => Deno.readTextFileSync(`${folder}/${name}`));
+  } catch {
+    // The folder is usually missing, because most registries have certificates from public CAs.
+  }
+  const client = certificates.length > 0
+    ? Deno.createHttpClient({ caCerts: certificates })
+    : undefined;
+  clients.set(registry, client);
+  return client;
+}

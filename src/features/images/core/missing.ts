@@ -1,0 +1,31 @@
+import type { View } from "../../../model/view.ts";
+import { isReachable } from "./catalogue.ts";
+import { clusterImage, storedAs } from "../../../model/cluster_image.ts";
+
+/**
+ * Finds the images from external registries that services run or can roll back to, but that no
+ * running node stores. Maps each image to the pull credentials of its service. Images without a
+ * digest are ignored. The result is empty while the cluster cannot keep copies, that is, while only
+ * one node is running or a manager is too old to support images.
+ */
+export function missingImages(view: View): Map<string, string | undefined> {
+  const missing = new Map<string, string | undefined>();
+  const nodes = [...view.all("node")];
+  if (nodes.filter(({ Status }) => Status.State === "ready").length < 2) return missing;
+  if (nodes.some(({ Role, Description }) => Role === "manager" && !Description?.Images)) {
+    return missing;
+  }
+  const stored = new Set<string>();
+  for (const image of view.all("image")) {
+    if (isReachable(view, image)) stored.add(`${image.Name}@${image.Digest}`);
+  }
+  for (const { Spec, PreviousSpec } of view.all("service")) {
+    for (const spec of [Spec, PreviousSpec]) {
+      const { Image = "", PullOptions } = spec?.TaskTemplate?.ContainerSpec ?? {};
+      const copy = clusterImage(Image) ? undefined : storedAs(Image);
+      if (!copy || stored.has(`${copy.name}@${copy.reference}`)) continue;
+      missing.set(Image, missing.get(Image) ?? PullOptions?.RegistryAuth);
+    }
+  }
+  return missing;
+}

@@ -1,0 +1,54 @@
+import type { Clock } from "../../../base/clock.ts";
+import { missingImages } from "../core/missing.ts";
+import type { View } from "../../../model/view.ts";
+
+/**
+ * How long the leader waits before it tries again to fetch an image. The wait is as long as the
+ * window of Docker Hub's rate limit. Every attempt counts towards that limit, even if it fails
+ * because the layers do not fit on the disk.
+ */
+const RETRY_MS = 6 * 3_600_000;
+
+export interface MissingImagesOptions {
+  readonly store: View;
+  readonly clock: Clock;
+  /** Fetches an image from its registry, and resolves when the transfer has ended. Never fails. */
+  readonly fetch: (image: string, auth: string | undefined) => Promise<void>;
+}
+
+/**
+ * Fetches external images that services need but that the cluster has not stored. An image is
+ * missing if no node has requested it from the leader. That happens when the nodes' engines already
+ * had the image, or when the cluster had only one node.
+ */
+export class MissingImages {
+  readonly #options: MissingImagesOptions;
+  /** The earliest time of the next attempt for each missing image (milliseconds since 1970). */
+  readonly #dueMs = new Map<string, number>();
+  #isRunning = false;
+
+  constructor(options: MissingImagesOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Fetches the missing images one at a time, to leave capacity for images that tasks are waiting
+   * for.
+   */
+  async fetch(signal: AbortSignal): Promise<void> {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    const { store, clock, fetch } = this.#options;
+    try {
+      const missing = missingImages(store);
+      for (const image of this.#dueMs.keys()) if (!missing.has(image)) this.#dueMs.delete(image);
+      for (const [image, auth] of missing) {
+        if (signal.aborted || (this.#dueMs.get(image) ?? 0) > clock.now()) continue;
+        this.#dueMs.set(image, clock.now() + RETRY_MS);
+        await fetch(image, auth);
+      }
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+}

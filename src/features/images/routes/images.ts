@@ -1,0 +1,76 @@
+import type { Hono } from "hono";
+import { kindOf, messageOf } from "../../../base/errors.ts";
+import { resultOf } from "../../../base/http/result_lines.ts";
+import { listImages, lookUpImage, unneededImages } from "../core/listing.ts";
+import type { ListedImage } from "../model/image.ts";
+import { nodeName } from "../../../model/node.ts";
+import type { Node } from "../../../model/node.ts";
+import type { Backend } from "../../../api/backend.ts";
+import { answerOfNode } from "../../../api/node_answer.ts";
+import { looseBoolean } from "../../../api/routes/query.ts";
+import { read } from "../../../api/routes/read.ts";
+
+/**
+ * Images younger than this are not pruned. A deployment stores its images before it creates its
+ * services, so a new image can look unused for a while.
+ */
+const SPARED_MS = 10 * 60_000;
+const SWEEP_TIMEOUT_MS = 60_000;
+
+/** Routes under /fleet/images for the images that the cluster stores. */
+export function imageRoutes(app: Hono, backend: Backend): void {
+  app.get("/fleet/images", (c) => read(c, backend, listImages));
+  app.get("/fleet/images/:reference{.+}", (c) =>
+    read(c, backend, (view) => {
+      const { image } = lookUpImage(view, c.req.param("reference"));
+      const row = listImages(view).find(({ ID }) => ID === image.ID);
+      return { ...image, ...row };
+    }));
+  app.delete("/fleet/images/:reference{.+}", async (c) => {
+    const reference = c.req.param("reference");
+    const { value } = await backend.read((view) => lookUpImage(view, reference));
+    const tag = value.tag === undefined ? {} : { tag: value.tag };
+    const args = { id: value.image.ID, ...tag, force: looseBoolean(c, "force") };
+    await backend.call("image.remove", args, c.req.raw.signal);
+    return c.body(null, 204);
+  });
+  app.post("/fleet/images/prune", async (c) => {
+    const all = looseBoolean(c, "all");
+    const { value: unneeded } = await backend.read((view) =>
+      unneededImages(view, all, Date.now() - SPARED_MS)
+    );
+    const Removed: ListedImage[] = [];
+    for (const image of unneeded) {
+      try {
+        await backend.call("image.remove", { id: image.ID, force: false }, c.req.raw.signal);
+        Removed.push(image);
+      } catch (error) {
+        // Skip the image if, in the meantime, it was removed or a service started to use it.
+        if (!["not-found", "conflict"].includes(kindOf(error))) throw error;
+      }
+    }
+    return c.json({ Removed, ...await sweep(backend, c.req.raw.signal) });
+  });
+}
+
+/** Tells all ready nodes that store images to delete the files that no image needs. */
+async function sweep(backend: Backend, caller: AbortSignal) {
+  const signal = AbortSignal.any([caller, AbortSignal.timeout(SWEEP_TIMEOUT_MS)]);
+  const { value: nodes } = await backend.read((view) =>
+    [...view.all("node")].filter(({ Status, Description }) =>
+      Status.State === "ready" && Description?.Images
+    )
+  );
+  const problems: string[] = [];
+  let freed = 0;
+  await Promise.all(nodes.map(async (node: Node) => {
+    try {
+      const request = { taskId: "", nodeId: node.ID, path: "image-sweep" };
+      const answer = await answerOfNode(backend, request, signal);
+      freed += await resultOf<number | null>(answer) ?? 0;
+    } catch (error) {
+      problems.push(`${nodeName(node)}: ${messageOf(error)}`);
+    }
+  }));
+  return { Freed: freed, Problems: problems.sort() };
+}

@@ -1,0 +1,25 @@
+import { resultLines } from "../../../../base/http/result_lines.ts";
+import { importClassic } from "./import_classic.ts";
+import { importPacked } from "./import_packed.ts";
+import type { ImportTarget, RegistryParts } from "./ports.ts";
+import { IMAGE_REGISTRY } from "../../../../model/cluster_image.ts";
+
+/**
+ * Answers `POST /v2/NAME/import/TAG`, fleet's addition to the registry protocol. It has the same
+ * effect as running `docker push` for this image on this node, but is faster. The response has the
+ * format of {@link resultLines}. After an error of the kind `unimplemented`, the client should let
+ * the engine push the image.
+ */
+export function importImage(
+  parts: RegistryParts,
+  target: ImportTarget,
+  signal: AbortSignal,
+): Response {
+  const { body, contentType } = resultLines(async () => {
+    const image = await parts.local.open(`${IMAGE_REGISTRY}/${target.name}:${target.tag}`, signal);
+    return "layers" in image
+      ? await importClassic(parts, image, target, signal)
+      : await importPacked(parts, image, target, signal);
+  });
+  return new Response(ReadableStream.from(body), { headers: { "content-type": contentType } });
+}

@@ -1,0 +1,170 @@
+import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import { BlobStore } from "../adapters/blob_store.ts";
+import { ClassicStore } from "../adapters/classic_store.ts";
+import { openEngineImage } from "../adapters/engine_images.ts";
+import { packInProcess } from "../adapters/pack_process.ts";
+import { serveLoopback } from "../adapters/loopback.ts";
+import type { LoopbackRegistry } from "../adapters/loopback.ts";
+import { disk } from "../../../adapters/health/machine.ts";
+import type { ClusterImages, LocalImages } from "../routes/registry/ports.ts";
+import { registryApp } from "../routes/registry/registry.ts";
+import { parseHostPort } from "../../../base/addresses.ts";
+import { FleetError } from "../../../base/errors.ts";
+import type { HttpAnswer } from "../../../base/http/answer.ts";
+import { resultLines } from "../../../base/http/result_lines.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { NodeImages } from "../node/node_images.ts";
+import { ImageCleanup } from "./image_cleanup.ts";
+import { ownCommand } from "../../../wiring/own_command.ts";
+import { clusterImage, IMAGE_REGISTRY, isDigest } from "../../../model/cluster_image.ts";
+
+/** Time limit for getting a new copy of a damaged file. */
+const REPLACE_MS = 60 * 60_000;
+
+/**
+ * This node's side of the cluster's image store. Holds the image files, serves a registry to the
+ * node's engine, and answers the leader's requests.
+ */
+export class OwnImages {
+  readonly files: BlobStore;
+  readonly #cleanup: ImageCleanup;
+  readonly #classic: ClassicStore;
+  readonly #local: LocalImages;
+  readonly #logger: Logger;
+  readonly #closed = new AbortController();
+  #registry: LoopbackRegistry | undefined;
+  #cluster: NodeImages | undefined;
+
+  constructor(dataDir: string, engine: EngineApi, logger: Logger) {
+    this.files = new BlobStore(
+      `${dataDir}/images`,
+      (path) => disk(path).free,
+      Date.now,
+      () => this.#cleanup.noSpace(),
+      (digest) => void this.#replace(digest),
+    );
+    this.#cleanup = new ImageCleanup(dataDir, engine, this.files, logger);
+    const pack = packInProcess(ownCommand());
+    this.#classic = new ClassicStore(`${dataDir}/images/layers.json`, pack);
+    this.#local = {
+      open: (reference, signal) => openEngineImage(engine, this.#classic, reference, signal),
+    };
+    this.#logger = logger;
+  }
+
+  async start(cluster: NodeImages & ClusterImages): Promise<void> {
+    await this.files.open();
+    this.#cluster = cluster;
+    const app = registryApp({ files: this.files, cluster, local: this.#local });
+    const { port } = parseHostPort(IMAGE_REGISTRY, 0);
+    this.#registry = await serveLoopback(port, (request) => app.fetch(request), this.#logger);
+    this.#cleanup.start(cluster);
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    await this.#cleanup.close();
+    await this.#registry?.close();
+    await this.files.close();
+    await this.#classic.close();
+  }
+
+  /**
+   * Returns the login that the cluster has stored for an image's registry. The cluster's own
+   * registry needs no login.
+   */
+  async login(image: string, signal: AbortSignal): ReturnType<NodeImages["login"]> {
+    return clusterImage(image) ? undefined : await this.#cluster?.login(image, signal);
+  }
+
+  pulled(name: string): void {
+    this.#cleanup.pulled(name);
+  }
+
+  noSpace(): void {
+    this.#cleanup.noSpace();
+  }
+
+  /**
+   * Makes the leader fetch an image from another registry, unless the cluster already has it.
+   * Returns whether this node can get the image from the cluster.
+   */
+  async share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean> {
+    return await this.#cluster?.share(image, auth, signal) ?? false;
+  }
+
+  /**
+   * Returns the image support status to publish in this node's description. If the node's registry
+   * is not running, `Problem` gives the reason.
+   */
+  support(): { readonly Problem?: string } {
+    const problem = this.#registry?.problem;
+    return problem === undefined ? {} : { Problem: problem };
+  }
+
+  /**
+   * Returns the answer to a request from the leader, or undefined if the request is not about
+   * images.
+   */
+  answer(path: string, query: URLSearchParams, signal: AbortSignal): HttpAnswer | undefined {
+    switch (path) {
+      case "image-file": {
+        const offset = Number(query.get("offset") ?? 0);
+        const body = this.files.read(query.get("digest") ?? "", offset);
+        return { status: 200, contentType: "application/octet-stream", body };
+      }
+      case "image-upload": {
+        const body = this.files.follow(query.get("upload") ?? "");
+        return { status: 200, contentType: "application/octet-stream", body };
+      }
+      case "image-follow":
+        return resultLines(() => this.#follow(query.get("upload") ?? "", signal));
+      case "image-keep": {
+        const digests = (query.get("files") ?? "").split(",").filter(isDigest);
+        return resultLines(() => this.#keep(digests, signal));
+      }
+      case "image-sweep":
+        return resultLines(() => this.#cleanup.prune());
+    }
+    return undefined;
+  }
+
+  /**
+   * Streams an image file from another node while the file is still being uploaded to that node,
+   * and stores a local copy.
+   */
+  async #follow(upload: string, signal: AbortSignal): Promise<void> {
+    await this.files.put(undefined, this.#cluster!.follow(upload, signal));
+  }
+
+  /**
+   * Fetches a new copy of a file that was deleted because it was damaged. Reports the file as lost
+   * only if the fetch fails. The report is a last resort: it makes the cluster stop using this
+   * node's other files of the same image, although they may be the last good copies.
+   */
+  async #replace(digest: string): Promise<void> {
+    const message = "a file of an image was damaged on this disk, and is deleted";
+    this.#logger.log("warn", message, { digest });
+    const cluster = this.#cluster!;
+    const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(REPLACE_MS)]);
+    try {
+      if (!(await cluster.held(signal)).includes(digest)) return;
+      // Try only once. Until the loss is reported, a push assumes that this node has the file.
+      await this.files.put(digest, cluster.readOnce(digest, 0, signal));
+    } catch {
+      // If this report fails too, the next sweep repeats it.
+      await cluster.lost([digest], signal).catch(() => {});
+    }
+  }
+
+  async #keep(digests: readonly string[], signal: AbortSignal): Promise<void> {
+    for (const digest of digests) {
+      if (await this.files.size(digest) !== undefined) continue;
+      await this.files.put(digest, this.#cluster!.read(digest, 0, signal));
+    }
+    for (const digest of digests) {
+      if (await this.files.size(digest) !== undefined) continue;
+      throw new FleetError("unavailable", `${digest} was deleted while the image was copied`);
+    }
+  }
+}

@@ -1,0 +1,105 @@
+import { isAbsolute } from "node:path";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+
+const MAX_BUILD_MS = 60 * 60_000;
+const MAX_OUTPUT = 4_000;
+const LAST_LINES = 3;
+const SEE_ABOVE = ", see above";
+/** The agent's variables that docker gets: its own settings and logins, proxies, CA certificates. */
+const PASSED = /^((https?|no|all)_proxy|SSL_CERT_(FILE|DIR)|PATH|HOME|TMPDIR|DOCKER_CONFIG)$/i;
+/** Shorter texts are not hidden, because they also occur by chance. */
+const MIN_HIDDEN = 4;
+const MAX_HIDDEN = 10_000;
+
+/** Runs builds, and keeps the last lines of their output to explain a failure. */
+export class BuildOutput {
+  #last = "";
+  readonly #hidden = new Set<string>();
+  readonly #inherited: Readonly<Record<string, string>>;
+
+  constructor(agentVariables = Deno.env.toObject()) {
+    const passed = Object.entries(agentVariables).filter(([name]) => PASSED.test(name));
+    this.#inherited = Object.fromEntries(passed);
+  }
+
+  /** Keeps the lines of a secret or an argument out of explanations. */
+  hide(text: string): void {
+    for (const line of text.split("\n", MAX_HIDDEN - this.#hidden.size)) {
+      if (line.trim().length >= MIN_HIDDEN) this.#hidden.add(line.trim());
+    }
+  }
+
+  async run(
+    command: string,
+    args: readonly string[],
+    { variables, input, signal, cwd = "/" }: {
+      readonly cwd?: string;
+      readonly variables: Readonly<Record<string, string>>;
+      readonly input?: string;
+      readonly signal: AbortSignal;
+    },
+  ): Promise<number | undefined> {
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(MAX_BUILD_MS)]);
+    let child: Deno.ChildProcess;
+    try {
+      child = new Deno.Command(command, {
+        args: [...args],
+        cwd,
+        clearEnv: true,
+        env: { ...variables, ...this.#inherited },
+        stdin: "piped",
+        stdout: "null",
+        stderr: "piped",
+        signal: limit,
+      }).spawn();
+    } catch (error) {
+      if (error instanceof Deno.errors.NotFound) return undefined;
+      throw error;
+    }
+    const writer = child.stdin.getWriter();
+    if (input !== undefined) await writer.write(new TextEncoder().encode(input)).catch(() => {});
+    await writer.close().catch(() => {});
+    for await (const text of child.stderr.pipeThrough(new TextDecoderStream())) {
+      this.#last = (this.#last + text).slice(-MAX_OUTPUT);
+    }
+    const { code } = await child.status;
+    limit.throwIfAborted();
+    return code;
+  }
+
+  /**
+   * Replaces "see above" at the end of the error's message with the last lines of the build's
+   * output, because that output is not shown anywhere else.
+   */
+  explained(error: unknown): unknown {
+    const message = messageOf(error);
+    const shown = [...this.#hidden].sort((a, b) => b.length - a.length).reduce(
+      (text, secret) => text.replaceAll(secret, "…"),
+      this.#last,
+    );
+    const lines = shown.trim().split("\n").slice(-LAST_LINES).join("; ");
+    if (!message.endsWith(SEE_ABOVE) || lines === "") return error;
+    return new FleetError(kindOf(error), `${message.slice(0, -SEE_ABOVE.length)}: ${lines}`);
+  }
+}
+
+/**
+ * The files and folders of this machine that `docker build` reads with these arguments.
+ * @throws FleetError forbidden for an image in an `oci-layout:` folder
+ */
+export function buildPaths(args: readonly string[]): string[] {
+  return args.flatMap((word, i) => {
+    const flag = args[i - 1] ?? "";
+    if (/^(oci-layout:|.*=oci-layout:)/.test(word)) throw outside(word);
+    const value = word.slice(word.indexOf("=") + 1);
+    if (flag === "--ssh") return word.includes("=") ? value : [];
+    if (flag === "--secret" || flag === "--cache-from") {
+      return [...word.matchAll(/(?:^|,)src=([^,]*)/g)].map(([, path]) => path!);
+    }
+    if (flag === "--build-context") return /^[a-z-]+:/.test(value) ? [] : value;
+    const isPath = flag === "--file" || i === args.length - 1;
+    return isPath && isAbsolute(word) ? word : [];
+  });
+}
+
+const outside = (path: string) => new FleetError("forbidden", `${path} is outside the repository`);

@@ -1,0 +1,171 @@
+import { FleetError } from "../../../base/errors.ts";
+import { printableSentence } from "../../../base/printable.ts";
+import { timeText } from "../../../model/meta.ts";
+import { checkName } from "../../../model/names.ts";
+import { checkRepoUrl, isOverSsh, MAX_STACKS, repoSecretName } from "../model/repo.ts";
+import type { Repo, RepoSecret, RepoSpec, RepoStack } from "../model/repo.ts";
+import { shortCommit } from "../model/repo_state.ts";
+import { checkData } from "../../../core/control/file_objects.ts";
+import type { ControlContext } from "../../../core/control/context.ts";
+import { find } from "../../../core/control/lookup.ts";
+import type { ControlArgs } from "../../../core/control/methods.ts";
+import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import { REPO_SECRETS } from "../../../model/repo_names.ts";
+
+const MAX_REPOS = 100;
+const MIN_EVERY_MS = 10_000;
+const MAX_EVERY_MS = 24 * 60 * 60_000;
+/**
+ * The maximum length of a repository's name. The name of each of its secrets consists of the
+ * repository's name, a suffix and possibly a version number, and must fit in 64 characters.
+ */
+const MAX_NAME = 45;
+const MAX_SENTENCE = 1_000;
+const MAX_LINES = 30;
+const MAX_LINE = 200;
+/** Names that `git check-ref-format` accepts, except those that git would read as options. */
+const BRANCH = /^(?![-/.])(?!.*(\.\.|\/\/|@\{|[\s~^:?*[\\]|\.lock$|[/.]$))[^\p{Cc}]{1,200}$/u;
+const PATH = /^(?![-/])(?!(.*\/)?\.\.(\/|$))[^\p{Cc}]{1,500}$/u;
+const KINDS = Object.keys(REPO_SECRETS) as RepoSecret[];
+
+/** @throws FleetError conflict, invalid, unavailable */
+export function createRepo(
+  { tx, newId }: ControlContext,
+  { spec, secrets }: ControlArgs<"repo.create">,
+): { id: string } {
+  checkManagersKnow(tx, "Git repositories");
+  check(spec, secrets);
+  const { Name } = spec;
+  if (tx.byName("repo", Name)) throw new FleetError("conflict", `repo ${Name} already exists`);
+  if (tx.count("repo") >= MAX_REPOS) {
+    throw new FleetError("conflict", `the cluster has ${MAX_REPOS} repositories already`);
+  }
+  for (const kind of KINDS) {
+    const Data = secrets[kind];
+    if (Data === undefined) continue;
+    checkData("secret", Data);
+    const name = repoSecretName(Name, kind);
+    if (tx.byName("secret", name)) {
+      throw new FleetError("conflict", `secret ${name} already exists: remove it first`);
+    }
+    tx.create("secret", { ID: newId(), Spec: { Name: name, Labels: {}, Data } });
+  }
+  const id = newId();
+  tx.create("repo", { ID: id, Spec: spec, Stacks: [], Wish: { ID: newId() } });
+  return { id };
+}
+
+function check(spec: RepoSpec, secrets: ControlArgs<"repo.create">["secrets"]): void {
+  const { Name, URL, Branch, Path, EveryMs, Report } = spec;
+  checkName("repo", Name);
+  const refuse = (sentence: string) => {
+    throw new FleetError("invalid", sentence);
+  };
+  if (Name.length > MAX_NAME) refuse(`repo name "${Name}" is longer than ${MAX_NAME} characters`);
+  checkRepoUrl(URL);
+  if (Branch !== undefined && !BRANCH.test(Branch)) refuse(`"${Branch}" is not a branch name`);
+  if (Path !== undefined && !PATH.test(Path)) {
+    refuse(`"${Path}" is not a folder in the repository: write it like stacks/production`);
+  }
+  if (EveryMs < MIN_EVERY_MS || EveryMs > MAX_EVERY_MS) {
+    refuse("the time between two checks must be between 10 seconds and 24 hours");
+  }
+  const isSsh = isOverSsh(URL);
+  // Refuse a URL with a user name, unless a token is given separately. People often put a token in
+  // place of the user name, and all users of the cluster can read the URL.
+  if (!isSsh && secrets.Token === undefined && /^https?:\/\/[^/]*@/.test(URL)) {
+    refuse("the address has a login: leave out what is before the @, or add --token-file");
+  }
+  if (secrets.Key !== undefined && !isSsh) refuse("a key opens only addresses like git@HOST:PATH");
+  if (secrets.Key === undefined && isSsh) {
+    refuse("an address over SSH needs a key that may read the repository: --key-file");
+  }
+  if (Report !== undefined && secrets.Token === undefined) {
+    refuse("only a token may write the status of commits: --token-file");
+  }
+}
+
+export function removeRepo({ tx }: ControlContext, { id }: ControlArgs<"repo.remove">): null {
+  const { Spec } = find(tx, "repo", id);
+  for (const kind of KINDS) {
+    const secret = tx.byName("secret", repoSecretName(Spec.Name, kind));
+    if (secret) tx.remove("secret", secret.ID);
+  }
+  tx.remove("repo", id);
+  return null;
+}
+
+export function lookAtRepo(
+  { tx, newId }: ControlContext,
+  { id, all = false, approved, stacks }: ControlArgs<"repo.look">,
+): { wish: string } {
+  const repo = find(tx, "repo", id);
+  // If a request is already pending, keep its `All` flag. Otherwise a request from a webhook, which
+  // never sets `All`, would clear the flag.
+  const Wish = { ...repo.Wish, ID: newId(), ...(all ? { All: true } : {}) };
+  const Stacks = approved === undefined ? repo.Stacks : agreed(repo, approved, stacks);
+  tx.update("repo", { ...repo, Stacks, Wish });
+  return { wish: Wish.ID };
+}
+
+/** @throws FleetError conflict if the pending changes differ from the approved ones */
+function agreed(
+  { Stacks }: Repo,
+  Approved: string,
+  names: readonly string[] | undefined,
+): readonly RepoStack[] {
+  return Stacks.map((stack) => {
+    if (!stack.Waiting || names?.includes(stack.Name) === false) return stack;
+    if (stack.Planned === Approved) return { ...stack, Approved };
+    throw new FleetError(
+      "conflict",
+      `the changes of ${stack.Name} in commit ${
+        shortCommit(Approved)
+      } are not those that wait now: look at them again`,
+    );
+  });
+}
+
+export function recordLook(
+  { tx, nowMs }: ControlContext,
+  { id, state, problem, stacks = [], gone = [], done }: ControlArgs<"repo.looked">,
+): null {
+  const repo = tx.get("repo", id);
+  if (!repo) return null;
+  const { Problem: _, Wish, Tries, ...rest } = { ...repo, ...state };
+  const names = new Set([...gone, ...stacks.map(({ Name }) => Name)]);
+  const known = [...repo.Stacks.filter(({ Name }) => !names.has(Name)), ...stacks.map(cut)];
+  const [here, left] = [true, false].map((isHere) =>
+    known.filter(({ Folder }) => (Folder !== undefined) === isHere)
+  );
+  // The leader refuses a repository with more than `MAX_STACKS` stacks, so all current stacks
+  // (`here`) fit. Truncation can only drop stacks that were deleted from the repository (`left`).
+  const Stacks = [...here!, ...left!].slice(0, MAX_STACKS)
+    .sort((a, b) => a.Name < b.Name ? -1 : 1);
+  const next: Repo = {
+    ...rest,
+    ...(Tries ? { Tries } : {}),
+    LookedAt: timeText(nowMs),
+    ...(problem === undefined ? {} : { Problem: sentence(problem) }),
+    Stacks,
+    ...(Wish && Wish.ID !== done ? { Wish } : {}),
+  };
+  tx.update("repo", next);
+  return null;
+}
+
+function cut(stack: RepoStack): RepoStack {
+  const { Problem, Waiting, Changed, ...rest } = stack;
+  const lines = (all: readonly string[]) => {
+    const kept = all.slice(0, MAX_LINES).map((line) => sentence(line).slice(0, MAX_LINE));
+    return kept.length === all.length ? kept : [...kept, `and ${all.length - kept.length} more`];
+  };
+  return {
+    ...rest,
+    ...(Problem === undefined ? {} : { Problem: sentence(Problem) }),
+    ...(Waiting ? { Waiting: lines(Waiting) } : {}),
+    ...(Changed ? { Changed: lines(Changed) } : {}),
+  };
+}
+
+const sentence = (text: string) => printableSentence(text).slice(0, MAX_SENTENCE);

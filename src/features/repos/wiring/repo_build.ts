@@ -1,0 +1,73 @@
+import { buildArguments } from "../../../../cli/stack/build.ts";
+import type { BuildJob } from "../../../../cli/stack/build.ts";
+import { buildPaths } from "../adapters/builds.ts";
+import type { BuildOutput } from "../adapters/builds.ts";
+import { sshKeys } from "../adapters/confined_build.ts";
+import type { RepoFiles } from "../adapters/repo_files.ts";
+import type { FileEntry } from "../../../core/stack/stack_file.ts";
+
+interface RepoBuildOptions {
+  readonly files: RepoFiles;
+  readonly readFile: (path: string) => Promise<Uint8Array>;
+  readonly output: BuildOutput;
+  /** fleet's own settings for docker. */
+  readonly variables: Readonly<Record<string, string>>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Runs a build that `confinedBuild` has checked. Its secrets and keys become files that fleet
+ * names, so the repository chooses neither their paths nor any variable of docker.
+ * @returns the exit code, or undefined if docker is not installed
+ */
+export async function runRepoBuild(
+  job: BuildJob,
+  { files, readFile, output, variables, signal }: RepoBuildOptions,
+): Promise<number | undefined> {
+  const { build, file, lookup } = job;
+  const folder = await secretFolder();
+  const own = new Set<string>();
+  const store = async (bytes: Uint8Array) => {
+    const path = `${folder}/${own.size}`;
+    own.add(path);
+    output.hide(new TextDecoder().decode(bytes));
+    await Deno.writeFile(path, bytes, { mode: 0o600 });
+    return path;
+  };
+  try {
+    const secrets = new Map<string, FileEntry>();
+    for (const source of new Set(build.secrets?.map(({ source }) => source))) {
+      const { file: path, environment } = file.secrets[source] ?? {};
+      if (path === undefined && environment === undefined) continue;
+      const bytes = path === undefined
+        ? new TextEncoder().encode(lookup(environment!))
+        : await readFile(path);
+      secrets.set(source, { file: await store(bytes) });
+    }
+    const ssh: string[] = [];
+    for (const { id, paths } of sshKeys(build)) {
+      const copies: string[] = [];
+      for (const path of paths) copies.push(await store(await readFile(path)));
+      ssh.push(`${id}=${copies.join(",")}`);
+    }
+    for (const [name, value] of Object.entries(build.args ?? {})) {
+      output.hide(value ?? lookup(name) ?? "");
+    }
+    const named = { ...file, secrets: Object.fromEntries(secrets) };
+    const args = buildArguments({ ...job, build: { ...build, ssh }, file: named });
+    // Check the finished command line too, in case a new key of `build:` has no rule yet.
+    for (const path of buildPaths(args)) {
+      if (!path.split(",").every((part) => own.has(part))) await files.inside(path);
+    }
+    const input = build.dockerfile_inline ?? "";
+    return await output.run("docker", args, { variables, input, signal, cwd: folder });
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}
+
+/** Creates a private folder, in memory if the machine has /dev/shm. */
+function secretFolder(): Promise<string> {
+  const prefix = "fleet-build-";
+  return Deno.makeTempDir({ dir: "/dev/shm", prefix }).catch(() => Deno.makeTempDir({ prefix }));
+}

@@ -1,0 +1,106 @@
+import { isAbsolute } from "node:path";
+import type { FileEnvironment } from "../../../../cli/stack/file_context.ts";
+import { readData } from "../../../../cli/stack/observe.ts";
+import { readStackInput } from "../../../../cli/stack/stack_input.ts";
+import { confinedBuild, sshKeys } from "../adapters/confined_build.ts";
+import { RepoFiles } from "../adapters/repo_files.ts";
+import { withoutSops } from "../adapters/sops.ts";
+import { MAX_ANSWER_CHARS, tooLarge } from "../../../adapters/reader/protocol.ts";
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import type { DesiredStack } from "../../../core/stack/desired.ts";
+import type { Lookup } from "../../../core/stack/interpolate.ts";
+import type { ServiceEntry, StackFile } from "../../../core/stack/stack_file.ts";
+import { withoutValues } from "../../../core/stack/without_values.ts";
+import type { FoundStack } from "../model/repo.ts";
+
+export interface RepoStackPlace {
+  /** The real path of the checkout. */
+  readonly root: string;
+  readonly stack: FoundStack;
+  readonly ageKey?: string | undefined;
+}
+
+/** All that a deployment needs of a repository's files, so that the agent opens none of them. */
+export interface ReadRepoStack {
+  readonly desired: DesiredStack;
+  /** The services with `build:`, and the secrets. */
+  readonly file: StackFile;
+  readonly kept: string;
+  /** The decrypted files of secrets, configs and builds. */
+  readonly contents: readonly (readonly [path: string, base64: string])[];
+  /** The variables of secrets, configs and builds. */
+  readonly variables: readonly (readonly [name: string, value: string])[];
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Reads a stack of a repository. This runs in the reader's process.
+ * @throws FleetError without the values of the files: every viewer sees a repository's problems
+ */
+export async function readRepoStack(place: RepoStackPlace): Promise<ReadRepoStack> {
+  try {
+    return await read(place);
+  } catch (error) {
+    const message = withoutValues(messageOf(error)).replaceAll(`${place.root}/`, "");
+    throw new FleetError(error instanceof FleetError ? error.kind : "invalid", message);
+  }
+}
+
+async function read({ root, stack, ageKey }: RepoStackPlace): Promise<ReadRepoStack> {
+  const files = new RepoFiles(root, stack.folder);
+  const env: FileEnvironment = {
+    // A compose file named `-` is an ordinary file here.
+    stdin: { readAll: () => files.read("-") },
+    variable: () => undefined,
+    cwd: () => files.here,
+    readFile: async (path) => await withoutSops(path, await files.read(path), ageKey),
+    exists: async (path) => !isAbsolute(path) || await files.has(path),
+  };
+  const warnings: string[] = [];
+  const warn = (line: string) => void warnings.push(line);
+  const { desired, file, lookup, kept } = await readStackInput({ env, warn }, stack.name, {});
+  const used = recorded(env, lookup);
+  // Count each use: many configs can have the same file, and the agent copies it for each.
+  let chars = 0;
+  for (const request of desired.files) {
+    chars += (await readData(used, request, used.lookup))?.length ?? 0;
+    if (chars > MAX_ANSWER_CHARS) throw tooLarge();
+  }
+  const services: Record<string, ServiceEntry> = {};
+  for (const [name, entry] of Object.entries(file.services)) {
+    if (!entry.build) continue;
+    const build = await confinedBuild(name, entry.build, files);
+    for (const [key, value] of Object.entries(build.args ?? {})) {
+      if (value === null) chars += used.lookup(key)?.length ?? 0;
+    }
+    for (const path of sshKeys(build).flatMap(({ paths }) => paths)) {
+      chars += (await used.env.readFile(path)).length;
+    }
+    if (chars > MAX_ANSWER_CHARS) throw tooLarge();
+    services[name] = { ...entry, build };
+  }
+  return {
+    desired,
+    file: { ...file, services, configs: {}, extensions: {} },
+    kept: await kept(),
+    contents: [...used.contents],
+    variables: [...used.variables],
+    warnings,
+  };
+}
+
+/** Wraps the sources of files and variables, and records what is read from them. */
+function recorded(env: FileEnvironment, source: Lookup) {
+  const [contents, variables] = [new Map<string, string>(), new Map<string, string>()];
+  const readFile = async (path: string) => {
+    const bytes = await env.readFile(path);
+    contents.set(path, bytes.toBase64());
+    return bytes;
+  };
+  const lookup: Lookup = (name) => {
+    const value = source(name);
+    if (value !== undefined) variables.set(name, value);
+    return value;
+  };
+  return { contents, variables, lookup, env: { ...env, readFile } };
+}

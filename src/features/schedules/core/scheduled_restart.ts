@@ -1,0 +1,117 @@
+import { restartPolicyOf } from "../../../model/defaults.ts";
+import { workingSchedule } from "../../../model/schedule.ts";
+import { isJobMode, isPaused, isRollingOut, modeOf, replicasOf } from "../../../model/service.ts";
+import type { Service } from "../../../model/service.ts";
+import type { ServiceMode } from "../../../model/service_spec.ts";
+import { isTerminal } from "../../../model/task_state.ts";
+import type { Task } from "../../../model/task.ts";
+import type { Draft } from "../../../core/orchestrator/draft.ts";
+import { endRun, errorOf } from "../../../core/orchestrator/runs.ts";
+import { isLive, nodeKey, slotKey, slotsOf } from "../../../core/orchestrator/slots.ts";
+import type { Slot } from "../../../core/orchestrator/slots.ts";
+
+/**
+ * Starts a scheduled run of a service that is not a job. All of its tasks are replaced, as in a
+ * forced update. The returned `index` is the new spec version.
+ *
+ * An existing `PreviousSpec` is kept, so that a rollback still undoes the last real update.
+ */
+export function restartedOnSchedule(
+  service: Service,
+  replicas: number,
+): { service: Service; index: number } {
+  const { UpdateStatus: _, Trace: __, ...rest } = service;
+  const { Spec } = service;
+  const index = Math.max(service.SpecVersion?.Index ?? 0, service.PreviousSpecVersion?.Index ?? 0) +
+    1;
+  const mode: ServiceMode = modeOf(Spec) === "global"
+    ? { Global: {} }
+    : { Replicated: { Replicas: replicas } };
+  const forced = (Spec.TaskTemplate?.ForceUpdate ?? 0) + 1;
+  const keepsTarget = service.PreviousSpec !== undefined;
+  return {
+    index,
+    service: {
+      ...rest,
+      Spec: { ...Spec, Mode: mode, TaskTemplate: { ...Spec.TaskTemplate, ForceUpdate: forced } },
+      SpecVersion: { Index: index },
+      ...(keepsTarget ? {} : {
+        PreviousSpec: Spec,
+        PreviousSpecVersion: service.SpecVersion ?? { Index: 0 },
+      }),
+    },
+  };
+}
+
+/**
+ * True if the current spec version was created by a scheduled restart that is still in progress. A
+ * failure of such a restart does not trigger a rollback, because switching to another spec would
+ * not help.
+ */
+export function isScheduledRestart({ Schedule, SpecVersion }: Service): boolean {
+  return Schedule?.Runs.some(({ State, Index }) =>
+    State === "running" && Index !== undefined && Index === SpecVersion?.Index
+  ) ?? false;
+}
+
+/**
+ * Records the result of a scheduled restart. For a long-running service, the run is complete once
+ * the new tasks are running. For other services, the run ends when the new tasks have exited.
+ */
+export function judgeRestart(draft: Draft): void {
+  const { service } = draft;
+  const since = openRestart(service);
+  if (since === undefined || draft.isFull) return;
+  const state = service.UpdateStatus?.State ?? "";
+  if (isPaused(service) || state.startsWith("rollback")) {
+    return endRun(draft, since, "failed", service.UpdateStatus?.Message);
+  }
+  const global = modeOf(service.Spec) === "global";
+  const slots = slotsOf(draft.tasks(), global ? nodeKey : slotKey);
+  const newest = slots.flatMap(({ tasks }) =>
+    tasks.filter((task) => (task.SpecVersion?.Index ?? 0) >= since)[0] ?? []
+  );
+  if (newest.length < (global ? 1 : replicasOf(service.Spec))) return;
+  if (restartPolicyOf(service.Spec).Condition === "any" || hasStopped(service, slots)) {
+    const serves = newest.every((task) => task.Status.State === "running" || !isLive(task));
+    if (serves && !isRollingOut(service)) endRun(draft, since, "complete");
+  } else if (newest.every(({ Status }) => isTerminal(Status.State))) {
+    const failed = newest.some(({ Status }) => Status.State !== "complete");
+    endRun(draft, since, failed ? "failed" : "complete", failed ? errorOf(newest) : undefined);
+  }
+}
+
+/** The spec version of the scheduled restart in progress, if any. */
+function openRestart({ Schedule, Spec }: Service): number | undefined {
+  if (isJobMode(modeOf(Spec))) return undefined;
+  return Schedule?.Runs.findLast(({ State }) => State === "running")?.Index;
+}
+
+/**
+ * If a scheduled restart is in progress, returns the last task that the slot had before the
+ * restart. The reaper must not delete this task, because the task's final state is needed to decide
+ * when the restart is complete.
+ */
+export function lastBeforeRestart(service: Service, tasks: readonly Task[]): Task | undefined {
+  const since = openRestart(service);
+  return since === undefined
+    ? undefined
+    : tasks.find(({ SpecVersion }) => (SpecVersion?.Index ?? 0) < since);
+}
+
+/**
+ * True if the current scheduled run had to stop tasks that were still running, which shows that the
+ * service is long-running. The run is then complete as soon as its new tasks are running. Waiting
+ * for them to exit would block all later runs.
+ *
+ * Only true for the overlap policy "skip". That policy never interrupts tasks that will exit on
+ * their own, so a stopped task must be long-running.
+ *
+ * Always false for the restart condition "none". With that condition, tasks are expected to exit,
+ * so the run must wait for them. Only the first run of such a service can stop a running task.
+ */
+function hasStopped(service: Service, slots: readonly Slot[]): boolean {
+  if (restartPolicyOf(service.Spec).Condition === "none") return false;
+  if (workingSchedule(service.Spec)?.overlap !== "skip") return false;
+  return slots.some(({ tasks }) => lastBeforeRestart(service, tasks)?.Status.State === "shutdown");
+}

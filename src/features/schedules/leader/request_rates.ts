@@ -1,0 +1,82 @@
+import type { Clock } from "../../../base/clock.ts";
+import { textOf } from "../../../base/http/answer.ts";
+import type { HttpAnswer } from "../../../base/http/answer.ts";
+import { parseJson } from "../../../base/parse_json.ts";
+import type { MemoryStore } from "../../../core/store/memory_store.ts";
+import { clusterOf } from "../../../model/view.ts";
+
+const TIMEOUT_MS = 5_000;
+const MAX_ANSWER_BYTES = 1024 * 1024;
+/**
+ * Maximum number of proxies whose counters are fetched. Any further proxies are left out of the
+ * rates.
+ */
+const MAX_ASKED = 100;
+
+export interface RequestRatesOptions {
+  readonly store: MemoryStore;
+  readonly clock: Clock;
+  readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
+}
+
+interface Counted {
+  readonly atMs: number;
+  /** Requests since the proxy's last reload, by service. */
+  readonly totals: ReadonlyMap<string, number>;
+}
+
+/** Uses the counters of all proxies to measure the rate of HTTP requests to each service. */
+export class RequestRates {
+  readonly #options: RequestRatesOptions;
+  #before = new Map<string, Counted>();
+
+  constructor(options: RequestRatesOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns requests per second by service, averaged over the time since each proxy's previous
+   * response. The result is empty on the first call. It is also empty if any proxy does not
+   * respond, because that proxy's share of the requests is unknown.
+   */
+  async look(signal: AbortSignal): Promise<ReadonlyMap<string, number>> {
+    const { store } = this.#options;
+    const proxy = clusterOf(store)?.Web?.ServiceID ?? "";
+    const nodes = [...store.tasksOfService(proxy)].filter(({ Status, NodeID = "" }) =>
+      Status.State === "running" && store.get("node", NodeID)?.Status.State !== "down"
+    ).flatMap(({ NodeID }) => NodeID ?? []).sort().slice(0, MAX_ASKED);
+    const within = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
+    const found = await Promise.allSettled(nodes.map((id) => this.#ask(id, within)));
+    signal.throwIfAborted();
+    const rates = new Map<string, number>();
+    const now = new Map<string, Counted>();
+    for (const [i, answer] of found.entries()) {
+      const id = nodes[i]!;
+      const last = this.#before.get(id);
+      if (answer.status === "rejected") {
+        if (last) now.set(id, last);
+        continue;
+      }
+      const counted = answer.value;
+      now.set(id, counted);
+      if (!last || counted.atMs <= last.atMs) continue;
+      const seconds = (counted.atMs - last.atMs) / 1_000;
+      for (const [service, total] of counted.totals) {
+        const earlier = last.totals.get(service) ?? 0;
+        // The counters reset to zero whenever the proxy is reloaded.
+        const more = total < earlier ? total : total - earlier;
+        rates.set(service, (rates.get(service) ?? 0) + more / seconds);
+      }
+    }
+    this.#before = now;
+    return found.some(({ status }) => status === "rejected") ? new Map() : rates;
+  }
+
+  async #ask(nodeId: string, signal: AbortSignal): Promise<Counted> {
+    const answer = await this.#options.ask(nodeId, "proxy-requests", signal);
+    const found = parseJson(await textOf(answer, MAX_ANSWER_BYTES));
+    const totals = Object.entries((found ?? {}) as object)
+      .filter((pair): pair is [string, number] => typeof pair[1] === "number" && pair[1] >= 0);
+    return { atMs: this.#options.clock.monotonic(), totals: new Map(totals) };
+  }
+}

@@ -1,0 +1,104 @@
+import { basename, dirname } from "node:path";
+import { FleetError } from "../../../base/errors.ts";
+import { exists, isEmpty, namesIn, removeTree } from "./folders.ts";
+import { contentOf, keyOf, nameOfKey, readNote, writeNote } from "./own_folder.ts";
+import { checkReplaceable, parkingFor, swap, unpark } from "./swap.ts";
+import type { Swap } from "./swap.ts";
+
+/** Of the copies that were set aside because their source lost data, these stay for each name. */
+const [OLDEST_KEPT, NEWEST_KEPT] = [2, 3];
+
+export interface AsideNote {
+  /** `moved` is the source's data after a move. `copy` is a copy whose source has lost data. */
+  readonly kind?: "moved" | "copy";
+  /** When the data is deleted. Without it, the data stays until a person prunes it. */
+  readonly until?: string;
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Where the data is, if it stayed on another file system. */
+  readonly parked?: string;
+}
+
+export interface Aside extends AsideNote {
+  /** `NAME@TIME`. */
+  readonly id: string;
+  readonly name: string;
+  /** The folder or the single file. */
+  readonly path: string;
+  /** All that must be deleted with it. */
+  readonly trees: readonly string[];
+}
+
+/** Makes the folder `aside/NAME@TIME` with its note. Returns the path for the data in it. */
+export function newAside(own: string, name: string, at: string, note: AsideNote): string {
+  const folderAt = (ms: number) => `${own}/aside/${keyOf(own, name)}@${new Date(ms).toISOString()}`;
+  let ms = Date.parse(at);
+  while (exists(dataIn(folderAt(ms)))) ms++;
+  writeNote(`${folderAt(ms)}/note.json`, note);
+  return `${folderAt(ms)}/data`;
+}
+
+function dataIn(folder: string): string {
+  const { parked } = readNote<AsideNote>(`${folder}/note.json`) ?? {};
+  return parked === undefined || exists(`${folder}/data`) ? `${folder}/data` : parked;
+}
+
+/** Lists the data that was set aside, oldest first for each name. */
+export function listAside(own: string): Aside[] {
+  return namesIn(`${own}/aside`).sort().flatMap((entry) => {
+    const folder = `${own}/aside/${entry}`;
+    const [key = "", time] = entry.split("@");
+    const name = nameOfKey(own, key);
+    const note = readNote<AsideNote>(`${folder}/note.json`);
+    const tree = dataIn(folder);
+    if (!exists(tree)) return [];
+    const path = Deno.lstatSync(tree).isDirectory ? contentOf(tree, name) : tree;
+    return [{ ...note, id: `${name}@${time}`, name, path, trees: [tree, folder] }];
+  });
+}
+
+export async function removeAside({ trees }: Pick<Aside, "trees">): Promise<void> {
+  for (const tree of trees) {
+    // The rename comes first, so that half-deleted data is never offered for a restore.
+    const doomed = `${tree}.deleted`;
+    const isData = basename(tree) === "data" && exists(tree) && !exists(doomed);
+    if (isData) await Deno.rename(tree, doomed);
+    await removeTree(isData ? doomed : tree);
+    if (exists(tree)) throw new FleetError("unavailable", `${tree} could not be deleted`);
+  }
+}
+
+/** Deletes the leftovers of moves whose time is over, and surplus copies. */
+export async function expireAside(own: string, nowMs: number): Promise<void> {
+  const all = listAside(own);
+  const copies = Map.groupBy(all.filter(({ kind }) => kind === "copy"), ({ name }) => name);
+  const surplus = [...copies.values()].flatMap((each) => each.slice(OLDEST_KEPT, -NEWEST_KEPT));
+  const expired = all.filter(({ until }) => until !== undefined && Date.parse(until) <= nowMs);
+  for (const aside of [...surplus, ...expired]) await removeAside(aside);
+}
+
+/**
+ * Sets the data at `path` aside, and puts the staged data in its place if there is any. An empty
+ * folder is not kept.
+ */
+export async function replaceData(
+  own: string,
+  { name, at, note, ...plan }: Omit<Swap, "parked"> & { name: string; at: string; note: AsideNote },
+): Promise<void> {
+  checkReplaceable(plan.path);
+  // An interrupted swap may have left old data in a mount point.
+  for (const { parked, trees } of listAside(own)) {
+    if (parked && dirname(parked) === plan.path) await unpark(parked, `${trees[1]}/data`);
+  }
+  const wanted = newAside(own, name, at, note);
+  const folder = dirname(wanted);
+  const parked = parkingFor(plan.path, wanted, crypto.randomUUID().slice(0, 8));
+  if (parked !== wanted) writeNote(`${folder}/note.json`, { ...note, parked });
+  swap(own, { ...plan, parked });
+  if (isEmpty(parked)) return await removeAside({ trees: [parked, folder] });
+  try {
+    await unpark(parked, wanted);
+    if (exists(wanted) && parked !== wanted) writeNote(`${folder}/note.json`, note);
+  } catch {
+    // The engine's disk has no room. The old data stays in the mount point, and is listed there.
+  }
+}

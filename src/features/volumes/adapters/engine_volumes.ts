@@ -1,0 +1,207 @@
+import { dirname } from "node:path";
+import { FleetError } from "../../../base/errors.ts";
+import { cleanPath, isFolder } from "../../../model/task_data.ts";
+import { isAnonymous, isVolumeName } from "../../../model/volume.ts";
+import {
+  engineCall,
+  EngineError,
+  engineJson,
+  filtersQuery,
+} from "../../../adapters/docker/engine.ts";
+import type { EngineApi } from "../../../adapters/docker/engine.ts";
+
+/** A volume of the local driver, whose data is in a folder on this machine. */
+export interface LocalVolume {
+  readonly name: string;
+  readonly folder: string;
+  readonly createdAt: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** True if a person chose the folder: for a bind mount, or a volume with the option `o=bind`. */
+  readonly isBound: boolean;
+}
+
+export interface ListedContainer {
+  readonly Id: string;
+  readonly Names?: readonly string[];
+  readonly State?: string;
+  readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly Mounts?:
+    | readonly {
+      readonly Type?: string;
+      readonly Name?: string;
+      readonly Source?: string;
+      readonly RW?: boolean;
+    }[]
+    | null;
+}
+
+interface EngineVolume {
+  readonly Name: string;
+  readonly Driver: string;
+  readonly Mountpoint: string;
+  readonly CreatedAt?: string;
+  readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly Options?: Readonly<Record<string, string>> | null;
+}
+
+/**
+ * Matches the engine's errors for a container that is already in the wanted state, or has exited.
+ */
+const NOTHING_TO_DO = /is not running|is not paused|is already being removed/;
+const ALREADY_PAUSED = /is already paused/;
+
+export class EngineVolumes {
+  readonly #engine: EngineApi;
+
+  constructor(engine: EngineApi) {
+    this.#engine = engine;
+  }
+
+  /** Lists the named volumes whose data is in a folder. Anonymous volumes are left out. */
+  async list(signal: AbortSignal): Promise<LocalVolume[]> {
+    return (await this.#named({ driver: ["local"] }, signal)).filter(isLocal).map(localVolume);
+  }
+
+  /** Lists the named volumes of all drivers. `volume` is undefined if the data is elsewhere. */
+  async all(signal: AbortSignal): Promise<{ name: string; volume: LocalVolume | undefined }[]> {
+    return (await this.#named({}, signal))
+      .map((each) => ({ name: each.Name, volume: isLocal(each) ? localVolume(each) : undefined }));
+  }
+
+  async #named(filters: Record<string, string[]>, signal: AbortSignal): Promise<EngineVolume[]> {
+    const { Volumes } = await engineJson<{ Volumes: EngineVolume[] | null }>(
+      this.#engine,
+      "GET",
+      `/volumes?${filtersQuery(filters)}`,
+      { signal },
+    );
+    return (Volumes ?? []).filter(({ Name }) => isVolumeName(Name) && !isAnonymous(Name))
+      .sort((a, b) => a.Name < b.Name ? -1 : 1);
+  }
+
+  /**
+   * Returns undefined if the engine has no such volume.
+   * @throws FleetError invalid if the volume's data is not in a folder
+   */
+  async find(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
+    try {
+      const path = `/volumes/${encodeURIComponent(name)}`;
+      const volume = await engineJson<EngineVolume>(this.#engine, "GET", path, { signal });
+      if (isLocal(volume)) return localVolume(volume);
+    } catch (error) {
+      if (error instanceof EngineError && error.status === 404) return undefined;
+      throw error;
+    }
+    throw new FleetError("invalid", `volume ${name} has its data elsewhere, so every node has it`);
+  }
+
+  /** Returns the volume with this name, creating it first if necessary. */
+  async ensure(
+    name: string,
+    labels: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+  ): Promise<LocalVolume> {
+    const body = { Name: name, Driver: "local", Labels: labels };
+    return localVolume(
+      await engineJson<EngineVolume>(this.#engine, "POST", "/volumes/create", { body, signal }),
+    );
+  }
+
+  /** Removes a volume. Returns false if a container, running or not, still refers to it. */
+  async remove(name: string, signal: AbortSignal): Promise<boolean> {
+    try {
+      await engineCall(this.#engine, "DELETE", `/volumes/${encodeURIComponent(name)}`, { signal });
+      return true;
+    } catch (error) {
+      if (error instanceof EngineError && error.status === 404) return true;
+      if (error instanceof EngineError && error.status === 409) return false;
+      throw error;
+    }
+  }
+
+  /** Maps the name of each volume in use to the ids of the running containers that use it. */
+  async inUse(signal: AbortSignal): Promise<Map<string, string[]>> {
+    const containers = await this.containers(false, signal);
+    const users = new Map<string, string[]>();
+    for (const { Id, Mounts } of containers) {
+      for (const { Type, Name } of Mounts ?? []) {
+        if (Type === "volume" && Name) users.set(Name, [...users.get(Name) ?? [], Id]);
+      }
+    }
+    return users;
+  }
+
+  /** Lists the running containers; with `all`, the others too. */
+  containers(all: boolean, signal: AbortSignal): Promise<ListedContainer[]> {
+    return engineJson(this.#engine, "GET", `/containers/json${all ? "?all=1" : ""}`, { signal });
+  }
+
+  /**
+   * Pauses or unpauses a container. Does nothing if the container has exited. A `pause` returns
+   * `was-paused` if the container was already paused.
+   */
+  async freeze(
+    id: string,
+    verb: "pause" | "unpause",
+    signal: AbortSignal,
+  ): Promise<"was-paused" | void> {
+    try {
+      await engineCall(this.#engine, "POST", `/containers/${id}/${verb}`, { signal });
+    } catch (error) {
+      if (!(error instanceof EngineError)) throw error;
+      if (ALREADY_PAUSED.test(error.message)) return "was-paused";
+      if (error.status !== 404 && !NOTHING_TO_DO.test(error.message)) throw error;
+    }
+  }
+
+  /**
+   * Returns the folder where fleet keeps standby copies, received volume data, and data that was
+   * set aside. The folder is in the engine's data directory, like the volumes, so a rename is
+   * enough to move data into a volume. The engine ignores this folder.
+   */
+  async ownFolder(signal: AbortSignal): Promise<string> {
+    return `${await this.rootFolder(signal)}/fleet-volumes`;
+  }
+
+  /** The engine's data directory. */
+  async rootFolder(signal: AbortSignal): Promise<string> {
+    const { DockerRootDir } = await engineJson<{ DockerRootDir: string }>(
+      this.#engine,
+      "GET",
+      "/info",
+      { signal },
+    );
+    return DockerRootDir;
+  }
+}
+
+/** The folder that a volume with the option `o=bind` stands for. */
+function boundFolder({ Options }: EngineVolume): string | undefined {
+  const { o = "", device = "" } = Options ?? {};
+  return /(^|,)r?bind(,|$)/.test(o) && isFolder(device) ? cleanPath(device) : undefined;
+}
+
+/** Other options, except for a quota, mount a device or a network file system. */
+const isLocal = (volume: EngineVolume) =>
+  volume.Driver === "local" &&
+  (Object.keys(volume.Options ?? {}).every((key) => key === "size") || !!boundFolder(volume));
+
+const localVolume = (volume: EngineVolume): LocalVolume => ({
+  name: volume.Name,
+  folder: boundFolder(volume) ?? volume.Mountpoint,
+  createdAt: volume.CreatedAt ?? "",
+  labels: volume.Labels ?? {},
+  isBound: boundFolder(volume) !== undefined,
+});
+
+/** @throws FleetError unavailable if the engine's volumes are not on this machine */
+export function checkFolder({ name, folder }: LocalVolume): void {
+  try {
+    Deno.statSync(dirname(folder));
+  } catch {
+    throw new FleetError(
+      "unavailable",
+      `the data of volume ${name} cannot be reached at ${folder}: does the engine run on another machine?`,
+    );
+  }
+}

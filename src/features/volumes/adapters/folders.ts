@@ -1,0 +1,102 @@
+import { FleetError } from "../../../base/errors.ts";
+import { LineSplitter } from "../../../base/lines.ts";
+
+/** Maximum length of a line that {@link hasHoles} reads. Each line holds only two numbers. */
+const MAX_LINE_CHARS = 64;
+
+export function exists(path: string): boolean {
+  try {
+    Deno.lstatSync(path);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** The folder that `mkfs` puts at the top of a file system. It is no data. */
+export const LOST_AND_FOUND = "lost+found";
+
+/** Whether a folder has no entries, or a file no bytes. A missing path counts as empty. */
+export function isEmpty(path: string): boolean {
+  if (!exists(path)) return true;
+  const { isDirectory, size } = Deno.statSync(path);
+  if (!isDirectory) return size === 0;
+  for (const { name } of Deno.readDirSync(path)) if (name !== LOST_AND_FOUND) return false;
+  return true;
+}
+
+export const namesIn = (folder: string): string[] =>
+  exists(folder) ? [...Deno.readDirSync(folder)].map(({ name }) => name) : [];
+
+/** Writes everything on a folder's file system to the disk. */
+export async function flush(folder: string): Promise<void> {
+  const { success } = await new Deno.Command("sync", { args: ["-f", folder], stderr: "null" })
+    .output();
+  if (!success) throw new FleetError("unavailable", `the data in ${folder} is not on the disk`);
+}
+
+export const firstFolder = (...paths: readonly string[]): string | undefined => paths.find(exists);
+
+export async function removeTree(path: string): Promise<void> {
+  await new Deno.Command("rm", { args: ["-rf", "--", path] }).output();
+}
+
+/** Replaces `to` with a copy of a folder or file. A copy that fails is removed. */
+export async function copyTree(from: string, to: string): Promise<void> {
+  await removeTree(to);
+  const { success, stderr } = await new Deno.Command("cp", {
+    args: ["-a", "-T", "--", from, to],
+    env: { LC_ALL: "C" },
+  }).output();
+  if (success) return;
+  await removeTree(to);
+  throw new FleetError("unavailable", new TextDecoder().decode(stderr).split("\n")[0]!);
+}
+
+/**
+ * Whether any file in the folder has holes, and so takes less space on the disk than its size.
+ * Returns true if this cannot be determined.
+ */
+export async function hasHoles(folder: string, signal: AbortSignal): Promise<boolean> {
+  const ended = new AbortController();
+  try {
+    const find = new Deno.Command("find", {
+      // For each file, print the number of 512-byte blocks it occupies, and its size in bytes.
+      args: [folder, "-type", "f", "-size", "+0", "-printf", "%b %s\n"],
+      stdout: "piped",
+      stderr: "null",
+      signal: AbortSignal.any([signal, ended.signal]),
+    }).spawn();
+    const lines = new LineSplitter({ maxChars: MAX_LINE_CHARS, tooLong: "cut" });
+    for await (const bytes of find.stdout) {
+      for (const line of lines.take(bytes)) {
+        const [blocks = 0, size = 0] = line.split(" ").map(Number);
+        if (blocks * 512 < size) return true;
+      }
+    }
+    return !(await find.status).success;
+  } catch {
+    return true;
+  } finally {
+    ended.abort();
+  }
+}
+
+/**
+ * A folder's disk usage in bytes, not counting holes; undefined if measuring fails or takes too
+ * long.
+ */
+export async function sizeOf(folder: string, signal: AbortSignal): Promise<number | undefined> {
+  if (signal.aborted) return undefined;
+  try {
+    const { stdout } = await new Deno.Command("du", {
+      args: ["-s", "-B1", "--", folder],
+      stderr: "null",
+      signal,
+    }).output();
+    const bytes = Number(new TextDecoder().decode(stdout).split("\t")[0]);
+    return bytes > 0 ? bytes : undefined;
+  } catch {
+    return undefined;
+  }
+}

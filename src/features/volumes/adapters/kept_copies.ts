@@ -1,0 +1,135 @@
+/**
+ * The standby copies on this node. The folder of a name has the trees `current`, `previous` (the
+ * copy before, which shares unchanged files with it) and `next` (a copy that is arriving).
+ */
+import { dirname } from "node:path";
+import { syncDirectory } from "../../../adapters/host/replace_file.ts";
+import { newAside } from "./aside.ts";
+import { copyTree, exists, firstFolder, flush, isEmpty, removeTree } from "./folders.ts";
+import { notesIn, readNote, writeNote } from "./own_folder.ts";
+
+/** Data counts as lost if less than this part of its bytes or files is left. */
+const LEAST_PART = 0.5;
+/** Smaller numbers of bytes and files change by half in everyday use. */
+const [FEW_BYTES, FEW_FILES] = [16 * 1024, 4];
+
+/** What the source said about its data at the moment of a copy. */
+export interface CopyFacts {
+  readonly at?: string;
+  /** The id of the source node. Births of different nodes cannot be compared. */
+  readonly from?: string;
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly bytes?: number;
+  readonly files?: number;
+  readonly birth?: string;
+  /** The first and the last birth among the entries at the top of the folder. */
+  readonly firstBirth?: string;
+  readonly lastBirth?: string;
+}
+
+interface CopyNote {
+  readonly current?: CopyFacts | undefined;
+  readonly previous?: CopyFacts | undefined;
+}
+
+/** One name's step in a journal. The old copy becomes `previous`, or goes to `aside`. */
+interface Keeping {
+  readonly place: string;
+  readonly note: CopyNote;
+  readonly aside?: string;
+}
+
+export const copyNote = (place: string): CopyNote => readNote(`${place}/note.json`) ?? {};
+
+/** An older agent that was killed while it replaced a copy has left the tree `old`. */
+export const currentCopy = (place: string): string | undefined =>
+  firstFolder(`${place}/current`, `${place}/old`);
+
+/** Whether the data was made anew, was emptied, or has lost most of its bytes or files. */
+function hasLostData(old: CopyFacts, now: CopyFacts): boolean {
+  const shrank = (before = 0, after = before, few: number) =>
+    before >= few && after < before * LEAST_PART;
+  if (shrank(old.bytes, now.bytes, FEW_BYTES) || shrank(old.files, now.files, FEW_FILES)) {
+    return true;
+  }
+  if (old.bytes && now.bytes === 0) return true;
+  if (old.from !== now.from) return false;
+  if (old.birth && now.birth && old.birth !== now.birth) return true;
+  // No entry has survived. A program that replaces its few files by renames looks the same.
+  return (old.files ?? 0) >= FEW_FILES && !!old.lastBirth && (now.firstBirth ?? "") > old.lastBirth;
+}
+
+/**
+ * Makes the trees `next` the current copies: all of them, or after a crash none. If one name has
+ * lost data, the old copies of all are set aside, because they are only of use together.
+ */
+export async function keepCopies(
+  own: string,
+  copies: readonly { name: string; place: string; facts: CopyFacts }[],
+): Promise<void> {
+  const isFilled = (tree: string | undefined) => tree !== undefined && !isEmpty(tree);
+  const isLoss = copies.some(({ place, facts }) =>
+    isFilled(currentCopy(place)) &&
+    (isEmpty(`${place}/next`) || hasLostData(copyNote(place).current ?? {}, facts))
+  );
+  for (const { place } of copies) {
+    if (isLoss) await unshare(`${place}/next`);
+    await removeTree(`${place}/trash`);
+    await removeTree(`${place}/before`);
+    if (exists(`${place}/current`)) await removeTree(`${place}/old`);
+  }
+  await flush(own);
+  const now = new Date().toISOString();
+  const steps = copies.map(({ name, place, facts }): Keeping => {
+    const old = copyNote(place).current ?? { at: now };
+    if (!isLoss || !currentCopy(place)) return { place, note: { current: facts, previous: old } };
+    const aside = newAside(own, name, old.at ?? now, { kind: "copy", labels: old.labels ?? {} });
+    return { place, note: { current: facts }, aside };
+  });
+  writeNote(`${own}/keeping/${crypto.randomUUID()}`, steps);
+  finishKeeping(own);
+  for (const { place } of copies) await removeTree(`${place}/trash`);
+}
+
+/** Gives a tree its own files. Otherwise a take-over would write into the copy that is set aside. */
+async function unshare(tree: string): Promise<void> {
+  await copyTree(tree, `${tree}.own`);
+  await removeTree(tree);
+  await Deno.rename(`${tree}.own`, tree);
+}
+
+/** Finishes the journals of {@link keepCopies}. Must run before any other use of a copy. */
+export function finishKeeping(own: string): void {
+  for (const file of notesIn(`${own}/keeping`)) {
+    for (const { place, note, aside } of readNote<Keeping[]>(file)!) {
+      const old = currentCopy(place);
+      if (exists(`${place}/next`)) {
+        if (old && exists(`${place}/previous`)) {
+          Deno.renameSync(`${place}/previous`, `${place}/trash`);
+        }
+        if (old) Deno.renameSync(old, aside ?? `${place}/previous`);
+        Deno.renameSync(`${place}/next`, `${place}/current`);
+      }
+      writeNote(`${place}/note.json`, note);
+    }
+    Deno.removeSync(file);
+    syncDirectory(dirname(file));
+  }
+}
+
+/** Ends a name's copy: sets the current copy aside, and deletes the other trees. */
+export async function setCopyAside(own: string, name: string, place: string): Promise<void> {
+  const copy = currentCopy(place);
+  const { at = new Date().toISOString(), labels = {} } = copyNote(place).current ?? {};
+  // The other trees share files with the copy, and must never become a volume's data.
+  await removeTree(`${place}/next`);
+  if (copy !== undefined) await Deno.rename(copy, newAside(own, name, at, { labels }));
+  await removeCopy(place);
+}
+
+/** Deletes a name's copies. The rename ensures that a half-deleted copy never takes over. */
+export async function removeCopy(place: string): Promise<void> {
+  await removeTree(`${place}@deleted`);
+  if (exists(place)) await Deno.rename(place, `${place}@deleted`);
+  await removeTree(`${place}@deleted`);
+}

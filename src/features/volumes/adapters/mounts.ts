@@ -1,0 +1,101 @@
+import { dirname } from "node:path";
+import { FleetError } from "../../../base/errors.ts";
+
+/** A line of `/proc/self/mountinfo`. */
+export interface MountPoint {
+  readonly path: string;
+  readonly type: string;
+}
+
+/** File systems whose data is on other machines. */
+const NETWORK = new RegExp(
+  "^(fuse\\.)?(nfs4?|cifs|smb3|smbfs|ceph|ceph-fuse|glusterfs|sshfs|9p|virtiofs|afs|lustre|gfs2|" +
+    "ocfs2|beegfs|gpfs|davfs|s3fs|rclone|juicefs|gcsfuse|goofys|seaweedfs|mfs|moosefs|lizardfs)$",
+);
+/** The kernel's limit for symbolic links in one path. */
+const MAX_LINKS = 40;
+const TOUCH_TIMEOUT_MS = 3_000;
+/** Paths whose file system has not answered yet. Each holds a thread, so none is asked twice. */
+const hanging = new Set<string>();
+const MAX_HANGING = 8;
+
+export const isNetworkType = (type: string): boolean => NETWORK.test(type);
+
+const isWithin = (path: string, folder: string): boolean =>
+  path === folder || folder === "/" || path.startsWith(`${folder}/`);
+
+function parseMounts(text: string): MountPoint[] {
+  return text.split("\n").filter((line) => line !== "").map((line) => {
+    const fields = line.split(" ");
+    const path = fields[4]!.replace(/\\([0-7]{3})/g, (_, n) => String.fromCharCode(parseInt(n, 8)));
+    return { path, type: fields[fields.indexOf("-", 6) + 1] ?? "" };
+  });
+}
+
+export const readMounts = (): MountPoint[] =>
+  parseMounts(Deno.readTextFileSync("/proc/self/mountinfo"));
+
+/** The mount that holds a path without symbolic links. A later mount hides an earlier one. */
+export function mountOf(mounts: readonly MountPoint[], path: string): MountPoint {
+  const holding = mounts.filter((mount) => isWithin(path, mount.path));
+  const longest = Math.max(...holding.map((mount) => mount.path.length));
+  return holding.findLast((mount) => mount.path.length === longest) ?? { path: "/", type: "" };
+}
+
+export const mountsInside = (mounts: readonly MountPoint[], folder: string): MountPoint[] =>
+  mounts.filter(({ path }) => path !== folder && isWithin(path, folder));
+
+/**
+ * Runs a file operation that a broken mount can block for ever.
+ * @throws FleetError timeout
+ */
+export async function touching<T>(path: string, act: () => Promise<T>): Promise<T> {
+  const late = () => new FleetError("timeout", `the file system of ${path} does not answer`);
+  if (hanging.has(path) || hanging.size >= MAX_HANGING) throw late();
+  const { promise, reject } = Promise.withResolvers<never>();
+  const timer = setTimeout(() => {
+    hanging.add(path);
+    reject(late());
+  }, TOUCH_TIMEOUT_MS);
+  const acting = act().finally(() => {
+    clearTimeout(timer);
+    hanging.delete(path);
+  });
+  return await Promise.race([acting, promise]);
+}
+
+export interface Resolved {
+  /** The path without symbolic links. It need not exist. */
+  readonly path: string;
+  readonly isNetwork: boolean;
+}
+
+/**
+ * Follows a path's symbolic links, but never touches a network file system.
+ * @throws FleetError timeout if a file system hangs; invalid for a loop of links
+ */
+export async function resolvePath(given: string, known = readMounts()): Promise<Resolved> {
+  let mounts = known;
+  let path = "/";
+  const rest = given.split("/");
+  for (let links = 0; rest.length > 0;) {
+    const part = rest.shift()!;
+    if (part === "" || part === ".") continue;
+    const next = part === ".." ? dirname(path) : `${path === "/" ? "" : path}/${part}`;
+    if (mountOf(mounts, next).type === "autofs") {
+      // Only a look inside makes the automounter mount the real file system.
+      await touching(next, () => Deno.lstat(`${next}/.`).catch(() => {}));
+      mounts = readMounts();
+    }
+    const link = isNetworkType(mountOf(mounts, next).type)
+      ? undefined
+      : await touching(next, () => Deno.readLink(next).catch(() => undefined));
+    if (link === undefined) path = next;
+    else if (++links > MAX_LINKS) throw new FleetError("invalid", `${given} is a loop of links`);
+    else {
+      if (link.startsWith("/")) path = "/";
+      rest.unshift(...link.split("/"));
+    }
+  }
+  return { path, isNetwork: isNetworkType(mountOf(mounts, path).type) };
+}

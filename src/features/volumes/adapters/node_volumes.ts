@@ -1,0 +1,305 @@
+import { FleetError } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log.ts";
+import { dataTitle, isFolder } from "../../../model/task_data.ts";
+import type { NodeData } from "../../../model/volume.ts";
+import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import { expireAside } from "./aside.ts";
+import { VolumeDoor } from "./door.ts";
+import type { Ticket } from "./door.ts";
+import { EngineVolumes } from "./engine_volumes.ts";
+import type { LocalVolume } from "./engine_volumes.ts";
+import { flush, hasHoles, isEmpty, sizeOf } from "./folders.ts";
+import { FrozenContainers } from "./frozen.ts";
+import { Listings } from "./listings.ts";
+import { LocalData } from "./local_data.ts";
+import type { DataUser } from "./local_data.ts";
+import { forgetSent, lastSent, noteSent, setMovedAside } from "./moved_away.ts";
+import type { Sent } from "./moved_away.ts";
+import { ReceivedData, SIZE_TIMEOUT_MS } from "./received_data.ts";
+import { sendFolder } from "./rsync.ts";
+import { sendData } from "./sending.ts";
+
+/** How long a volume's containers may stay frozen (paused) while its last changes are copied. */
+const MAX_FROZEN_MS = 30_000;
+/** How often a freeze begins again because a container started just before it. */
+const MAX_FREEZES = 3;
+const RECOVER_TIMEOUT_MS = 2_000;
+
+/**
+ * Says what happens to a volume's containers while its data is read. With `use`, they keep running.
+ * With `freeze`, they are paused. With `unused`, the read is refused if a running container uses
+ * the volume.
+ */
+export type Quiet = "use" | "freeze" | "unused";
+
+/** The sending node's description of a volume that it offers for transfer. */
+interface Offer {
+  readonly bytes: number;
+  /** Whether any file is sparse (has holes). Also true if the files were not checked. */
+  readonly holes: boolean;
+  readonly labels: LocalVolume["labels"];
+  /** Names of containers that use the volume and belong to no task. */
+  readonly strangers: readonly string[];
+}
+
+/** Lists, reads, sends and removes the data of this node's volumes. */
+export class NodeVolumes {
+  readonly engine: EngineVolumes;
+  readonly data: LocalData;
+  readonly received: ReceivedData;
+  readonly door: VolumeDoor;
+  readonly #frozen: FrozenContainers;
+  readonly #listings = new Listings();
+
+  constructor(engine: EngineApi, dataDir: string, logger: Logger) {
+    this.engine = new EngineVolumes(engine);
+    this.data = new LocalData(this.engine, dataDir);
+    this.received = new ReceivedData(this.engine, this.data);
+    this.door = new VolumeDoor(logger);
+    this.#frozen = new FrozenContainers(this.engine, `${dataDir}/frozen.json`, logger);
+  }
+
+  async start(): Promise<void> {
+    await this.#frozen.recover();
+    // If the engine is not up yet, the leader's first question does this.
+    await this.received.recover(AbortSignal.timeout(RECOVER_TIMEOUT_MS)).catch(() => {});
+  }
+
+  /** Describes all named volumes, and those of the `folders` that exist. */
+  async describe(folders: readonly string[], signal: AbortSignal): Promise<NodeData[]> {
+    await this.received.recover(signal);
+    return await this.data.describe(folders, signal);
+  }
+
+  async close(): Promise<void> {
+    this.door.close();
+    await this.#frozen.close();
+  }
+
+  /** Names of the volumes that either are used by a running container or are not empty. */
+  async withData(signal: AbortSignal): Promise<string[]> {
+    const [volumes, users] = await Promise.all([
+      this.engine.list(signal),
+      this.engine.inUse(signal),
+    ]);
+    return volumes.filter(({ isBound }) => !isBound).filter(({ name, folder }) =>
+      users.has(name) || !isEmpty(folder)
+    )
+      .map(({ name }) => name);
+  }
+
+  /**
+   * The volumes from {@link withData}, and those of the names `more` that exist, with their size on
+   * disk. `bytes` is absent if measuring takes too long.
+   */
+  async sizes(
+    signal: AbortSignal,
+    more: readonly string[] = [],
+  ): Promise<(LocalVolume & { readonly bytes?: number })[]> {
+    const names = new Set(await this.withData(signal));
+    const volumes = (await this.engine.list(signal)).filter(({ name }) => names.has(name));
+    for (const name of more.filter((name) => !names.has(name))) {
+      volumes.push(...await this.data.find(name, signal).then((data) => [data], () => []));
+    }
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(SIZE_TIMEOUT_MS)]);
+    const found = [];
+    for (const volume of volumes) {
+      const bytes = await sizeOf(volume.folder, limit);
+      found.push({ ...volume, ...(bytes === undefined ? {} : { bytes }) });
+    }
+    return found;
+  }
+
+  /**
+   * Offers a volume's data for one transfer.
+   * @throws FleetError not-found, conflict, unavailable
+   */
+  async offer(
+    name: string,
+    quiet: Quiet,
+    signal: AbortSignal,
+  ): Promise<Ticket & Offer> {
+    const volume = await this.data.find(name, signal);
+    const users = await this.data.users([volume], signal);
+    if (quiet === "unused" && users.length > 0) throw stillUsed([name]);
+    // Measure the volume only in `use` mode, where its tasks keep running. In the other modes,
+    // measuring would lengthen the tasks' downtime.
+    const [bytes, holes] = quiet === "use"
+      ? await Promise.all([sizeOf(volume.folder, signal), hasHoles(volume.folder, signal)])
+      : [0, true];
+    const ticket = this.door.admit((connection) =>
+      this.read(name, quiet, (folder, limit) => sendFolder(connection, folder, limit), never())
+    );
+    const strangers = users.filter(({ isTask }) => !isTask).map(({ name }) => name);
+    return { ...ticket, bytes: bytes ?? 0, holes, labels: volume.labels, strangers };
+  }
+
+  /**
+   * Offers one pass over several volumes and folders. `sizes` is only measured in `use` mode.
+   * @throws FleetError not-found, conflict, invalid
+   */
+  async offerAll(
+    names: readonly string[],
+    quiet: Quiet,
+    signal: AbortSignal,
+  ): Promise<Ticket & { sizes: number[]; strangers: string[] }> {
+    const data = await Promise.all(names.map((name) => this.data.find(name, signal)));
+    const users = await this.data.users(data, signal);
+    if (quiet === "unused" && users.length > 0) throw stillUsed(names);
+    const isLive = quiet === "use";
+    const sizes = [];
+    for (const { folder } of isLive ? data : []) sizes.push(await sizeOf(folder, signal) ?? 0);
+    const ticket = this.door.admit((connection) =>
+      sendData(connection, {
+        ...{ door: this.door, listings: this.#listings, data, isLive },
+        quietly: (work, open) => this.readAll(names, quiet, (_, limit) => work(limit), open),
+      })
+    );
+    const strangers = users.filter(({ isTask }) => !isTask).map(({ name }) => name);
+    return { ...ticket, sizes, strangers };
+  }
+
+  /** Records that a move has sent this data, which allows {@link leave}. */
+  async sent(names: readonly string[], sent: Sent, signal: AbortSignal): Promise<void> {
+    const own = await this.engine.ownFolder(signal);
+    for (const name of names) noteSent(own, name, sent);
+  }
+
+  /**
+   * Sets data aside that this move has taken to another node. Does nothing to any other data.
+   * @throws FleetError conflict while a container uses the data
+   */
+  async leave(name: string, move: string, signal: AbortSignal): Promise<void> {
+    const own = await this.engine.ownFolder(signal);
+    const sent = lastSent(own, name);
+    if (sent?.move !== move) return;
+    const data = await this.data.locate(name, signal);
+    const isAside = data !== undefined &&
+      await setMovedAside(own, data, sent, () => this.data.checkUnused(data, signal));
+    if (isAside && !data.isBound) await this.engine.remove(name, signal);
+    if (lastSent(own, name)?.move === move) await forgetSent(own, name);
+  }
+
+  /** Deletes the data that moves have left behind, if its time is over. */
+  async expire(nowMs: number, signal: AbortSignal): Promise<void> {
+    await expireAside(await this.engine.ownFolder(signal), nowMs);
+  }
+
+  /**
+   * @throws FleetError conflict if the volume is used by a container that the cluster cannot stop
+   */
+  async refuseStrangers(name: string, signal: AbortSignal): Promise<void> {
+    const data = await this.data.locate(name, signal);
+    const users = data ? await this.data.users([data], signal) : [];
+    const stranger = users.find(({ isTask }) => !isTask)?.name;
+    if (stranger === undefined) return;
+    throw new FleetError(
+      "conflict",
+      `container ${stranger}, which belongs to no service, uses ${dataTitle(name)}: stop it first`,
+    );
+  }
+
+  /**
+   * Runs `work` on a volume's folder. The `quiet` mode says what happens to the volume's containers
+   * in the meantime.
+   * @throws FleetError not-found, conflict; timeout if containers were paused for too long
+   */
+  async read<T>(
+    name: string,
+    quiet: Quiet,
+    work: (folder: string, signal: AbortSignal) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    return await this.readAll([name], quiet, ([folder], limit) => work(folder!, limit), signal);
+  }
+
+  /**
+   * Like {@link read}, for several volumes and folders at one moment: their containers are frozen
+   * once. `work` gets the paths in the order of the names; a path can be a single file. If no
+   * container is frozen, `work` gets `signal` itself.
+   * @throws FleetError unavailable if a container started or stopped meanwhile. The result of
+   * `work` is then not of one moment, and the caller must discard it.
+   */
+  async readAll<T>(
+    names: readonly string[],
+    quiet: Quiet,
+    work: (folders: string[], signal: AbortSignal) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    const data = await Promise.all(names.map((name) => this.data.find(name, signal)));
+    const folders = data.map(({ folder }) => folder);
+    if (quiet === "use") return await work(folders, signal);
+    const running = async () => (await this.data.users(data, signal)).map(({ id }) => id);
+    for (let attempt = 0; attempt < MAX_FREEZES; attempt++) {
+      const ids = await running();
+      if (quiet === "unused" && ids.length > 0) throw stillUsed(names);
+      const watched = async (limit: AbortSignal) => {
+        const before = await this.data.users(data, signal, true);
+        if (before.some(({ id, state }) => isAlive(state) && !ids.includes(id))) return undefined;
+        const result = await work(folders, limit);
+        checkStill(names, before, await this.data.users(data, signal, true));
+        return { result };
+      };
+      const done = ids.length === 0 ? await watched(signal) : await this.#frozen.during(
+        ids,
+        () => watched(AbortSignal.any([signal, AbortSignal.timeout(MAX_FROZEN_MS)])),
+      );
+      if (done) return done.result;
+    }
+    throw new FleetError("unavailable", `containers keep starting with ${titles(names)}`);
+  }
+
+  /** Flushes the volume's data to disk. */
+  async flush(name: string, signal: AbortSignal): Promise<void> {
+    await flush((await this.data.find(name, signal)).folder);
+  }
+
+  /**
+   * Removes a volume with its data. If a stopped container still refers to the volume, the volume
+   * is only emptied.
+   * @throws FleetError conflict while a running container uses it
+   */
+  async remove(name: string, signal: AbortSignal): Promise<void> {
+    if (isFolder(name)) {
+      throw new FleetError("invalid", `fleet deletes no folder: remove ${name} on its node`);
+    }
+    const volume = await this.engine.find(name, signal);
+    if (!volume) throw new FleetError("not-found", `volume ${name} not found`);
+    if ((await this.engine.inUse(signal)).has(name)) {
+      throw new FleetError("conflict", `a container uses volume ${name} on this node`);
+    }
+    // The folder behind a volume with `o=bind` belongs to a person.
+    if (await this.engine.remove(name, signal) || volume.isBound) return;
+    const args = [volume.folder, "-mindepth", "1", "-delete"];
+    await new Deno.Command("find", { args, stderr: "null" }).output();
+  }
+}
+
+const titles = (names: readonly string[]): string => names.map(dataTitle).join(", ");
+
+const stillUsed = (names: readonly string[]): FleetError =>
+  new FleetError("conflict", `a container still uses ${titles(names)}`);
+
+const isAlive = (state: string): boolean => ["running", "paused", "restarting"].includes(state);
+
+/** @throws FleetError unavailable if a container may have written between the two lists */
+function checkStill(
+  names: readonly string[],
+  before: readonly DataUser[],
+  after: readonly DataUser[],
+): void {
+  const stateIn = (list: readonly DataUser[], id: string) =>
+    list.find((user) => user.id === id)?.state;
+  const changed = [...before, ...after].find(({ id }) => {
+    const [was = "created", is] = [stateIn(before, id), stateIn(after, id)];
+    if (was === is) return false;
+    return isAlive(was) || isAlive(is ?? "") || (was === "created" && is !== undefined);
+  });
+  if (!changed) return;
+  throw new FleetError(
+    "unavailable",
+    `container ${changed.name} started or stopped while ${titles(names)} was read: try again`,
+  );
+}
+
+const never = (): AbortSignal => new AbortController().signal;

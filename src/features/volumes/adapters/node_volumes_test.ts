@@ -1,0 +1,371 @@
+import assert from "node:assert/strict";
+import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import { EngineError } from "../../../adapters/docker/engine.ts";
+import type { Logger } from "../../../base/log.ts";
+import { NodeVolumes } from "./node_volumes.ts";
+import { needing } from "../../../../tests/support/needs.ts";
+
+const withMounts = needing("mount rights", "rsync");
+const withRsync = needing("rsync");
+
+const never = () => new AbortController().signal;
+const quiet: Logger = { log: () => {}, with: () => quiet } as unknown as Logger;
+
+/**
+ * Calls `run` with a node that has a fake engine. The engine's volumes are in `root`, and its only
+ * container uses the volumes in `users`.
+ */
+async function withNode(
+  run: (node: NodeVolumes, root: string, engine: { users: string[] }) => Promise<void>,
+): Promise<void> {
+  const root = await Deno.makeTempDir({ prefix: "node-volumes-" });
+  const state = { users: [] as string[], calls: [] as string[] };
+  const describe = (Name: string) => ({
+    Name,
+    Driver: "local",
+    Mountpoint: `${root}/volumes/${Name}/_data`,
+  });
+  const engine = {
+    socket: "",
+    version: () => Promise.resolve("1.41"),
+    async request(method: string, path: string, { body }: { body?: { Name: string } } = {}) {
+      const [, name = ""] = /^\/volumes\/([^?]+)/.exec(path) ?? [];
+      if (path === "/info") return Response.json({ DockerRootDir: root });
+      if (path.startsWith("/containers/json")) {
+        return Response.json([{
+          Id: "c1",
+          Names: ["/mine"],
+          Mounts: state.users.map((Name) => ({ Type: "volume", Name })),
+        }]);
+      }
+      if (path === "/volumes/create") {
+        await Deno.mkdir(describe(body!.Name).Mountpoint, { recursive: true });
+        return Response.json(describe(body!.Name));
+      }
+      if (path.startsWith("/volumes?")) {
+        const names = [...Deno.readDirSync(`${root}/volumes`)].map((entry) => entry.name);
+        return Response.json({ Volumes: names.map(describe) });
+      }
+      if (method === "DELETE") throw new EngineError(409, "volume is in use");
+      if (!await Deno.stat(`${root}/volumes/${name}`).then(() => true, () => false)) {
+        throw new EngineError(404, "no such volume");
+      }
+      return Response.json(describe(name));
+    },
+  } as unknown as EngineApi;
+  const node = new NodeVolumes(engine, root, quiet);
+  try {
+    await Deno.mkdir(`${root}/volumes`);
+    await run(node, root, state);
+  } finally {
+    node.close();
+    await Deno.remove(root, { recursive: true });
+  }
+}
+
+const namesIn = (folder: string) => [...Deno.readDirSync(folder)].map(({ name }) => name);
+
+const fill = async (folder: string, text: string) => {
+  await Deno.mkdir(folder, { recursive: true });
+  await Deno.writeTextFile(`${folder}/file`, text);
+};
+
+Deno.test("received data replaces a volume's data as a whole, and the old data is set aside", async () => {
+  await withNode(async (node, root, engine) => {
+    await fill(`${root}/volumes/data/_data`, "old");
+    await fill(`${root}/fleet-volumes/incoming/data/next`, "new");
+    engine.users = ["data"];
+    await assert.rejects(
+      node.received.adopt("data", "incoming", {}, never()),
+      /a container uses volume data/,
+    );
+    engine.users = [];
+    await node.received.adopt("data", "incoming", {}, never());
+    assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "new");
+    const [aside] = await node.received.aside(never());
+    assert.match(aside!.id, /^data@20/);
+    assert.equal(
+      await Deno.readTextFile(`${root}/fleet-volumes/aside/${aside!.id}/data/file`),
+      "old",
+    );
+    // A leader that missed the result sends the request again.
+    await node.received.adopt("data", "incoming", {}, never());
+    assert.equal((await node.received.aside(never())).length, 1);
+    await node.received.removeAside(never());
+    assert.deepEqual(await node.received.aside(never()), []);
+  });
+});
+
+Deno.test("a new copy replaces the one before, and can become the volume's data", async () => {
+  await withNode(async (node, root) => {
+    const place = `${root}/fleet-volumes/copies/data`;
+    await fill(`${place}/current`, "first");
+    await fill(`${place}/next`, "second");
+    await node.received.keep("data", never());
+    assert.equal(await Deno.readTextFile(`${place}/current/file`), "second");
+    await node.received.adopt("data", "copies", {}, never());
+    assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "second");
+    // Calling `adopt` again succeeds, but adopting data that never arrived fails.
+    await node.received.adopt("data", "copies", {}, never());
+    await assert.rejects(
+      node.received.adopt("other", "copies", {}, never()),
+      /has received no data/,
+    );
+  });
+});
+
+Deno.test("a volume that is larger than the free space is refused before any data is sent", async () => {
+  await withNode(async (node) => {
+    const ticket = { port: 1, ticket: "", certificate: "" };
+    const request = {
+      name: "data",
+      continues: false,
+      store: "incoming" as const,
+      address: "127.0.0.1",
+      ticket,
+    };
+    const fetched = node.received.fetch(
+      { ...request, bytes: 1e16, holes: false, first: true, compare: false },
+      () => {},
+      never(),
+    );
+    await assert.rejects(fetched, /volume data has 10000000\.0 GB, and this node has only .* free/);
+  });
+});
+
+Deno.test("a container that belongs to no service is named before any task is stopped", async () => {
+  await withNode(async (node, root, engine) => {
+    await fill(`${root}/volumes/data/_data`, "x");
+    engine.users = ["data"];
+    await assert.rejects(
+      node.refuseStrangers("data", never()),
+      /container mine, which belongs to no service, uses volume data: stop it first/,
+    );
+  });
+});
+
+Deno.test("a node's offer of volume data shows whether files have holes", async () => {
+  await withNode(async (node, root) => {
+    const folder = `${root}/volumes/data/_data`;
+    await fill(folder, "x".repeat(100_000));
+    assert.equal((await node.offer("data", "use", never())).holes, false);
+    const file = await Deno.create(`${folder}/sparse`);
+    // Some data before the hole.
+    await file.write(new Uint8Array(5_000).fill(1));
+    await file.truncate(1_000_000_000);
+    file.close();
+    assert.equal((await node.offer("data", "use", never())).holes, true);
+  });
+});
+
+Deno.test("a node lists volumes with data or users, and a removed volume no longer has data", async () => {
+  await withNode(async (node, root, engine) => {
+    await fill(`${root}/volumes/full/_data`, "x");
+    for (const name of ["empty", "used"]) {
+      await Deno.mkdir(`${root}/volumes/${name}/_data`, { recursive: true });
+    }
+    engine.users = ["used"];
+    assert.deepEqual(await node.withData(never()), ["full", "used"]);
+    await assert.rejects(node.remove("used", never()), /a container uses volume used/);
+    // The fake engine refuses to remove the volume, as if an ended container still referred to it.
+    await node.remove("full", never());
+    assert.deepEqual(await node.withData(never()), ["used"]);
+  });
+});
+
+Deno.test("a failed restore leaves nothing on the disk, and one that was lost is an error", async () => {
+  await withNode(async (node, root) => {
+    const restore = (work: (folder: string) => Promise<void>) =>
+      node.received.fill("data", 1, work, never());
+    await restore((folder) => fill(`${folder}/_data`, "first"));
+    await node.received.adopt("data", "incoming", {}, never());
+    const full = async (folder: string) => {
+      await fill(`${folder}/_data`, "half");
+      throw new Error("no space left on device");
+    };
+    await assert.rejects(restore(full), /no space left/);
+    assert.deepEqual(namesIn(`${root}/fleet-volumes/incoming`), []);
+    await restore((folder) => fill(`${folder}/_data`, "second"));
+    await node.received.removeAside(never());
+    await assert.rejects(
+      node.received.adopt("data", "incoming", {}, never()),
+      /has received no data/,
+    );
+    assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "first");
+  });
+});
+
+Deno.test("what a killed agent was receiving is listed, and can be removed", async () => {
+  await withNode(async (node, root) => {
+    const own = `${root}/fleet-volumes`;
+    await fill(`${own}/incoming/restored/restored-1/_data`, "half");
+    await fill(`${own}/incoming/moved/next`, "half");
+    await fill(`${own}/copies/copied/next`, "half");
+    await fill(`${own}/copies/whole/current`, "a copy");
+    await fill(`${own}/copies/whole/next`, "half of the next copy");
+    await Deno.writeTextFile(`${own}/incoming/done.adopted`, "");
+    assert.deepEqual((await node.received.aside(never())).map(({ id }) => id), [
+      "copied@unfinished",
+      "moved@unfinished",
+      "restored@unfinished",
+    ]);
+    await node.received.removeAside(never());
+    assert.deepEqual(await node.received.aside(never()), []);
+    assert.equal(await Deno.readTextFile(`${own}/copies/whole/current/file`), "a copy");
+  });
+});
+
+Deno.test("a new leader's request ends the one of the lost leader, and continues its work", async () => {
+  await withNode(async (node, root) => {
+    const begun = Promise.withResolvers<void>();
+    const old = node.received.fill("data", 1, async (_, signal) => {
+      const stopped = Promise.withResolvers<never>();
+      signal.addEventListener("abort", () => stopped.reject(signal.reason), { once: true });
+      begun.resolve();
+      await stopped.promise;
+    }, never());
+    old.catch(() => {});
+    await begun.promise;
+    await node.received.fill("data", 1, (folder) => fill(`${folder}/_data`, "new"), never());
+    await assert.rejects(old, /another request continues this work/);
+    await node.received.adopt("data", "incoming", {}, never());
+    assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "new");
+  });
+});
+
+Deno.test("a node lists its volumes in time, also if their sizes take long to measure", async () => {
+  await withNode(async (node, root) => {
+    await fill(`${root}/volumes/data/_data`, "x");
+    await fill(`${root}/fleet-volumes/aside/data@2026/data`, "x");
+    const { timeout } = AbortSignal;
+    const limits: number[] = [];
+    AbortSignal.timeout = (ms) => {
+      limits.push(ms);
+      return AbortSignal.abort();
+    };
+    try {
+      const [volume] = await node.sizes(never());
+      assert.deepEqual([volume?.name, volume?.bytes], ["data", undefined]);
+      assert.deepEqual(await node.received.aside(never()), [{ id: "data@2026", bytes: 0 }]);
+    } finally {
+      AbortSignal.timeout = timeout;
+    }
+    // `GET /fleet/volumes` waits only 15 s for a node, so measuring must end before that.
+    assert.ok(limits.length === 2 && limits.every((ms) => ms <= 10_000), limits.join());
+  });
+});
+
+/** The contents of all files that were set aside, sorted. */
+const textsAside = (root: string) => {
+  const aside = `${root}/fleet-volumes/aside`;
+  return namesIn(aside).map((id) => Deno.readTextFileSync(`${aside}/${id}/data/file`)).sort();
+};
+
+Deno.test("a restore keeps the copy on its node, which may be the newest data of a lost node", async () => {
+  await withNode(async (node, root) => {
+    await fill(`${root}/volumes/data/_data`, "empty start");
+    await fill(`${root}/fleet-volumes/copies/data/current`, "five minutes old");
+    await node.received.fill("data", 1, (folder) => fill(`${folder}/_data`, "last night"), never());
+    await node.received.adopt("data", "incoming", {}, never());
+    assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "last night");
+    assert.deepEqual(textsAside(root), ["empty start", "five minutes old"]);
+  });
+});
+
+withRsync.test("a move keeps the copy of other data on its target, and uses up one of the same data", async () => {
+  await withNode((source, from) =>
+    withNode(async (target, to) => {
+      await fill(`${from}/volumes/data/_data`, "moved");
+      const move = async (continues: boolean) => {
+        await fill(`${to}/fleet-volumes/copies/data/current`, continues ? "older" : "other");
+        const { bytes, holes, ...ticket } = await source.offer("data", "use", never());
+        const request = {
+          name: "data",
+          store: "incoming",
+          address: "127.0.0.1",
+          ticket,
+        } as const;
+        const more = { bytes, holes, continues, first: true, compare: false };
+        await target.received.fetch({ ...request, ...more }, () => {}, never());
+        await target.received.adopt("data", "incoming", {}, never());
+      };
+      await move(false);
+      assert.deepEqual(textsAside(to), ["other"]);
+      await move(true);
+      assert.deepEqual(textsAside(to), ["moved", "other"]);
+    })
+  );
+});
+
+withRsync.test("a copy of another replica's data is only set aside if it may be the last one", async () => {
+  await withNode((source, from) =>
+    withNode(async (target, to) => {
+      await fill(`${from}/volumes/data/_data`, "second replica");
+      for (const isSpare of [true, false]) {
+        await fill(`${to}/fleet-volumes/copies/data/current`, isSpare ? "spare" : "last");
+        const { bytes, holes, ...ticket } = await source.offer("data", "use", never());
+        const request = { name: "data", store: "copies", address: "127.0.0.1", ticket } as const;
+        const more = { bytes, holes, continues: false, isSpare, first: true, compare: false };
+        await target.received.fetch({ ...request, ...more }, () => {}, never());
+        await target.received.keep("data", never());
+      }
+      assert.deepEqual(textsAside(to), ["last"]);
+    })
+  );
+});
+
+withMounts.test("data that fills its new node's disk is removed there, and the move ends at once", async () => {
+  await withNode((source, from) =>
+    withNode(async (target, to) => {
+      const small = `${to}/fleet-volumes`;
+      await Deno.mkdir(small);
+      const mount = ["-t", "tmpfs", "-o", "size=8m", "small", small];
+      assert.ok((await new Deno.Command("mount", { args: mount }).output()).success);
+      try {
+        await fill(`${from}/volumes/data/_data`, "x".repeat(20_000_000));
+        const { bytes: _, holes, ...ticket } = await source.offer("data", "unused", never());
+        const request = {
+          name: "data",
+          store: "incoming",
+          address: "127.0.0.1",
+          ticket,
+        } as const;
+        // Pass 0 for `bytes`, as in a real move: the tasks are stopped during a move, so the
+        // sending node does not take the time to measure the volume.
+        const more = { bytes: 0, holes, continues: false, first: false, compare: false };
+        const fetching = target.received.fetch({ ...request, ...more }, () => {}, never());
+        await assert.rejects(fetching, { kind: "invalid", message: /^the disk is full/ });
+        assert.deepEqual(namesIn(`${small}/incoming/data`), []);
+      } finally {
+        await new Deno.Command("umount", { args: [small] }).output();
+      }
+    })
+  );
+});
+
+Deno.test("a volume's name cannot be mistaken for a note about another volume", async () => {
+  await withNode(async (node, root) => {
+    const names = ["data.adopted", "data", "data.separate"];
+    await fill(`${root}/fleet-volumes/incoming/data.adopted/next`, "data.adopted");
+    await assert.rejects(
+      node.received.adopt("data", "incoming", {}, never()),
+      /has received no data/,
+    );
+    for (const name of names.slice(1)) {
+      await fill(`${root}/fleet-volumes/incoming/${name}/next`, name);
+    }
+    for (const name of [names[1]!, names[0]!, names[2]!]) {
+      await node.received.adopt(name, "incoming", {}, never());
+      assert.equal(await Deno.readTextFile(`${root}/volumes/${name}/_data/file`), name);
+    }
+  });
+});
+
+Deno.test("a move that an older agent has finished can be confirmed again", async () => {
+  await withNode(async (node, root) => {
+    await Deno.mkdir(`${root}/fleet-volumes/incoming`, { recursive: true });
+    await Deno.writeTextFile(`${root}/fleet-volumes/incoming/data.adopted`, "");
+    await node.received.adopt("data", "incoming", {}, never());
+    assert.ok(!namesIn(`${root}/fleet-volumes/incoming`).includes("data.adopted"));
+  });
+});

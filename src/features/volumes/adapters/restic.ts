@@ -1,0 +1,189 @@
+import { FleetError } from "../../../base/errors.ts";
+import { readLines } from "../../../base/lines.ts";
+import type { LineLimit } from "../../../base/lines.ts";
+import { LOCKED_WORDS, shownUrl } from "../../../model/volume_backup.ts";
+import type { RepositoryAccess } from "../../../model/volume_backup.ts";
+import { exposeToOomKiller } from "../../../adapters/host/oom_score.ts";
+
+/** restic's exit code when some files could not be read. */
+const INCOMPLETE = 3;
+const MAX_ERROR_CHARS = 4_000;
+/** A long line is cut, not refused, because restic blocks if its output is no longer read. */
+const LINE_LIMIT: LineLimit = { maxChars: 4 * 1024 * 1024, tooLong: "cut" };
+/** Grace period in which restic can remove its lock after being told to exit. */
+const END_MS = 10_000;
+/**
+ * restic's exit codes for three errors, available since restic 0.17. With older versions, the
+ * errors are recognised by their message text.
+ */
+const NO_REPOSITORY = 10;
+const LOCKED = 11;
+const WRONG_PASSWORD = 12;
+const IS_ABSENT = /no such file|does not exist|NoSuchKey|NoSuchBucket|404|not found/i;
+
+interface Run {
+  readonly cwd?: string;
+  readonly signal: AbortSignal;
+  /** Receives each line that restic prints. */
+  readonly onLine?: (line: string) => void;
+  /**
+   * Receives the size of each chunk of output. Use this callback for commands whose output can be
+   * arbitrarily long. If `onBytes` is set, `onLine` is not called.
+   */
+  readonly onBytes?: (count: number) => void;
+}
+
+class LockedError extends FleetError {}
+
+/** Runs restic commands against one repository, as child processes of the agent. */
+export class Restic {
+  readonly #access: RepositoryAccess;
+  readonly #cache: string;
+
+  constructor(access: RepositoryAccess, cache: string) {
+    this.#access = access;
+    this.#cache = cache;
+  }
+
+  /**
+   * Runs one restic command. If the repository is locked, removes stale locks and tries once more.
+   * Returns the names of files that could not be read.
+   * @throws FleetError not-found if the repository does not exist; unauthorized; or unavailable,
+   * with restic's message
+   */
+  async command(args: readonly string[], run: Run): Promise<string[]> {
+    try {
+      return await this.#once(args, run);
+    } catch (error) {
+      if (!(error instanceof LockedError)) throw error;
+    }
+    // `unlock` removes only locks of runs that have ended.
+    await this.#once(["unlock"], { signal: run.signal });
+    return await this.#once(args, run);
+  }
+
+  async #once(args: readonly string[], { cwd, signal, onLine, onBytes }: Run): Promise<string[]> {
+    signal.throwIfAborted();
+    const { url, password, env } = this.#access;
+    const child = new Deno.Command("restic", {
+      args: ["--cache-dir", this.#cache, "--cleanup-cache", ...args],
+      env: {
+        ...env,
+        RESTIC_REPOSITORY: url,
+        RESTIC_PASSWORD: password,
+        RESTIC_PROGRESS_FPS: "1",
+        LC_ALL: "C",
+      },
+      ...(cwd === undefined ? {} : { cwd }),
+      stdin: "null",
+      stdout: "piped",
+      stderr: "piped",
+    }).spawn();
+    exposeToOomKiller(child);
+    const ended = stopWith(signal, child);
+    const wrong = lastText(child.stderr);
+    if (onBytes) {
+      for await (const bytes of child.stdout) onBytes(bytes.length);
+    } else {
+      for await (const line of readLines(child.stdout, LINE_LIMIT)) onLine?.(line);
+    }
+    const { code } = await child.status;
+    ended();
+    const text = await wrong;
+    signal.throwIfAborted();
+    if (code === 0) return [];
+    if (code === INCOMPLETE) return unreadable(text);
+    throw this.#failure(code, text);
+  }
+
+  /** Runs a command and returns the JSON document that it prints. */
+  async json<T>(args: readonly string[], run: Omit<Run, "onLine" | "onBytes">): Promise<T> {
+    let text = "";
+    await this.command([...args, "--json"], { ...run, onLine: (line) => text += line });
+    return JSON.parse(text || "null") as T;
+  }
+
+  #failure(code: number, text: string): FleetError {
+    const where = shownUrl(this.#access.url);
+    const isAbsent = /Is there a repository/.test(text) && IS_ABSENT.test(text);
+    if (code === NO_REPOSITORY || isAbsent) {
+      return new FleetError("not-found", `there is no backup repository at ${where} on this node`);
+    }
+    if (code === WRONG_PASSWORD || /wrong password/.test(text)) {
+      return new FleetError("unauthorized", `the password of the repository at ${where} is wrong`);
+    }
+    const lines = text.split("\n").map((line) => line.trim()).filter((line) => line !== "");
+    if (code === LOCKED || /already locked/.test(text)) {
+      const holder = lines.find((line) => line.includes("locked")) ?? "";
+      return new LockedError("unavailable", `${LOCKED_WORDS}: ${holder}`);
+    }
+    const fatal = lines.filter((line) => line.startsWith("Fatal:"));
+    const shown = (fatal.length > 0 ? fatal : lines.slice(-2)).join("; ");
+    return new FleetError("unavailable", `restic: ${shown || `exit code ${code}`}`);
+  }
+}
+
+/** Kills all restic processes that use this cache. Finds none on systems without /proc. */
+export function endOrphans(cache: string): void {
+  let found: Deno.DirEntry[] = [];
+  try {
+    found = [...Deno.readDirSync("/proc")].filter(({ name }) => /^\d+$/.test(name));
+  } catch {
+    return;
+  }
+  for (const { name } of found) {
+    try {
+      const words = Deno.readTextFileSync(`/proc/${name}/cmdline`).split("\0");
+      if (words[1] === "--cache-dir" && words[2] === cache) Deno.kill(Number(name), "SIGKILL");
+    } catch {
+      // The process has ended meanwhile.
+    }
+  }
+}
+
+/**
+ * Makes restic end when `signal` is aborted. SIGINT lets restic remove its lock; SIGKILL follows
+ * after {@link END_MS}. Call the returned function when restic has ended.
+ */
+function stopWith(signal: AbortSignal, child: Deno.ChildProcess): () => void {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const kill = (how: Deno.Signal) => {
+    try {
+      child.kill(how);
+    } catch {
+      // The process has ended already.
+    }
+  };
+  const stop = () => {
+    kill("SIGINT");
+    timer = setTimeout(() => kill("SIGKILL"), END_MS);
+  };
+  signal.addEventListener("abort", stop, { once: true });
+  return () => {
+    signal.removeEventListener("abort", stop);
+    clearTimeout(timer);
+  };
+}
+
+/**
+ * Extracts the file names from restic's JSON error lines. A line that names no file is returned
+ * unchanged.
+ */
+function unreadable(text: string): string[] {
+  return text.split("\n").filter((line) => line.trim() !== "").map((line) => {
+    try {
+      return (JSON.parse(line) as { item?: string }).item ?? line;
+    } catch {
+      return line;
+    }
+  });
+}
+
+async function lastText(stream: ReadableStream<Uint8Array>): Promise<string> {
+  let text = "";
+  const decoder = new TextDecoder();
+  for await (const bytes of stream) {
+    text = (text + decoder.decode(bytes, { stream: true })).slice(-MAX_ERROR_CHARS);
+  }
+  return text;
+}

@@ -1,0 +1,76 @@
+/**
+ * How restic's tags describe fleet's snapshots. A snapshot of one volume or folder has the name as
+ * its host, and the data as its only entry. A snapshot of several has each under its full path.
+ */
+import type { RepositoryAccess } from "../../../model/volume_backup.ts";
+
+/** A finished snapshot of one name. */
+export const WHOLE = "fleet-volume";
+/** A finished snapshot of several names. Older versions do not list it, and so never misread it. */
+export const SET = "fleet-set";
+/** A preliminary snapshot, which only shortens the time for which containers are frozen. */
+export const PASS = "fleet-pass";
+const CLUSTER = "fleet-cluster-";
+/** The node that had the data, because a volume can have different data on each node. */
+const NODE = "fleet-node-";
+/** Followed by `NAME=PATH` for each name of a set. */
+const PATH = "fleet-path-";
+/** Followed by `NAME=SLOT` for each slot that used the data. */
+const SLOT = "fleet-slot-";
+
+type Tags = readonly string[] | null | undefined;
+
+/** One volume or folder in a snapshot. */
+export interface Part {
+  readonly name: string;
+  readonly slots: readonly string[];
+  /** Where the data is in the snapshot; undefined if the snapshot has nothing else. */
+  readonly path?: string;
+}
+
+const plainId = (id: string) => id.replace(/[^0-9a-z]/g, "");
+/** The node's name in tags. A leader of an older version sends no name. */
+export const taggedNode = (name: string = Deno.hostname()): string => name.replaceAll(",", "");
+
+/** restic splits tags at commas. Slashes stay, so that people can read the paths. */
+const pair = (...texts: string[]) =>
+  texts.map((text) => encodeURIComponent(text).replaceAll("%2F", "/")).join("=");
+
+export function tagsOf(
+  { access: { cluster }, node }: {
+    readonly access: RepositoryAccess;
+    readonly node?: string | undefined;
+  },
+  parts: readonly Required<Part>[],
+  isPass: boolean,
+): string[] {
+  const origin = [
+    ...cluster === undefined ? [] : [CLUSTER + plainId(cluster)],
+    NODE + taggedNode(node),
+  ];
+  if (isPass) return [PASS, ...origin];
+  const slots = parts.flatMap(({ name, slots }) => slots.map((slot) => SLOT + pair(name, slot)));
+  if (parts.length === 1) return [WHOLE, ...origin, ...slots];
+  return [SET, ...origin, ...parts.map(({ name, path }) => PATH + pair(name, path)), ...slots];
+}
+
+const valuesOf = (tags: Tags, prefix: string) =>
+  (tags ?? []).filter((tag) => tag.startsWith(prefix)).map((tag) => tag.slice(prefix.length));
+
+export const nodeOf = (tags: Tags): string | undefined => valuesOf(tags, NODE)[0];
+export const clusterOfTags = (tags: Tags): string | undefined => valuesOf(tags, CLUSTER)[0];
+export const isOfCluster = (tags: Tags, { cluster }: RepositoryAccess): boolean =>
+  cluster === undefined || valuesOf(tags, CLUSTER).includes(plainId(cluster));
+
+/** Reads tags of the form `NAME=VALUE`. One broken tag must not hide all other snapshots. */
+const pairsOf = (tags: Tags, prefix: string) =>
+  valuesOf(tags, prefix).map((text) => [...new URLSearchParams(text)][0] ?? ["", ""] as const);
+
+export function partsOf(
+  { tags, hostname }: { readonly tags?: Tags; readonly hostname: string },
+): Part[] {
+  const slotsOf = (name: string) =>
+    pairsOf(tags, SLOT).filter(([each]) => each === name).map(([, slot]) => slot);
+  if (!tags?.includes(SET)) return [{ name: hostname, slots: slotsOf(hostname) }];
+  return pairsOf(tags, PATH).map(([name, path]) => ({ name, path, slots: slotsOf(name) }));
+}

@@ -1,0 +1,160 @@
+import { FleetError } from "../../../base/errors.ts";
+import { timeMs } from "../../../model/meta.ts";
+import { kinship } from "../../../model/volume_backup.ts";
+import type { KeepRules, RepositoryAccess, Snapshot } from "../../../model/volume_backup.ts";
+import { keptByRules } from "./keep_rules.ts";
+import type { Restic } from "./restic.ts";
+import {
+  clusterOfTags,
+  isOfCluster,
+  nodeOf,
+  partsOf,
+  PASS,
+  SET,
+  taggedNode,
+  WHOLE,
+} from "./snapshot_tags.ts";
+import type { Part } from "./snapshot_tags.ts";
+
+/** The maximum number of snapshots that one restic command removes. */
+const MAX_FORGOTTEN = 1_000;
+/**
+ * A repository lock older than this was left behind by a restic run that has ended. A live run
+ * renews its locks every 5 minutes, so the limit allows for two missed renewals.
+ */
+const DEAD_LOCK_MS = 11 * 60_000;
+
+export interface Tidying {
+  readonly keep: KeepRules;
+  readonly prune: boolean;
+  /** Host names of the cluster's nodes. Stale repository locks held by these hosts are removed. */
+  readonly hosts: readonly string[];
+  /** If true, other nodes have other data under these names, with snapshots of their own. */
+  readonly ownHistory?: boolean;
+}
+
+interface Listed {
+  readonly tags?: readonly string[] | null;
+  readonly id: string;
+  readonly time: string;
+  readonly hostname: string;
+  readonly summary?: { readonly total_bytes_processed?: number };
+}
+
+/** Lists and removes the snapshots of a backup repository, and removes its stale locks. */
+export class Snapshots {
+  readonly #restic: Restic;
+  readonly #access: RepositoryAccess;
+
+  constructor(restic: Restic, access: RepositoryAccess) {
+    this.#restic = restic;
+    this.#access = access;
+  }
+
+  /**
+   * Removes old snapshots of the data, and with `prune` also the data that no snapshot needs. A
+   * snapshot of several names goes only if the rules keep it for none of them.
+   */
+  async tidy(
+    { data, node }: { data: readonly Pick<Part, "name" | "slots">[]; node: string | undefined },
+    { keep, prune, hosts, ownHistory = false }: Tidying,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await this.clearLocks(hosts, Date.now(), signal);
+    const all = await this.#find([WHOLE, SET, PASS], signal);
+    const isOurs = ({ tags }: Listed) => isOfCluster(tags, this.#access);
+    // Keep the preliminary snapshots of other clusters: their backups may still build on them.
+    const passes = all.filter((each) =>
+      each.tags?.includes(PASS) && data.some(({ name }) => name === each.hostname) &&
+      (isOurs(each) || clusterOfTags(each.tags) === undefined)
+    );
+    // Other clusters may use the repository, so apply the rules only to this cluster's snapshots.
+    const finished = all.filter((each) => !each.tags?.includes(PASS) && isOurs(each));
+    const surplus = new Map<Listed, number>();
+    for (const { name, slots } of data) {
+      const history = finished.filter((each) => {
+        const part = partsOf(each).find((part) => part.name === name);
+        if (!part) return false;
+        const kin = kinship(part.slots, slots);
+        return kin === "unknown"
+          ? !ownHistory || nodeOf(each.tags) === taggedNode(node)
+          : kin === "same";
+      });
+      const kept = keptByRules(history, keep);
+      for (const each of history) {
+        if (!kept.has(each)) surplus.set(each, (surplus.get(each) ?? 0) + 1);
+      }
+    }
+    const old = [...surplus].filter(([each, count]) => count === partsOf(each).length);
+    const ids = [...passes, ...old.map(([each]) => each)].map(({ id }) => id);
+    while (ids.length > 0) {
+      await this.#restic.command(["forget", ...ids.splice(0, MAX_FORGOTTEN)], { signal });
+    }
+    if (prune) await this.#restic.command(["prune"], { signal });
+  }
+
+  /**
+   * Removes the locks that killed restic runs left behind. First, `restic unlock` removes this
+   * machine's stale locks and any lock older than half an hour. The remaining locks are then
+   * removed only if every one belongs to a host in `hosts` and is older than {@link DEAD_LOCK_MS}.
+   */
+  async clearLocks(
+    hosts: readonly string[],
+    nowMs: number,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const restic = this.#restic;
+    await restic.command(["unlock"], { signal });
+    const ids: string[] = [];
+    const onLine = (line: string) => void (line.trim() !== "" && ids.push(line.trim()));
+    await restic.command(["list", "locks", "--no-lock"], { signal, onLine });
+    if (ids.length === 0 || hosts.length === 0) return;
+    for (const id of ids) {
+      const lock = await restic.json<{ time: string; hostname: string }>(
+        ["cat", "lock", id, "--no-lock"],
+        { signal },
+      );
+      const isDead = hosts.includes(lock.hostname) && nowMs - timeMs(lock.time) > DEAD_LOCK_MS;
+      if (!isDead) return;
+    }
+    await restic.command(["unlock", "--remove-all"], { signal });
+  }
+
+  /**
+   * The snapshots of one volume or folder, newest first; without a name, those of all. With `sets`,
+   * the snapshots of several names are listed too, with an entry for each of their names.
+   */
+  async list(name: string | undefined, sets: boolean, signal: AbortSignal): Promise<Snapshot[]> {
+    const found = await this.#find(sets ? [WHOLE, SET] : [WHOLE], signal);
+    return found.sort((a, b) => timeMs(b.time) - timeMs(a.time)).flatMap((each) => {
+      const { id, time, summary, tags } = each;
+      const [parts, Node] = [partsOf(each), nodeOf(tags)];
+      const names = parts.map(({ name }) => name);
+      const Bytes = summary?.total_bytes_processed;
+      return name !== undefined && !names.includes(name) ? [] : parts.map((part) => ({
+        ID: id.slice(0, 8),
+        Volume: part.name,
+        ...(Node === undefined ? {} : { Node }),
+        ...(parts.length > 1 ? { With: names.filter((other) => other !== part.name) } : {}),
+        ...(part.slots.length > 0 ? { Slots: part.slots } : {}),
+        ...(isOfCluster(tags, this.#access) ? {} : { Foreign: true }),
+        Time: time.replace(/\.\d+/, ""),
+        ...(Bytes === undefined ? {} : { Bytes }),
+      }));
+    });
+  }
+
+  /** The volumes and folders in a snapshot. @throws FleetError not-found */
+  async parts(id: string, signal: AbortSignal): Promise<Part[]> {
+    const args = ["snapshots", "--no-lock", id];
+    const [found] = await this.#restic.json<Listed[] | null>(args, { signal }) ?? [];
+    if (found) return partsOf(found);
+    throw new FleetError("not-found", `the repository has no snapshot ${id}`);
+  }
+
+  /** The snapshots that have any of the tags. */
+  async #find(tags: readonly string[], signal: AbortSignal): Promise<Listed[]> {
+    const args = ["snapshots", "--no-lock", ...tags.flatMap((tag) => ["--tag", tag])];
+    return await this.#restic.json<Listed[] | null>(args, { signal }) ?? [];
+  }
+}

@@ -1,0 +1,53 @@
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import { gigabytes } from "../../../base/quantities.ts";
+import { dataTitle } from "../../../model/task_data.ts";
+import { disk } from "../../../adapters/health/machine.ts";
+import { removeTree, sizeOf } from "./folders.ts";
+
+/** Disk space that must remain free after a transfer. */
+const SPARE_BYTES = 256 * 1024 * 1024;
+/**
+ * Before a transfer, this node may measure how much of the volume's data it already has. This is
+ * the timeout for measuring. It is short, because the transfer's ticket expires soon.
+ */
+const HELD_TIMEOUT_MS = 10_000;
+/** The operating system's error text for a full disk, which appears in rsync's output. */
+const DISK_FULL = "No space left on device";
+
+/**
+ * Checks that data of this size fits into `folder`. Files that are in one of the trees `held` need
+ * no more space: they are linked, not sent.
+ * @throws FleetError unavailable
+ */
+export async function checkSpace(
+  name: string,
+  { folder, bytes, held = [] }: { folder: string; bytes: number; held?: readonly string[] },
+): Promise<void> {
+  const { free } = disk(folder);
+  if (bytes + SPARE_BYTES <= free) return;
+  const limit = AbortSignal.timeout(HELD_TIMEOUT_MS);
+  let has = 0;
+  for (const tree of held) has = Math.max(has, await sizeOf(tree, limit) ?? 0);
+  if (bytes - has + SPARE_BYTES <= free) return;
+  throw new FleetError(
+    "unavailable",
+    `${dataTitle(name)} has ${gigabytes(bytes)}, and this node has only ${gigabytes(free)} free`,
+  );
+}
+
+/**
+ * Throws the error of a failed transfer. If the disk is full, deletes the partial data, so that the
+ * node's other services have space again. The error is then of the kind `invalid`, which is not
+ * retried: a retry would only fill the disk again.
+ */
+export async function failTransfer(
+  error: unknown,
+  parts: readonly { readonly name: string; readonly place: string }[],
+): Promise<never> {
+  if (!messageOf(error).includes(DISK_FULL)) throw error;
+  for (const { place } of parts) {
+    for (const tree of ["next", "before"]) await removeTree(`${place}/${tree}`);
+  }
+  const titles = parts.map(({ name }) => dataTitle(name)).join(" with ");
+  throw new FleetError("invalid", `the disk is full: ${titles} does not fit on this node`);
+}

@@ -1,0 +1,29 @@
+import { timeMs } from "../../../model/meta.ts";
+import type { Applied } from "../../../model/view.ts";
+
+export interface VolumeEvent {
+  readonly action: string;
+  readonly ms: number;
+  readonly attributes: Record<string, string>;
+}
+
+/** The event for a finished backup or restore of a volume; undefined for any other change. */
+export function backupEvent({ object, previous }: Applied<"volume">): VolumeEvent | undefined {
+  const ended = (["LastBackup", "LastRestore"] as const).find((which) =>
+    object[which] && object[which].ID !== previous?.[which]?.ID
+  );
+  if (!ended) return undefined;
+  const { NodeID, At, Problem, Snapshot } = object[ended]!;
+  return {
+    action: `${ended === "LastBackup" ? "backup" : "restore"}${
+      Problem === undefined ? "" : "_failed"
+    }`,
+    ms: timeMs(At),
+    attributes: {
+      name: object.ID,
+      ...(NodeID === "" ? {} : { node: NodeID }),
+      ...(Snapshot === undefined ? {} : { snapshot: Snapshot }),
+      ...(Problem === undefined ? {} : { error: Problem }),
+    },
+  };
+}

@@ -1,0 +1,106 @@
+import { FleetError } from "../../../../base/errors.ts";
+import { cronRule } from "../../../../model/cron_rule.ts";
+import { timeText } from "../../../../model/meta.ts";
+import { checkRepository } from "../../../../model/volume_backup.ts";
+import type { BackupPlan } from "../../../../model/volume_backup.ts";
+import type { Transaction } from "../../../../core/store/transaction.ts";
+import type { ControlContext } from "../../../../core/control/context.ts";
+import { findCluster } from "../../../../core/control/lookup.ts";
+import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
+import type { ControlArgs } from "../../../../core/control/methods.ts";
+import { findVolume } from "./volumes.ts";
+
+const MIN_PASSWORD = 12;
+const MAX_KEPT = 10_000;
+
+/** Sets the cluster's backup repository. @throws FleetError invalid, unavailable */
+export function setRepository(
+  { tx, nowMs }: ControlContext,
+  { url, password, env }: ControlArgs<"repository.set">,
+): null {
+  checkManagersKnow(tx, "volumes");
+  checkRepository(url, env);
+  if (password === "") throw new FleetError("invalid", "a backup repository needs a password");
+  const cluster = findCluster(tx);
+  const CreatedAt = timeText(nowMs);
+  const BackupRepository = { URL: url, Password: password, Env: env, CreatedAt };
+  tx.update("cluster", { ...cluster, BackupRepository });
+  return null;
+}
+
+/** @throws FleetError invalid */
+export function checkNewPassword(password: string): void {
+  if (password.length >= MIN_PASSWORD) return;
+  throw new FleetError(
+    "invalid",
+    `a new repository's password has ${MIN_PASSWORD} characters or more`,
+  );
+}
+
+/** Removes the backup repository from the cluster's settings. The backups in it are not deleted. */
+export function removeRepository({ tx }: ControlContext): null {
+  const { BackupRepository: _, ...cluster } = findCluster(tx);
+  tx.update("cluster", cluster);
+  return null;
+}
+
+/** Records that unneeded data was removed from the repository. */
+export function recordPrune({ tx, nowMs }: ControlContext): null {
+  const cluster = findCluster(tx);
+  if (!cluster.BackupRepository) return null;
+  const BackupRepository = { ...cluster.BackupRepository, PrunedAt: timeText(nowMs) };
+  tx.update("cluster", { ...cluster, BackupRepository });
+  return null;
+}
+
+/**
+ * Sets a volume's backup schedule and the rules for which snapshots to keep.
+ * @throws FleetError invalid or not-found; conflict if no backup repository is set
+ */
+export function planBackups(
+  { tx, nowMs }: ControlContext,
+  { name, plan }: ControlArgs<"volume.plan-backups">,
+): null {
+  const { BackupPlan: old, ...volume } = findVolume(tx, name);
+  const merged = { ...old, ...plan, Since: timeText(nowMs) };
+  const kept = Object.entries({ ...old?.Keep, ...plan.Keep }).filter(([, count]) => count > 0);
+  const wrong = kept.find(([, count]) => count > MAX_KEPT);
+  if (wrong) throw new FleetError("invalid", `keep at most ${MAX_KEPT} snapshots of a kind`);
+  const { Schedule, Zone, ExecLabel } = merged;
+  const next: BackupPlan = {
+    ...(Schedule ? { Schedule } : {}),
+    ...(Zone ? { Zone } : {}),
+    ...(kept.length > 0 ? { Keep: Object.fromEntries(kept) } : {}),
+    ...(ExecLabel ? { ExecLabel } : {}),
+    Since: merged.Since,
+  };
+  if (Schedule) {
+    if (!findCluster(tx).BackupRepository) throw noRepository();
+    if (cronRule(Schedule, Zone ?? "UTC").next(nowMs) === undefined) {
+      throw new FleetError("invalid", `schedule "${Schedule}" is never due`);
+    }
+  }
+  const isEmpty = Object.keys(next).length === 1;
+  tx.update("volume", { ...volume, ...(isEmpty ? {} : { BackupPlan: next }) });
+  return null;
+}
+
+/**
+ * Updates the volume records after the cluster's state was restored from a backup.
+ *
+ * The nodes may no longer hold the volume data that was last backed up. `BackupOf` is therefore set
+ * to the empty string, which makes scheduled backups fail.
+ *
+ * Moves that are recorded as unfinished are dropped, because they may have completed since the
+ * state was saved. Repeating such a move would overwrite the moved data with whatever is left on
+ * the source node.
+ */
+export function doubtVolumes(tx: Transaction): void {
+  for (const { Job: _, Move: __, ...volume } of [...tx.all("volume")]) {
+    const Places = volume.Places.map(({ Backup: ___, Saved: ____, ...place }) => place);
+    tx.update("volume", { ...volume, Places, ...(volume.BackupPlan ? { BackupOf: "" } : {}) });
+  }
+}
+
+export const noRepository = (): FleetError =>
+  new FleetError("conflict", "the cluster has no backup repository: fleet volume repository URL");

@@ -1,0 +1,205 @@
+/** Records the progress and the results of the jobs that back up, restore and check data. */
+import { FleetError } from "../../../../base/errors.ts";
+import { printableSentence } from "../../../../base/printable.ts";
+import { shellWord } from "../../../../base/shell_words.ts";
+import { timeText } from "../../../../model/meta.ts";
+import { replicasOf } from "../../../../model/service.ts";
+import { dataTitle } from "../../../../model/task_data.ts";
+import type { View } from "../../../../model/view.ts";
+import type { Volume, VolumeUser } from "../../../../model/volume.ts";
+import { isReplica } from "../../../../model/volume_backup.ts";
+import type { JobResult } from "../../../../model/volume_backup.ts";
+import { goodBackup, restoredSlots } from "../../../../core/data/backup_state.ts";
+import { nodesInUse } from "../backups.ts";
+import { homeOf, placeOn, slotsAtHome, timeOfUse } from "../../../../core/data/home.ts";
+import { nameOfNode } from "../../../../core/data/reasons.ts";
+import { checkNobodyElse } from "../restore_nodes.ts";
+import { serviceOfSlot, STACK_LABEL } from "../../../../core/data/task_data.ts";
+import { withPlace } from "../../../../core/data/uses.ts";
+import type { ControlContext } from "../../../../core/control/context.ts";
+import { find } from "../../../../core/control/lookup.ts";
+import type { ControlArgs } from "../../../../core/control/methods.ts";
+import { saveVolume, withoutOrigin, withoutPlace } from "../../../../core/control/volume_places.ts";
+import { findVolume } from "./volumes.ts";
+
+/** The maximum length of a stored message from a node, in characters. */
+const MAX_SENTENCE = 1_000;
+const MAX_SAVED_SLOTS = 1_000;
+
+/** The volumes that the job handles at one moment with `name`. Empty if the job has ended. */
+function volumesOf(view: View, name: string, id: string): Volume[] {
+  const job = view.get("volume", name)?.Job;
+  if (job?.ID !== id) return [];
+  return (job.Names ?? [name]).flatMap((each) => view.get("volume", each) ?? [])
+    .filter(({ Job }) => Job?.ID === id);
+}
+
+/**
+ * Records the progress of a job. Returns false if the job has ended already.
+ * @throws FleetError conflict if another replica has got data on the node of a restore meanwhile
+ */
+export function progressJob(
+  { tx }: ControlContext,
+  { name, id, job }: ControlArgs<"volume.job-progress">,
+): boolean {
+  const volumes = volumesOf(tx, name, id);
+  const problem = job.Problem === undefined ? {} : { Problem: sentence(job.Problem) };
+  for (const volume of volumes) {
+    const { Slots: slots, NodeID, Phase } = volume.Job!;
+    if (slots && job.Phase === "stop" && Phase !== "stop") {
+      checkNobodyElse(tx, { name: volume.ID, slots }, find(tx, "node", NodeID));
+    }
+    tx.update("volume", { ...volume, Job: { ...volume.Job!, ...job, ...problem } });
+  }
+  return volumes.length > 0;
+}
+
+/** Records the result of a backup, a restore or a check for all its data, and ends the job. */
+export function endJob(
+  { tx, nowMs }: ControlContext,
+  { name, id, result }: ControlArgs<"volume.job-ended">,
+): null {
+  const volumes = volumesOf(tx, name, id);
+  const problem = result.Problem ??
+    (volumes.some(hasVanished) ? "its data disappeared while it was saved" : undefined);
+  for (const volume of volumes) {
+    const { Job, ...rest } = volume;
+    const { NodeID, Kind, Snapshot, Names } = Job!;
+    const whole: JobResult = {
+      ID: id,
+      NodeID,
+      At: timeText(nowMs),
+      ...(Snapshot === undefined ? {} : { Snapshot }),
+      ...(Names === undefined ? {} : { Names }),
+      ...result,
+      ...(problem === undefined ? {} : { Problem: sentence(problem) }),
+      ...(result.Note === undefined ? {} : { Note: sentence(result.Note) }),
+    };
+    if (Kind === "backup") tx.update("volume", withBackupResult(tx, rest, whole));
+    else if (Kind === "check") tx.update("volume", { ...rest, LastCheck: whole });
+    else if (problem !== undefined) tx.update("volume", { ...rest, LastRestore: whole });
+    else saveVolume(tx, { ...restored(tx, volume, nowMs), LastRestore: whole });
+  }
+  return null;
+}
+
+function hasVanished(volume: Volume): boolean {
+  const { Kind, NodeID, StartedAt } = volume.Job!;
+  const place = placeOn(volume, NodeID);
+  return Kind === "backup" && (!place || !!place.GoneAt || (place.AnewAt ?? "") > StartedAt);
+}
+
+/** The slots of a node's data as `SavedSlots` names them. A node's id does not outlast a rejoin. */
+export const savedSlotsOn = (view: View, volume: Volume, nodeId: string): string[] =>
+  slotsAtHome(volume, nodeId).map((slot) =>
+    isReplica(slot) ? slot : `${serviceOfSlot(slot)}@${nameOfNode(view, nodeId)}`
+  );
+
+/** Records a backup's result. After a success, the schedule continues with the node's data. */
+export function withBackupResult(view: View, before: Volume, result: JobResult): Volume {
+  const { GoodBackup: _, ...volume } = withPlaceBackup(view, before, result);
+  if (result.Problem !== undefined) {
+    const good = goodBackup(before);
+    return { ...volume, LastBackup: result, ...(good ? { GoodBackup: good } : {}) };
+  }
+  const { AnewAt: __, ...place } = placeOn(volume, result.NodeID)!;
+  const slots = [...volume.SavedSlots ?? [], ...savedSlotsOn(view, volume, result.NodeID)];
+  return {
+    ...withPlace(volume, { ...place, Saved: true }),
+    LastBackup: result,
+    BackupOf: result.NodeID,
+    SavedSlots: [...new Set(slots)].slice(-MAX_SAVED_SLOTS),
+  };
+}
+
+/**
+ * Records the last backup separately for each node, as long as tasks use the volume on several
+ * nodes.
+ */
+function withPlaceBackup(view: View, volume: Volume, result: JobResult): Volume {
+  const nodes = nodesInUse(view, volume);
+  // When the volume is no longer in use on several nodes, the next successful backup removes the
+  // per-node results. A failed backup keeps them, because they still show which nodes' data has
+  // been backed up.
+  if (nodes.length < 2 && result.Problem !== undefined) return volume;
+  const Places = volume.Places.map((place) => {
+    const { Backup: known, ...rest } = place;
+    const Backup = place.NodeID === result.NodeID ? result : known;
+    return Backup && nodes.length > 1 && nodes.includes(place.NodeID) ? { ...rest, Backup } : rest;
+  });
+  return { ...volume, Places };
+}
+
+/** Returns the volume after its restore, which makes the job's node the home of the job's slots. */
+function restored(view: View, before: Volume, nowMs: number): Volume {
+  const { Job, CopyProblem: _, ...rest } = before;
+  const { NodeID } = Job!;
+  const At = timeOfUse(before, nowMs);
+  const globals = slotsAtHome(before, NodeID).filter((slot) => !isReplica(slot));
+  const slots = [...new Set([...restoredSlots(before), ...globals])];
+  const Users = slots.map((slot) => ({ ...userOf(view, before, slot), At }));
+  const left = before.Places.filter((place) => {
+    const homes = slotsAtHome(before, place.NodeID);
+    const isUsedUp = homes.every((slot) => slots.includes(slot));
+    return place.NodeID !== NodeID && isUsedUp && place.Users?.some((u) => slots.includes(u.Slot));
+  });
+  // The node has set its own data and its copy aside. The other copies of the replaced data are
+  // newer than the restored data, so they must neither be overwritten nor take over.
+  const Copies = rest.Copies?.filter((copy) => copy.NodeID !== NodeID);
+  let volume = withoutOrigin({ ...rest, ...(Copies ? { Copies } : {}) }, "");
+  volume = withoutPlace(withoutOrigin(volume, NodeID), NodeID);
+  for (const { NodeID: id, GoneAt, Adopting } of left) {
+    volume = GoneAt || Adopting
+      ? withoutPlace(volume, id)
+      : withoutNote(withoutOrigin(volume, id), id);
+  }
+  const place = { NodeID, UsedAt: At, Saved: true, ...(Users.length > 0 ? { Users } : {}) };
+  return { ...withPlace(volume, place), BackupOf: NodeID };
+}
+
+function withoutNote(volume: Volume, nodeId: string): Volume {
+  const { NewerOn: _, ...place } = placeOn(volume, nodeId)!;
+  return withPlace(volume, place);
+}
+
+/** The slot's last record, or else a new one. */
+function userOf(view: View, volume: Volume, Slot: string): Omit<VolumeUser, "At"> {
+  const known = homeOf(volume, Slot)?.Users?.find((user) => user.Slot === Slot);
+  const spec = view.byName("service", serviceOfSlot(Slot))?.Spec;
+  const Stack = spec?.Labels?.[STACK_LABEL];
+  return known ??
+    { Slot, ...(Stack ? { Stack } : {}), ...(spec ? { Replicas: replicasOf(spec) } : {}) };
+}
+
+/**
+ * Cancels a backup, a restore or a check, for all its data.
+ * @throws FleetError not-found; conflict if a restore has begun to replace the data
+ */
+export function cancelJob(
+  context: ControlContext,
+  { name }: ControlArgs<"volume.cancel-job">,
+): null {
+  const { tx } = context;
+  const { Job } = findVolume(tx, name);
+  const title = dataTitle(name);
+  if (!Job) throw new FleetError("not-found", `no backup, restore or check of ${title} is running`);
+  if (Job.Replacing && tx.get("node", Job.NodeID)) {
+    const other = `, or restore on another node: fleet volume restore --node NODE ${
+      shellWord(name)
+    }`;
+    throw new FleetError(
+      "conflict",
+      `the restore of ${title} has begun to replace the data, and tasks must not start with a part of it: let it finish${
+        Job.Problem === undefined ? "" : other
+      }`,
+    );
+  }
+  // An old node's volumes are backed up one by one, under the same id.
+  for (const { ID } of [...tx.all("volume")].filter((volume) => volume.Job?.ID === Job.ID)) {
+    endJob(context, { name: ID, id: Job.ID, result: { Problem: "it was cancelled" } });
+  }
+  return null;
+}
+
+/** Sanitizes and truncates a message from a node for storage and display. */
+const sentence = (text: string) => printableSentence(text).slice(0, MAX_SENTENCE);

@@ -1,0 +1,267 @@
+/** Starts the jobs that back up, restore and check data. */
+import { FleetError, messageOf } from "../../../../base/errors.ts";
+import { shellWord } from "../../../../base/shell_words.ts";
+import { timeMs, timeText } from "../../../../model/meta.ts";
+import { nodeName } from "../../../../model/node.ts";
+import type { Node } from "../../../../model/node.ts";
+import { dataTitle, isDataName, isFolder } from "../../../../model/task_data.ts";
+import type { View } from "../../../../model/view.ts";
+import type { Volume } from "../../../../model/volume.ts";
+import { isSnapshotId } from "../../../../model/volume_backup.ts";
+import type { RestorePart, VolumeJob } from "../../../../model/volume_backup.ts";
+import { goodBackup, nextBackupMs } from "../../../../core/data/backup_state.ts";
+import {
+  backupNode,
+  hasOwnHistories,
+  nextInRound,
+  nodesForBackups,
+  nodesInUse,
+  nodeWithoutSets,
+  tooOld,
+} from "../backups.ts";
+import { companions } from "../../../../core/data/companions.ts";
+import { isReady } from "../holdings.ts";
+import { placeOn } from "../../../../core/data/home.ts";
+import { hasDataLevel } from "../../../../core/data/looks.ts";
+import { nameOfNode } from "../../../../core/data/reasons.ts";
+import { checkNobodyElse } from "../restore_nodes.ts";
+import { planRestores } from "../restore_plan.ts";
+import type { ControlContext } from "../../../../core/control/context.ts";
+import { find, findCluster } from "../../../../core/control/lookup.ts";
+import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
+import type { ControlArgs } from "../../../../core/control/methods.ts";
+import { noRepository } from "./volume_backups.ts";
+import { savedSlotsOn, withBackupResult } from "./volume_job_ends.ts";
+import { findVolume } from "./volumes.ts";
+
+/** The maximum number of volumes and folders in one job. */
+const MAX_NAMES = 100;
+
+type Wish = ControlArgs<"volume.start-job">;
+type NewJob = Pick<VolumeJob, "ID" | "Kind" | "StartedAt" | "Phase">;
+
+/**
+ * Starts a job that backs up a task's data, restores it, or verifies its backup.
+ * @throws FleetError conflict, invalid, not-found, unavailable
+ */
+export function startJob(context: ControlContext, wish: Wish): { id: string } {
+  const job: NewJob = {
+    ID: context.newId(),
+    Kind: wish.kind,
+    StartedAt: timeText(context.nowMs),
+    Phase: "wait",
+  };
+  if (wish.kind === "backup") startBackup(context, wish, job);
+  else if (wish.kind === "restore") startRestore(context, wish, job);
+  else startCheck(context, wish, job);
+  return { id: job.ID };
+}
+
+function startBackup(context: ControlContext, wish: Wish, job: NewJob): void {
+  const { tx, nowMs } = context;
+  const { name, scheduled = false } = wish;
+  const volume = findVolume(tx, name);
+  const isRound = scheduled && hasOwnHistories(tx, volume);
+  const turn = isRound ? nextInRound(tx, volume, nowMs) : undefined;
+  const chosen = wish.nodeId ?? turn ?? (scheduled ? nodesInUse(tx, volume)[0] : undefined);
+  // The plans of all the data start anew, so that one backup serves all their schedules.
+  const begun = (each: Volume): Volume => {
+    const { BackupPlan: plan } = each;
+    if (!plan) return each;
+    const Since = job.StartedAt;
+    if (!hasOwnHistories(tx, each)) return { ...each, BackupPlan: { ...plan, Since } };
+    // Only a new round does so here. Otherwise one node's retries would put off all other backups.
+    const beginsRound = (nextBackupMs(each, timeMs(plan.Since)) ?? Infinity) <= nowMs ||
+      (each.ID === name && isRound && turn === undefined);
+    return beginsRound ? { ...each, BackupPlan: { ...plan, RoundAt: Since, Since } } : each;
+  };
+  try {
+    if (!findCluster(tx).BackupRepository) throw noRepository();
+    const NodeID = backupNode(tx, volume, chosen);
+    const isSet = nodeWithoutSets(tx, NodeID) === undefined;
+    const volumes = namesToSave(tx, name, workingNode(tx, NodeID)).map((each) =>
+      findVolume(tx, each)
+    );
+    // The backup stays due, and starts after the other job.
+    if (scheduled && volumes.some(({ Job }) => Job)) return;
+    for (const each of volumes) {
+      checkIdle(each);
+      checkPresent(tx, each, NodeID);
+      if (scheduled) checkSameData(tx, each, NodeID);
+    }
+    const names = isSet ? namesField(volumes.map(({ ID }) => ID)) : {};
+    const Job = { ...job, NodeID, ...names };
+    for (const each of volumes) tx.update("volume", { ...begun(each), Job });
+  } catch (error) {
+    if (!scheduled) throw error;
+    // A scheduled backup could not start. Record this as a failed backup, so that users find out.
+    const result = { ID: job.ID, NodeID: chosen ?? "", At: job.StartedAt };
+    tx.update(
+      "volume",
+      withBackupResult(tx, begun(volume), { ...result, Problem: messageOf(error) }),
+    );
+  }
+}
+
+/** All data of the volume's tasks that the node can back up. */
+function namesToSave(view: View, name: string, node: Node): string[] {
+  if (isFolder(name) && !hasDataLevel(node)) throw tooOld(node, "back up folders");
+  return companions(view, name, node.ID).filter((each) => hasDataLevel(node) || !isFolder(each));
+}
+
+function namesField(names: readonly string[]): Pick<VolumeJob, "Names"> {
+  if (names.length <= MAX_NAMES) return names.length > 1 ? { Names: names.toSorted() } : {};
+  throw new FleetError(
+    "invalid",
+    `${
+      names[0]
+    } belongs to more than ${MAX_NAMES} volumes and folders: let its services share fewer`,
+  );
+}
+
+function checkIdle({ ID, Job, Move }: Volume): void {
+  if (Job) throw new FleetError("conflict", `a ${Job.Kind} of ${ID} runs already`);
+  if (Move) throw new FleetError("conflict", `${dataTitle(ID)} is being moved`);
+}
+
+function checkPresent(view: View, volume: Volume, nodeId: string): void {
+  const { GoneAt, Adopting } = placeOn(volume, nodeId)!;
+  if (!GoneAt && !Adopting) return;
+  throw new FleetError(
+    "conflict",
+    `${dataTitle(volume.ID)} is missing on ${nameOfNode(view, nodeId)}: see fleet volume ls`,
+  );
+}
+
+/**
+ * Checks that the node holds the same data that earlier backups were made from.
+ * @throws FleetError conflict if the node's data might be different
+ */
+function checkSameData(view: View, volume: Volume, nodeId: string): void {
+  const { ID: name, BackupOf, SavedSlots } = volume;
+  const { Saved, AnewAt, Backup } = placeOn(volume, nodeId)!;
+  const isApart = hasOwnHistories(view, volume);
+  const isOther = isApart
+    ? savedSlotsOn(view, volume, nodeId).some((slot) => SavedSlots?.includes(slot))
+    // Older versions recorded only `Backup` while several nodes had data of their own.
+    : BackupOf !== undefined && BackupOf !== nodeId && (SavedSlots || !Backup);
+  if (AnewAt ? !goodBackup(volume) : Saved || !isOther) return;
+  const node = nameOfNode(view, nodeId);
+  const words = `${isApart ? `--node ${shellWord(node)} ` : ""}${shellWord(name)}`;
+  throw new FleetError(
+    "conflict",
+    `the data on ${node} may not be what was backed up before: fleet volume restore ${words} restores the backup, fleet volume backup ${words} continues with the present data`,
+  );
+}
+
+function startRestore(context: ControlContext, wish: Wish, job: NewJob): void {
+  const { tx } = context;
+  checkName(tx, wish.name);
+  const { NodeID, Parts } = wish.parts && wish.nodeId !== undefined
+    ? { NodeID: wish.nodeId, Parts: wish.parts }
+    : restoreOfOne(tx, wish);
+  const isAside = Parts.every(({ Snapshot }) => Snapshot === undefined);
+  if (!isAside && !findCluster(tx).BackupRepository) throw noRepository();
+  const node = workingNode(tx, NodeID, !isAside);
+  const names = [...new Set(Parts.map(({ Name }) => Name))];
+  if (!names.includes(wish.name) || names.length < Parts.length) {
+    throw new FleetError("invalid", `a restore of ${wish.name} must name it, and nothing twice`);
+  }
+  const old = nodeWithoutSets(tx, NodeID);
+  const isOneSnapshot = new Set(Parts.map(({ Snapshot }) => Snapshot)).size < Parts.length;
+  if (old && isAside) throw tooOld(old, "restore data that was set aside");
+  if (old && isOneSnapshot) throw tooOld(old, "restore a snapshot of several volumes");
+  if (names.some(isFolder) && !hasDataLevel(node)) throw tooOld(node, "restore folders");
+  for (const name of names) checkName(tx, name);
+  const volumes = names.map((name) => volumeToFill(context, name));
+  const followsOther = volumes.some((volume) => mayFollow(volume, Parts));
+  for (const [i, { Name: name, Snapshot, Time, Slots }] of Parts.entries()) {
+    const { Job: _, ...idle } = volumes[i]!;
+    checkIdle(mayFollow(volumes[i]!, Parts) ? idle : volumes[i]!);
+    if (idle.Places.some(({ Adopting, NodeID }) => Adopting && isReady(tx, NodeID))) {
+      throw new FleetError(
+        "conflict",
+        `a copy of ${dataTitle(name)} takes over: restore afterwards`,
+      );
+    }
+    checkNobodyElse(tx, { name, slots: Slots }, node);
+    const Job: VolumeJob = {
+      ...{ ...job, NodeID, Slots, ...namesField(names) },
+      ...(isAside ? { Aside: checkedTime(Time) } : { Snapshot: checkedSnapshot(Snapshot) }),
+      ...(followsOther ? { Phase: "stop", Replacing: true } : {}),
+    };
+    tx.update("volume", { ...idle, Job });
+  }
+}
+
+/** Whether the volume's restore is stuck halfway, and the parts replace all that it has touched. */
+function mayFollow({ ID, Job }: Volume, parts: readonly RestorePart[]): boolean {
+  if (!Job?.Replacing || Job.Problem === undefined) return false;
+  const { Slots: own } = parts.find(({ Name }) => Name === ID)!;
+  return (Job.Slots ?? []).every((slot) => own.includes(slot)) &&
+    (Job.Names ?? []).every((name) => parts.some(({ Name }) => Name === name));
+}
+
+/** Plans the restore for a manager of an older version, which only names a snapshot. */
+function restoreOfOne(view: View, { name, nodeId, snapshot: id }: Wish) {
+  if (!findCluster(view).BackupRepository) throw noRepository();
+  const snapshot = { ID: checkedSnapshot(id), Volume: name, Time: "" };
+  const wish = { names: [name], snapshot, ...(nodeId === undefined ? {} : { nodeId }) };
+  const { restores: [restore], problems } = planRestores(view, [snapshot], wish);
+  if (restore) return restore;
+  throw problems[0];
+}
+
+function startCheck(context: ControlContext, { name, nodeId, snapshot }: Wish, job: NewJob): void {
+  const { tx } = context;
+  checkName(tx, name);
+  if (!findCluster(tx).BackupRepository) throw noRepository();
+  const volume = volumeToFill(context, name);
+  checkIdle(volume);
+  const Snapshot = checkedSnapshot(snapshot);
+  const { ID: NodeID } = workingNode(tx, nodeId ?? checkNode(tx, volume));
+  tx.update("volume", { ...volume, Job: { ...job, NodeID, Snapshot } });
+}
+
+/**
+ * Chooses the node that verifies a backup. Prefers the node that made the last successful backup,
+ * because the repository may be a folder that other nodes do not have.
+ */
+function checkNode(view: View, volume: Volume): string {
+  const nodes = nodesForBackups(view);
+  const node = nodes.find(({ ID }) => ID === goodBackup(volume)?.NodeID) ?? nodes[0];
+  if (node) return node.ID;
+  throw new FleetError("unavailable", "no node that answers can read backups");
+}
+
+/** @throws FleetError not-found, unavailable */
+function workingNode(view: View, id: string, needsRestic = true): Node {
+  const node = find(view, "node", id);
+  if (node.Status.State !== "ready") {
+    throw new FleetError("unavailable", `node ${nodeName(node)} is ${node.Status.State}`);
+  }
+  const problem = node.Description?.Volumes?.BackupProblem;
+  if (problem === undefined || !needsRestic) return node;
+  throw new FleetError("unavailable", `${nodeName(node)} cannot do this: ${problem}`);
+}
+
+function checkName(view: View, name: string): void {
+  if (!isDataName(name)) throw new FleetError("invalid", `"${name}" is not a volume name`);
+  checkManagersKnow(view, "volumes");
+}
+
+function checkedSnapshot(id = ""): string {
+  if (isSnapshotId(id)) return id;
+  throw new FleetError("invalid", `"${id}" is not a snapshot: see fleet volume snapshots`);
+}
+
+function checkedTime(time: string): string {
+  if (/^\d[\w:.-]{0,39}$/.test(time)) return time;
+  throw new FleetError("invalid", `"${time}" is not a time of set-aside data: see fleet volume ls`);
+}
+
+/** Returns the volume to restore or check, and creates its record if there is none. */
+function volumeToFill({ tx }: ControlContext, name: string): Volume {
+  if (!tx.get("volume", name)) tx.create("volume", { ID: name, Places: [] });
+  return tx.get("volume", name)!;
+}

@@ -1,0 +1,295 @@
+import { FleetError } from "../../../../base/errors.ts";
+import { timeText } from "../../../../model/meta.ts";
+import { nodeName } from "../../../../model/node.ts";
+import type { Node } from "../../../../model/node.ts";
+import { replicasOf } from "../../../../model/service.ts";
+import { slotName } from "../../../../model/task.ts";
+import { dataNames, dataTitle, overlaps } from "../../../../model/task_data.ts";
+import { isTerminal } from "../../../../model/task_state.ts";
+import type { View } from "../../../../model/view.ts";
+import { companions } from "../../../../core/data/companions.ts";
+import { homeOf, placeOn, slotsAtHome, timeOfUse } from "../../../../core/data/home.ts";
+import { forbiddenOn, moveTarget } from "../../../../core/data/obstacles.ts";
+import { nameOfNode, nameOfPlace } from "../../../../core/data/reasons.ts";
+import { dataOf, nextTaskOf, serviceOfSlot } from "../../../../core/data/task_data.ts";
+import type { ControlContext } from "../../../../core/control/context.ts";
+import { find } from "../../../../core/control/lookup.ts";
+import type { ControlArgs } from "../../../../core/control/methods.ts";
+import {
+  backupsFollow,
+  choosePlace,
+  findVolume,
+  inNewFolder,
+  runningUsers,
+  storedSentence,
+} from "./volumes.ts";
+
+/**
+ * Starts moving a volume's data to another node, together with the other volumes that the same
+ * tasks use. If `to` is omitted, picks the node that has the fewest volumes and can run the tasks.
+ * @throws FleetError not-found, conflict, invalid, unavailable
+ */
+export function moveVolume(
+  context: ControlContext,
+  { name, from, to }: ControlArgs<"volume.move">,
+): { id: string; to: string } {
+  const { tx, nowMs, newId } = context;
+  const volume = findVolume(tx, name);
+  if (volume.Move) {
+    if (to === undefined || volume.Move.To === to) {
+      return { id: volume.Move.ID, to: volume.Move.To };
+    }
+    throw new FleetError(
+      "conflict",
+      `${dataTitle(name)} is being moved to ${nameOfNode(tx, volume.Move.To)} already`,
+    );
+  }
+  const place = choosePlace(tx, volume, from, "--from");
+  if (!tx.get("node", place.NodeID)) {
+    throw new FleetError(
+      "conflict",
+      `${dataTitle(name)} is on ${nameOfPlace(tx, place)}, which was removed: join it again first`,
+    );
+  }
+  movingNode(tx, place.NodeID);
+  const target = to === undefined ? bestTarget(tx, name, place.NodeID) : movingNode(tx, to);
+  if (place.NodeID === target.ID) {
+    throw new FleetError("conflict", `${dataTitle(name)} is on ${nodeName(target)} already`);
+  }
+  const names = companions(tx, name, place.NodeID);
+  for (const each of names) checkSource(tx, each, place.NodeID);
+  const isChosen = from !== undefined && to !== undefined;
+  const id = newId();
+  for (const each of names) {
+    checkMove(tx, each, { from: place.NodeID, to: target, isChosen });
+    const Move = {
+      ID: id,
+      From: place.NodeID,
+      To: target.ID,
+      ...(each === name ? {} : { With: name }),
+      Phase: "copy" as const,
+      StartedAt: timeText(nowMs),
+    };
+    tx.update("volume", { ...findVolume(tx, each), Move });
+  }
+  return { id, to: target.ID };
+}
+
+/**
+ * Returns the node, after checking that it can send or receive a volume.
+ * @throws FleetError not-found, unavailable
+ */
+function movingNode(view: View, id: string): Node {
+  const node = find(view, "node", id);
+  const name = nodeName(node);
+  const { Status: { State }, Description } = node;
+  if (State !== "ready") throw new FleetError("unavailable", `node ${name} is ${State}`);
+  const problem = Description?.Volumes?.Problem;
+  if (problem === undefined) return node;
+  throw new FleetError("unavailable", `${name} cannot move volumes: ${problem}`);
+}
+
+/** Throws unless the node has the data, and no other service uses a part of it. */
+function checkSource(view: View, name: string, from: string): void {
+  const { GoneAt, Adopting } = placeOn(view.get("volume", name), from)!;
+  if (GoneAt || Adopting) {
+    throw new FleetError(
+      "conflict",
+      `${dataTitle(name)} is not on ${nameOfNode(view, from)} now: see fleet volume ls`,
+    );
+  }
+  for (const task of view.tasksOfNode(from)) {
+    const part = dataNames(task).find((other) => other !== name && overlaps(other, name));
+    if (part === undefined || isTerminal(task.Status.State)) continue;
+    throw new FleetError(
+      "conflict",
+      `${dataTitle(name)} overlaps ${part}, which ${
+        slotName(task)
+      } uses: give both services the same folder`,
+    );
+  }
+}
+
+/**
+ * Throws unless the volume can move to the node `to`. `isChosen` is true if the user has explicitly
+ * chosen which node's data to keep. The move may then set aside data that the target node already
+ * has for this volume.
+ */
+function checkMove(
+  view: View,
+  name: string,
+  { from, to, isChosen }: { from: string; to: Node; isChosen: boolean },
+): void {
+  if (findVolume(view, name).Move) {
+    throw new FleetError(
+      "conflict",
+      `${dataTitle(name)}, which the same tasks use, is being moved`,
+    );
+  }
+  const { Job } = findVolume(view, name);
+  if (Job) {
+    throw new FleetError(
+      "conflict",
+      `a ${Job.Kind} of ${dataTitle(name)} runs: move it afterwards`,
+    );
+  }
+  const fixed = runningUsers(view, from).get(name)?.find(({ Slot }) => Slot === undefined);
+  if (fixed) {
+    throw new FleetError(
+      "conflict",
+      `${dataTitle(name)} is used by ${
+        slotName(fixed)
+      }, which runs on every node and cannot follow`,
+    );
+  }
+  const once = runningUsers(view, from).get(name)?.find(({ Spec }) =>
+    Spec.RestartPolicy?.Condition === "none"
+  );
+  if (once) {
+    throw new FleetError(
+      "conflict",
+      `${slotName(once)} uses ${
+        dataTitle(name)
+      } and may not start a second time: wait until it has ended`,
+    );
+  }
+  const there = isChosen ? undefined : ownerOn(view, name, to.ID);
+  if (there !== undefined) {
+    throw new FleetError(
+      "conflict",
+      `${there} uses other data of ${dataTitle(name)} on ${
+        nodeName(to)
+      }: stop it, or name the data to keep with --from`,
+    );
+  }
+  const sibling = siblingOn(view, name, from, to.ID);
+  if (sibling !== undefined) {
+    throw new FleetError(
+      "conflict",
+      `${nameOfNode(view, to.ID)} has the data of ${sibling}, and two replicas would write to ${
+        dataTitle(name)
+      }: choose another node`,
+    );
+  }
+  const forbidden = forbiddenOn(view, name, { from, to });
+  if (forbidden !== undefined) {
+    throw new FleetError("conflict", `${forbidden}, and ${nodeName(to)} is none`);
+  }
+}
+
+/** A replica on the node `to` that would share the moved data with another replica. */
+function siblingOn(view: View, name: string, from: string, to: string): string | undefined {
+  const volume = findVolume(view, name);
+  const moving = (placeOn(volume, from)?.Users ?? []).map(({ Slot }) => Slot);
+  return slotsAtHome(volume, to).find((slot) => {
+    const task = nextTaskOf(view, slot);
+    return task && !moving.includes(slot) &&
+      task.Slot! <= replicasOf(view.get("service", task.ServiceID!)!.Spec) &&
+      dataOf(view, task).some((data) => data.name === name && !data.isCommon) &&
+      moving.some((other) => serviceOfSlot(other) === serviceOfSlot(slot));
+  });
+}
+
+/** The slot that uses a volume's data on a node, or will use it when its next task starts. */
+function ownerOn(view: View, name: string, nodeId: string): string | undefined {
+  const [task] = runningUsers(view, nodeId).get(name) ?? [];
+  if (task) return slotName(task);
+  const volume = findVolume(view, name);
+  const wanted = new Set(
+    [...view.all("task")].filter(({ DesiredState, Status }) =>
+      ["ready", "running"].includes(DesiredState) && !isTerminal(Status.State)
+    ).map(slotName),
+  );
+  return volume.Places.find(({ NodeID }) => NodeID === nodeId)?.Users?.find(({ Slot }) =>
+    wanted.has(Slot) && homeOf(volume, Slot)?.NodeID === nodeId
+  )?.Slot;
+}
+
+/** @throws FleetError unavailable if no other node can take the volume's tasks */
+function bestTarget(view: View, name: string, from: string): Node {
+  const best = moveTarget(view, name, from);
+  if (best) return best;
+  throw new FleetError("unavailable", `no other node can take ${dataTitle(name)} and its tasks`);
+}
+
+/** The volumes that move together. */
+const movedWith = (view: View, id: string) =>
+  [...view.all("volume")].filter(({ Move }) => Move?.ID === id);
+
+/** Records the progress of a move. Returns false if the move has ended already. */
+export function progressMove(
+  { tx }: ControlContext,
+  { id, move }: ControlArgs<"volume.progress">,
+): boolean {
+  const volumes = movedWith(tx, id);
+  for (const volume of volumes) {
+    tx.update("volume", { ...volume, Move: { ...volume.Move!, ...move } });
+  }
+  return volumes.length > 0;
+}
+
+/**
+ * Ends a move. The data is now at the target, unless the result has a `Problem`, in which case it
+ * is still at the source. Returns false if the move had already ended; the caller must then not
+ * remove any data.
+ */
+export function endMove(
+  { tx, nowMs }: ControlContext,
+  { id, result: { Problem, ...result } }: ControlArgs<"volume.moved">,
+): boolean {
+  const volumes = movedWith(tx, id);
+  for (const volume of volumes) {
+    const { Move, ...rest } = volume;
+    const { From, To } = Move!;
+    const LastMove = { ID: id, From, To, At: timeText(nowMs), ...result };
+    if (Problem !== undefined) {
+      // A move uses up any standby copy on the target node. If the move failed in the `switch`
+      // phase, that copy is already gone, so drop its record.
+      const Copies = (rest.Copies ?? []).filter(({ NodeID }) =>
+        Move!.Phase === "copy" || NodeID !== To
+      );
+      tx.update("volume", {
+        ...rest,
+        ...(rest.Copies ? { Copies } : {}),
+        LastMove: { ...LastMove, Problem: storedSentence(Problem) },
+      });
+      continue;
+    }
+    const { NewerOn, ...place } = inNewFolder(placeOn(volume, From) ?? { NodeID: To });
+    const others = volume.Places.filter(({ NodeID }) => NodeID !== From && NodeID !== To)
+      .map((other) => other.NewerOn === From ? { ...other, NewerOn: To } : other);
+    const Copies = (volume.Copies ?? []).filter(({ NodeID }) => NodeID !== To)
+      .map((copy) => {
+        // The move has set the target's own data aside, so the copies of that data have no source.
+        const source = copy.From === To ? copy.NodeID : copy.From;
+        return { ...copy, From: source === From ? To : source };
+      });
+    const At = timeOfUse(volume, nowMs);
+    // Slots whose data was set aside on the target continue with the moved data.
+    const users = [...placeOn(volume, To)?.Users ?? []]
+      .filter(({ Slot }) => homeOf(volume, Slot)?.NodeID === To).concat(place.Users ?? []);
+    const Users = users.filter((user) => users.findLast(({ Slot }) => Slot === user.Slot) === user)
+      .map((user) => ({ ...user, At }));
+    const note = NewerOn === undefined || NewerOn === To ? {} : { NewerOn };
+    const Places = [...others, { ...place, ...note, Users, NodeID: To, UsedAt: At }];
+    tx.update("volume", {
+      ...rest,
+      ...backupsFollow(volume, From, To),
+      LastMove,
+      Copies,
+      Places,
+    });
+  }
+  return volumes.length > 0;
+}
+
+/** Cancels a move. The data stays where it is. @throws FleetError not-found */
+export function cancelMove(
+  context: ControlContext,
+  { name }: ControlArgs<"volume.cancel">,
+): null {
+  const { Move } = findVolume(context.tx, name);
+  if (!Move) throw new FleetError("not-found", `${dataTitle(name)} is not being moved`);
+  endMove(context, { id: Move.ID, result: { Problem: "it was cancelled" } });
+  return null;
+}

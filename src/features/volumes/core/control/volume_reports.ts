@@ -1,0 +1,239 @@
+import { timeMs, timeText } from "../../../../model/meta.ts";
+import { nodeName } from "../../../../model/node.ts";
+import { servicesMounting } from "../../../../model/relations.ts";
+import { slotName } from "../../../../model/task.ts";
+import type { Task } from "../../../../model/task.ts";
+import { dataNames, isDataName, isFolder } from "../../../../model/task_data.ts";
+import { isTerminal } from "../../../../model/task_state.ts";
+import { isOnNode } from "../../../../model/task_transitions.ts";
+import type { View } from "../../../../model/view.ts";
+import { MAX_VOLUMES } from "../../../../model/volume.ts";
+import type { NodeData, Volume, VolumePlace } from "../../../../model/volume.ts";
+import { hasCopyOf, homeOf, placeOn, slotsAtHome } from "../../../../core/data/home.ts";
+import { dataOf, nextTaskOf, staysWithData } from "../../../../core/data/task_data.ts";
+import { withPlace, withUse } from "../../../../core/data/uses.ts";
+import { isLeftBehind } from "../../../../core/data/whereabouts.ts";
+import type { ControlContext } from "../../../../core/control/context.ts";
+import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
+import type { ControlArgs } from "../../../../core/control/methods.ts";
+import {
+  reunited,
+  saveVolume,
+  withoutOrigin,
+  withoutPlace,
+} from "../../../../core/control/volume_places.ts";
+
+/** The maximum number of volumes and folders recorded for one node. */
+const MAX_PER_NODE = 1_000;
+/** How long users are told that a volume was made anew. */
+const ANEW_TOLD_MS = 7 * 24 * 60 * 60_000;
+
+/** One node's answer about one volume or folder. */
+interface Sighting {
+  readonly view: View;
+  readonly nowMs: number;
+  readonly nodeId: string;
+  /** Undefined if the node does not have the data. */
+  readonly data: NodeData | undefined;
+  /** False for an old node, which only names the volumes that are in use or not empty. */
+  readonly isExact: boolean;
+  /** The node's tasks that mount the data. */
+  readonly tasks: readonly Task[];
+  /** Whether one of these tasks may write to the data after the node has answered. */
+  readonly isInUse: boolean;
+}
+
+/** Records which data a node has, and which slots use it. */
+export function reportVolumes(
+  { tx, nowMs }: Pick<ControlContext, "tx" | "nowMs">,
+  { nodeId, volumes, exact, asked, keepsOthers = false }: ControlArgs<"volume.report">,
+): null {
+  if (!tx.get("node", nodeId)) return null;
+  checkManagersKnow(tx, "volumes");
+  const entries = exact?.data ?? volumes.map((name) => ({ name, isShared: false, isEmpty: false }));
+  const found = new Map(entries.filter(({ name }) => isDataName(name)).map((d) => [d.name, d]));
+  const formerIds = formerIdsOf(tx, nodeId, found);
+  const known = [...tx.all("volume")]
+    .filter((volume) => [nodeId, ...formerIds].some((id) => placeOn(volume, id)))
+    .map(({ ID }) => ID);
+  const users = Map.groupBy(
+    [...tx.tasksOfNode(nodeId)].flatMap((task) => dataNames(task).map((name) => ({ name, task }))),
+    ({ name }) => name,
+  );
+  for (const name of [...new Set([...known, ...found.keys()])].slice(0, MAX_PER_NODE)) {
+    if (isFolder(name) && !exact?.folders.includes(name)) continue;
+    if (keepsOthers && !found.has(name)) continue;
+    const stored = tx.get("volume", name);
+    if (stored ? isOvertaken(stored, nodeId, asked) : tx.count("volume") >= MAX_VOLUMES) continue;
+    const tasks = (users.get(name) ?? []).map(({ task }) => task);
+    const isInUse = tasks.some(({ Status, Version }) =>
+      !isTerminal(Status.State) || Version.Index > (asked?.index ?? Infinity)
+    );
+    const data = found.get(name);
+    const sighting = { view: tx, nowMs, nodeId, data, isExact: !!exact, tasks, isInUse };
+    const volume = stored ?? { ID: name, Places: [] } as unknown as Volume;
+    saveVolume(tx, withUsers(sighted(rejoined(volume, formerIds, sighting), sighting), sighting));
+  }
+  return null;
+}
+
+/** Whether fleet has replaced the data since the node was asked, or is doing so now. */
+export function isOvertaken(
+  volume: Volume,
+  nodeId: string,
+  asked: ControlArgs<"volume.report">["asked"],
+): boolean {
+  const place = placeOn(volume, nodeId);
+  if (volume.Job?.Phase === "stop" || volume.Move?.Phase === "switch" || place?.Adopting) {
+    return true;
+  }
+  if (!asked) return false;
+  const before = Object.hasOwn(asked.usedAt, volume.ID) ? asked.usedAt[volume.ID] : undefined;
+  return before !== (place && (place.UsedAt ?? ""));
+}
+
+/** Whether the place's node has gone from the cluster, so that its machine can be a new node. */
+function isFormer(view: View, { NodeID }: VolumePlace): boolean {
+  const node = view.get("node", NodeID);
+  return !node || (node.HostnameReleased === true && node.Status.State === "down");
+}
+
+/** The nodes that this machine was before: they had its name, and some of its data. */
+function formerIdsOf(view: View, nodeId: string, found: ReadonlyMap<string, NodeData>): string[] {
+  const node = view.get("node", nodeId)!;
+  const names = [nodeName(node), node.Description?.Hostname];
+  const places = [...found.values()].flatMap(({ name, birth }) =>
+    (view.get("volume", name)?.Places ?? []).filter((place) =>
+      birth !== undefined && place.Birth === birth && isFormer(view, place) &&
+      names.includes(place.NodeName ?? view.get("node", place.NodeID)?.Description?.Hostname ?? "")
+    )
+  );
+  return [...new Set(places.map(({ NodeID }) => NodeID))];
+}
+
+/**
+ * Recognises the data of a machine that has left the cluster and joined it again as a new node.
+ * Data that it has lost meanwhile becomes its missing data, and so stays with the rest.
+ */
+function rejoined(volume: Volume, formerIds: readonly string[], sighting: Sighting): Volume {
+  const { view, nodeId, data } = sighting;
+  const name = nodeName(view.get("node", nodeId)!);
+  const isFound = (place: VolumePlace) =>
+    data && !data.isEmpty && isFormer(view, place) &&
+    (place.Birth && data.birth ? place.Birth === data.birth : place.NodeName === name);
+  const old = volume.Places.find(isFound) ??
+    volume.Places.find(({ NodeID }) => formerIds.includes(NodeID) && !placeOn(volume, nodeId));
+  return old && old.NodeID !== nodeId ? reunited(volume, old.NodeID, nodeId) : volume;
+}
+
+/** Updates the volume's place on the node from the node's answer. */
+function sighted(volume: Volume, sighting: Sighting): Volume {
+  const { view, nodeId, data, isExact, isInUse, nowMs } = sighting;
+  const place = placeOn(volume, nodeId);
+  const isMounted = isInUse || servicesMounting(view, volume.ID).length > 0;
+  if (data?.isShared) {
+    return isMounted
+      ? withPlace(volume, { NodeID: nodeId, Shared: true })
+      : withoutPlace(volume, nodeId);
+  }
+  const isOther = !!place?.Birth && !!data?.birth && place.Birth !== data.birth;
+  if (!data || (data.isEmpty && (isOther || place?.GoneAt))) return missing(volume, sighting);
+  if (!place && data.isEmpty && !isInUse) return volume;
+  const isUnused = !place?.Users?.length && !volume.CopyPlan && !volume.BackupPlan;
+  if (isFolder(volume.ID) && isUnused && !isMounted) return withoutPlace(volume, nodeId);
+  const { GoneAt: _, Shared: __, AnewAt, ...rest } = place ?? { NodeID: nodeId } as VolumePlace;
+  if (data.isEmpty && !rest.Filled && isIdle(volume, sighting)) {
+    return withoutPlace(volume, nodeId);
+  }
+  const next = withPlace(volume, {
+    ...rest,
+    ...(isExact && !data.isEmpty ? { Filled: true } : {}),
+    ...(data.birth ? { Birth: data.birth } : {}),
+    ...(AnewAt && nowMs - timeMs(AnewAt) < ANEW_TOLD_MS ? { AnewAt } : {}),
+    ...(isOther && rest.Filled && rest.Users?.length ? { AnewAt: timeText(nowMs) } : {}),
+  });
+  return isOther && rest.Filled ? withoutOrigin(next, nodeId) : next;
+}
+
+/** Whether no task is about to fill the empty data, and no slot needs it beside its other data. */
+function isIdle(volume: Volume, { view, nodeId, isInUse }: Sighting): boolean {
+  const slots = slotsAtHome(volume, nodeId);
+  const hasMore = (other: Volume) =>
+    other.ID !== volume.ID && placeOn(other, nodeId)?.Filled &&
+    slots.some((slot) => homeOf(other, slot)?.NodeID === nodeId);
+  return !isInUse && ![...view.all("volume")].some(hasMore);
+}
+
+/** Handles data that the node does not have, or has only as a new, empty folder. */
+function missing(volume: Volume, sighting: Sighting): Volume {
+  const { view, nodeId, isExact, isInUse, nowMs } = sighting;
+  const place = placeOn(volume, nodeId);
+  if (!place || place.GoneAt && isAwaitedData(view, volume, place)) return volume;
+  const wasThere = place.Filled || place.Birth !== undefined || hasCopyOf(volume, nodeId);
+  // The scheduler records a task's data before the node creates it.
+  if (!wasThere && !place.Shared && (isInUse || isExact && !isIdle(volume, sighting))) {
+    return volume;
+  }
+  return wasThere && isAwaitedData(view, volume, place)
+    ? withPlace(volume, { ...place, GoneAt: timeText(nowMs) })
+    : withoutPlace(volume, nodeId);
+}
+
+/**
+ * Whether tasks must wait for missing data. They do if it has a copy, or if the service that used
+ * it still exists and stays with its data. A service that was created anew starts afresh.
+ */
+function isAwaitedData(view: View, volume: Volume, place: VolumePlace): boolean {
+  if (hasCopyOf(volume, place.NodeID)) return true;
+  return slotsAtHome(volume, place.NodeID).some((slot) => {
+    const task = nextTaskOf(view, slot);
+    const { At } = place.Users!.find(({ Slot }) => Slot === slot)!;
+    return task && timeMs(task.CreatedAt) <= timeMs(place.UsedAt ?? At) &&
+      staysWithData(view, task) &&
+      dataOf(view, task).some(({ name, counts }) => counts && name === volume.ID);
+  });
+}
+
+/**
+ * Records the running tasks as users. The scheduler has done so already, except for global services
+ * and for tasks that an older version placed.
+ */
+function withUsers(before: Volume, { view, nowMs, nodeId, tasks }: Sighting): Volume {
+  let volume = before;
+  for (const task of tasks.toSorted((a, b) => a.ID < b.ID ? -1 : 1)) {
+    const data = dataOf(view, task).find(({ name }) => name === volume.ID);
+    const isUser = task.Status.State === "running" && data && placeOn(volume, nodeId) &&
+      !(task.Slot === undefined && isFolder(volume.ID));
+    if (!isUser) continue;
+    const home = homeOf(volume, slotName(task));
+    if (home && home.NodeID !== nodeId && isReplaced(view, task, volume)) continue;
+    volume = withUse(view, volume, { task, data, nowMs });
+    const place = placeOn(volume, nodeId)!;
+    if (!place.Shared && task.RunningAt !== undefined && task.RunningAt > (place.UsedAt ?? "")) {
+      volume = withPlace(volume, { ...place, UsedAt: task.RunningAt });
+    }
+  }
+  return volume;
+}
+
+/** Whether the task's slot continues, or will continue, with other data. */
+function isReplaced(view: View, task: Task, volume: Volume): boolean {
+  const isWanted = ({ DesiredState }: Task) => !["shutdown", "remove"].includes(DesiredState);
+  return !isWanted(task) || isLeftBehind(view, task, volume) ||
+    [...view.tasksOfService(task.ServiceID ?? "")].some((other) =>
+      other.ID !== task.ID && other.Slot === task.Slot && isWanted(other) &&
+      isOnNode(other.Status.State)
+    );
+}
+
+/** Records that the nodes were asked for the data of these pending tasks. */
+export function recordLooks(
+  { tx }: ControlContext,
+  { taskIds, index }: ControlArgs<"volume.looked">,
+): null {
+  for (const id of taskIds) {
+    const task = tx.get("task", id);
+    if (task?.Status.State === "pending") tx.update("task", { ...task, DataLook: index });
+  }
+  return null;
+}

@@ -1,0 +1,115 @@
+import { nodeName } from "../../../model/node.ts";
+import { slotName } from "../../../model/task.ts";
+import type { Task } from "../../../model/task.ts";
+import type { View } from "../../../model/view.ts";
+import { cleanPath, dataNames, isFolder } from "../../../model/task_data.ts";
+import type { ListedVolume } from "../model/volume_list.ts";
+import { backupTrouble, goodBackupAt } from "../../../core/data/backup_state.ts";
+import { copiedSets } from "../../../core/data/copied_sets.ts";
+import { slotsAtHome } from "../../../core/data/home.ts";
+import { dataNote, nameOfNode, nameOfPlace } from "../../../core/data/reasons.ts";
+import { dataOf, nextTaskOf } from "../../../core/data/task_data.ts";
+import { prospects } from "./prospects.ts";
+
+/** Lists the volumes. A volume has one row for each node that holds data for it. */
+export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
+  const rows: ListedVolume[] = [];
+  const sets = copiedSets(view);
+  for (const volume of [...view.all("volume")].sort((a, b) => a.ID < b.ID ? -1 : 1)) {
+    const { ID: Name, Copies = [], CopyPlan, CopyProblem, Move, LastMove } = volume;
+    const backupProblem = backupTrouble(volume, nowMs);
+    const shared = {
+      Name,
+      ...(backupProblem === undefined ? {} : { BackupProblem: backupProblem }),
+      ...(CopyPlan ? { CopyPlan } : {}),
+      ...(CopyProblem === undefined ? {} : { CopyProblem }),
+      ...(LastMove ? { LastMove } : {}),
+    };
+    for (const place of volume.Places.filter(({ Shared }) => !Shared)) {
+      const set = sets.find(({ names, from }) => from === place.NodeID && names.includes(Name));
+      const Slots = slotsAtHome(volume, place.NodeID).filter((slot) => needs(view, slot, Name))
+        .sort();
+      const tasks = tasksWith(view, place.NodeID, Name);
+      const node = view.get("node", place.NodeID);
+      const [note] = tasks.flatMap((task) => dataNote(view, task) ?? []);
+      const backup = goodBackupAt(volume, place);
+      rows.push({
+        ...shared,
+        ...(backup ? { BackupAt: backup.At } : {}),
+        ...(set ? { CopyPlan: set.plan } : {}),
+        Node: nameOfPlace(view, place),
+        NodeID: place.NodeID,
+        Available: node?.Status.State === "ready" && !place.GoneAt,
+        ...(place.GoneAt ? { Missing: true } : {}),
+        ...(node ? {} : { Removed: true }),
+        Slots,
+        ...prospects(view, Name, Slots, set),
+        Tasks: tasks.map(slotName).sort(),
+        ...(tasks.some(({ Slot }) => Slot === undefined) ? { Fixed: true } : {}),
+        ...(place.UsedAt === undefined ? {} : { UsedAt: place.UsedAt }),
+        Copies: Copies.filter(({ From }) => From === place.NodeID).map(({ NodeID, At, Bytes }) => ({
+          Node: nameOfNode(view, NodeID),
+          At,
+          Bytes,
+        })),
+        ...(Move?.From === place.NodeID
+          ? { Move: { ...Move, ToName: nameOfNode(view, Move.To) } }
+          : {}),
+        ...(note === undefined ? {} : { Note: note }),
+      });
+    }
+  }
+  return rows;
+}
+
+const needs = (view: View, slot: string, name: string): boolean => {
+  const task = nextTaskOf(view, slot);
+  return task !== undefined && dataOf(view, task).some((data) => data.name === name);
+};
+
+export function tasksWith(view: View, nodeId: string, name: string): Task[] {
+  return [...view.tasksOfNode(nodeId)].filter((task) =>
+    task.Status.State === "running" && dataNames(task).includes(name)
+  );
+}
+
+/** Names of the services that mount a volume, or would mount it after a rollback. */
+export function servicesWith(view: View, name: string): string[] {
+  const users = (view.get("volume", name)?.Places ?? [])
+    .flatMap(({ Users = [] }) => Users.map(({ Slot }) => Slot.slice(0, Slot.lastIndexOf("."))));
+  return [...view.all("service")].filter(({ Spec, PreviousSpec, ID }) => {
+    const sources = [Spec, PreviousSpec]
+      .flatMap((spec) => spec?.TaskTemplate?.ContainerSpec?.Mounts ?? [])
+      .flatMap(({ Type, Source = "" }) =>
+        Type === "tmpfs" ? [] : [isFolder(Source) ? cleanPath(Source) : Source]
+      );
+    // A mount source can be a template, such as `data-{{.Task.Slot}}`, which cannot be compared
+    // with the volume's name. In that case, check whether the service's tasks have used the volume.
+    const isUser = users.includes(Spec.Name ?? ID);
+    return sources.includes(name) || (isUser && sources.some((source) => source.includes("{{")));
+  }).map(({ Spec, ID }) => Spec.Name ?? ID).sort();
+}
+
+/** Says why the data that services used under this name may be lost. Undefined if it is sound. */
+export function lossOf(view: View, name: string): string | undefined {
+  const volume = view.get("volume", name);
+  const places = volume?.Places ?? [];
+  for (const place of places.filter(({ Users, Shared }) => Users?.length && !Shared)) {
+    const data = `the data on ${nameOfPlace(view, place)}`;
+    if (place.GoneAt) return `${data} is missing`;
+    if (place.AnewAt) return `${data} was made anew`;
+    const isReady = view.get("node", place.NodeID)?.Status.State === "ready";
+    if (!isReady && (place.Dismissed || slotsAtHome(volume!, place.NodeID).length > 0)) {
+      return `${data} cannot be reached`;
+    }
+  }
+  const [service] = places.length === 0 ? servicesWith(view, name) : [];
+  return service && `no node has the data of ${service}`;
+}
+
+/** Ready nodes whose version of fleet can report volumes. */
+export function nodesWithVolumes(view: View): { readonly id: string; readonly name: string }[] {
+  return [...view.all("node")]
+    .filter(({ Status, Description }) => Status.State === "ready" && Description?.Volumes)
+    .map((node) => ({ id: node.ID, name: nodeName(node) }));
+}

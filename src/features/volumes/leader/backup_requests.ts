@@ -1,0 +1,164 @@
+import { sleep } from "../../../base/clock.ts";
+import { NS_PER_MS } from "../../../base/duration.ts";
+import { kindOf, messageOf } from "../../../base/errors.ts";
+import { isTemporary, retry } from "../../../base/retry.ts";
+import { nodesForBackups } from "../core/backups.ts";
+import { dataNames } from "../../../model/task_data.ts";
+import type { View } from "../../../model/view.ts";
+import { LOCKED_WORDS } from "../../../model/volume_backup.ts";
+import type { KeepRules, RepositoryAccess, VolumeJob } from "../../../model/volume_backup.ts";
+import { noteFailure } from "./work.ts";
+import type { VolumeWork } from "./work.ts";
+
+const MAX_ATTEMPTS = 5;
+export const RETRY_MS = 5_000;
+/** How long tasks may take to stop, in addition to their service's grace period. */
+const STOP_MS = 3 * 60_000;
+export const STOP_LOOK_MS = 200;
+
+/** The parameters of a backup-related request to a node. */
+export interface BackupRequest {
+  readonly access: RepositoryAccess;
+  readonly name?: string;
+  /** The other volumes and folders of the same snapshot. Only for nodes with `DATA_LEVEL`. */
+  readonly others?: readonly string[];
+  /** The slots that use the data, by the data's name. */
+  readonly slots?: Readonly<Record<string, readonly string[]>>;
+  /** The node's name, for the snapshot. */
+  readonly node?: string;
+  /** If true, a list includes the snapshots of several names, which older versions misread. */
+  readonly sets?: boolean;
+  readonly snapshot?: string;
+  /**
+   * An earlier snapshot that already contains most of the data. Files that have not changed since
+   * that snapshot are not read again.
+   */
+  readonly parent?: string;
+  readonly quiet?: "freeze" | "unused";
+  /**
+   * The backup-related labels of each service, keyed by service name. For example, they specify
+   * commands to run in the containers.
+   */
+  readonly services?: Readonly<Record<string, Readonly<Record<string, string>>>>;
+  readonly execLabel?: string | undefined;
+  readonly isSaved?: boolean;
+  readonly create?: boolean;
+  readonly keep?: KeepRules;
+  /**
+   * If true, the retention rules in `keep` apply only to snapshots of this node's data. Set when
+   * other nodes hold different data for the same volume.
+   */
+  readonly ownHistory?: boolean;
+  readonly prune?: boolean;
+  readonly hosts?: readonly string[];
+}
+
+/** Extracts the host name from a lock error: `… locked by PID 12 on h1 by root …`. */
+const LOCK_HOLDER = new RegExp(`^${LOCKED_WORDS}: .* on (\\S+) by `);
+
+export const hostsOf = (view: View): string[] =>
+  [...view.all("node")].flatMap(({ Description }) => Description?.Hostname ?? []);
+
+/**
+ * Returns the longest stop grace period, in milliseconds, among the tasks that use the data on
+ * this node.
+ */
+function graceMs(view: View, names: readonly string[], nodeId: string): number {
+  const periods = [...view.tasksOfNode(nodeId)].filter((task) =>
+    dataNames(task).some((name) => names.includes(name))
+  )
+    .map(({ Spec }) => (Spec.ContainerSpec?.StopGracePeriod ?? 0) / NS_PER_MS);
+  return Math.max(0, ...periods);
+}
+
+/** Sends the requests of backups, restores and checks to nodes, and repeats them if that helps. */
+export class BackupRequests {
+  readonly #work: VolumeWork;
+  readonly #isAlone: () => boolean;
+
+  /** `isAlone` says whether only one job of the cluster runs. */
+  constructor(work: VolumeWork, isAlone: () => boolean) {
+    this.#work = work;
+    this.#isAlone = isAlone;
+  }
+
+  /**
+   * Sends a request to a node. After a temporary failure of the connection or the storage, removes
+   * any stale lock left by a killed restic process and retries the request.
+   */
+  async ask(
+    nodeId: string,
+    what: string,
+    request: BackupRequest,
+    signal: AbortSignal,
+    onBytes?: (count: number) => void,
+  ): Promise<unknown> {
+    const query = { request: JSON.stringify(request) };
+    return await this.patiently(
+      signal,
+      () => this.#work.ask<unknown>(nodeId, what, query, signal, onBytes),
+      async (error) => {
+        const [, host] = LOCK_HOLDER.exec(messageOf(error)) ?? [];
+        if (host !== undefined) await this.#unlock(nodeId, host, request.access, signal);
+      },
+    );
+  }
+
+  /** Retries `act` after temporary failures. */
+  patiently<T>(
+    signal: AbortSignal,
+    act: () => Promise<T>,
+    beforeRetry?: (error: unknown) => Promise<void>,
+  ): Promise<T> {
+    const { clock } = this.#work.options;
+    return retry(act, {
+      clock,
+      isWorthRetry: isTemporary,
+      limit: { attempts: MAX_ATTEMPTS },
+      pauseMs: RETRY_MS,
+      signal,
+      beforeRetry,
+    });
+  }
+
+  /**
+   * Removes the lock that a killed restic process has left in the repository. The request goes to
+   * the machine that ran the process, because only that machine can tell whether the process has
+   * exited. If that machine is gone, another node removes the lock once the lock is old enough.
+   */
+  async #unlock(
+    nodeId: string,
+    host: string,
+    access: RepositoryAccess,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { store } = this.#work.options;
+    const holder = nodesForBackups(store).find(({ Description }) => Description?.Hostname === host);
+    const request = { access, hosts: this.#isAlone() ? hostsOf(store) : [] };
+    const query = { request: JSON.stringify(request) };
+    await this.#work.ask(holder?.ID ?? nodeId, "backup-unlock", query, signal)
+      .catch((error: unknown) => noteFailure(this.#work.options, "a lock stays", error));
+  }
+
+  /**
+   * Retries `act` while it fails with `conflict`, which means that a container still uses the data.
+   * Gives up when the job's tasks have had enough time to stop.
+   */
+  async whenUnused<T>(
+    job: VolumeJob,
+    name: string,
+    act: () => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    const { clock, store } = this.#work.options;
+    const giveUpMs = clock.monotonic() + STOP_MS + graceMs(store, job.Names ?? [name], job.NodeID);
+    for (;;) {
+      try {
+        return await act();
+      } catch (error) {
+        if (kindOf(error) !== "conflict" || clock.monotonic() > giveUpMs) throw error;
+      }
+      await sleep(clock, STOP_LOOK_MS, signal);
+    }
+  }
+}

@@ -1,0 +1,334 @@
+import { sleep, untilBeat } from "../../../base/clock.ts";
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import {
+  dueBackups,
+  hasToStop,
+  isBackupDue,
+  isCountedApart,
+  keepRulesOf,
+  nodeWithoutSets,
+  serviceLabels,
+} from "../core/backups.ts";
+import { companions } from "../../../core/data/companions.ts";
+import { slotsOn } from "../core/holdings.ts";
+import { tasksWith } from "../core/listing.ts";
+import { hasDataLevel } from "../../../core/data/looks.ts";
+import { nameOfNode } from "../../../core/data/reasons.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { obj, str, uint } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import { timeMs } from "../../../model/meta.ts";
+import { nodeName } from "../../../model/node.ts";
+import { isFolder } from "../../../model/task_data.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { View } from "../../../model/view.ts";
+import type { Volume } from "../../../model/volume.ts";
+import { accessOf } from "../../../model/volume_backup.ts";
+import type {
+  BackupRepository,
+  JobKind,
+  RepositoryAccess,
+  VolumeJob,
+} from "../../../model/volume_backup.ts";
+import { BackupRequests, hostsOf, RETRY_MS, STOP_LOOK_MS } from "./backup_requests.ts";
+import type { BackupRequest } from "./backup_requests.ts";
+import { restore } from "./restores.ts";
+import { noteFailure } from "./work.ts";
+import type { VolumeWork } from "./work.ts";
+
+const LOOK_EVERY_MS = 10_000;
+/**
+ * Maximum number of concurrent jobs of each kind. Only one backup runs at a time, because each
+ * backup ends with the removal of old snapshots, which needs exclusive use of the repository.
+ */
+const MAX_AT_ONCE: Readonly<Record<JobKind, number>> = { backup: 1, restore: 4, check: 1 };
+const PROGRESS_MS = 2_000;
+/** Time limit for saving the data of a stopped service. */
+const MAX_STOPPED_MS = 10 * 60_000;
+const START_MS = 2 * 60_000;
+/** The maximum number of slots that a snapshot names for each volume or folder. */
+const MAX_NAMED_SLOTS = 20;
+/** How often unreferenced data is pruned from the repository. */
+const PRUNE_EVERY_MS = 7 * 24 * 60 * 60_000;
+
+/** A node's answer to `backup-save`. The leader validates these values before storing them. */
+const Saved = obj({ snapshot: str, bytes: uint, added: uint, pauseMs: uint });
+type Saved = Infer<typeof Saved>;
+
+/** Says if the volume is backed up without the other data of its tasks, because a node is old. */
+function oneByOneNotes(view: View, name: string, { NodeID, Names }: VolumeJob): string[] {
+  const old = nodeWithoutSets(view, NodeID);
+  const others = companions(view, name, NodeID).filter((other) => other !== name);
+  if (!old || Names || others.length === 0) return [];
+  const left = hasDataLevel(view.get("node", NodeID)) ? [] : others.filter(isFolder);
+  return [
+    `${name} is not backed up at one moment with ${others.join(", ")}${
+      left.length > 0 ? ", and folders are left out" : ""
+    }: upgrade ${nodeName(old)} (fleet upgrade --all)`,
+  ];
+}
+
+interface Running {
+  readonly kind: JobKind;
+  readonly control: AbortController;
+}
+
+/**
+ * Runs the backup, restore and check jobs that are recorded in the store. Also starts scheduled
+ * backups when they are due.
+ */
+export class VolumeBackups {
+  readonly #work: VolumeWork;
+  readonly #requests: BackupRequests;
+  readonly #running = new Map<string, Running>();
+  #leading: AbortSignal = AbortSignal.abort();
+  /**
+   * Set while old snapshots are being removed. Starting a restore or a check aborts the removal,
+   * because those jobs need the repository.
+   */
+  #tidying: AbortController | undefined;
+
+  constructor(work: VolumeWork) {
+    this.#work = work;
+    this.#requests = new BackupRequests(work, () => this.#running.size === 1);
+  }
+
+  start(signal: AbortSignal): void {
+    this.#leading = signal;
+    const { store, clock } = this.#work.options;
+    const unsubscribe = store.onApply((changes) => {
+      const isOurs = changes.some((change) =>
+        change.table === "volume" && (change.object.Job ?? change.previous?.Job) !== undefined
+      );
+      if (isOurs) this.#next(signal);
+    }, ["volume"]);
+    let cancel = () => {};
+    const regularly = () => {
+      this.#startDue().catch((error: unknown) =>
+        noteFailure(this.#work.options, "a scheduled backup did not begin", error)
+      );
+      cancel = clock.after(untilBeat(clock, LOOK_EVERY_MS), regularly);
+    };
+    signal.addEventListener("abort", () => {
+      unsubscribe();
+      cancel();
+      for (const { control } of this.#running.values()) control.abort();
+    }, { once: true });
+    this.#next(signal);
+    cancel = clock.after(LOOK_EVERY_MS, regularly);
+  }
+
+  async #startDue(): Promise<void> {
+    const { store, clock, perform } = this.#work.options;
+    for (const name of dueBackups(store, clock.now())) {
+      // The backup of a companion may have taken this volume along.
+      const volume = store.get("volume", name);
+      if (!volume || !isBackupDue(store, volume, clock.now())) continue;
+      await perform("volume.start-job", { name, kind: "backup", scheduled: true });
+    }
+  }
+
+  /** Aborts cancelled jobs, and starts waiting jobs, oldest first. */
+  #next(signal: AbortSignal): void {
+    if (signal.aborted) return;
+    const volumes = [...this.#work.options.store.all("volume")].filter(({ Job }) => Job);
+    const ids = new Set(volumes.map(({ Job }) => Job!.ID));
+    for (const [id, { control }] of this.#running) if (!ids.has(id)) control.abort();
+    const order = ({ Job, ID }: Volume) => `${Job!.StartedAt} ${Job!.ID} ${ID}`;
+    for (const { ID: name, Job } of volumes.sort((a, b) => order(a) < order(b) ? -1 : 1)) {
+      const { ID: id, Kind: kind } = Job!;
+      const same = [...this.#running.values()].filter((other) => other.kind === kind);
+      if (this.#running.has(id) || same.length >= MAX_AT_ONCE[kind]) continue;
+      const control = new AbortController();
+      this.#running.set(id, { kind, control });
+      this.#tidying?.abort();
+      this.#do(name, Job!, control.signal).catch(async (error: unknown) => {
+        noteFailure(this.#work.options, "the end of a backup was not stored", error);
+        // The job is still in the store, so it will run again. Pause before it does. Otherwise,
+        // while the managers refuse writes, the job would fail and restart in a tight loop that
+        // starves the rest of this process.
+        await sleep(this.#work.options.clock, RETRY_MS, signal).catch(() => {});
+      }).finally(() => {
+        this.#running.delete(id);
+        this.#next(signal);
+      });
+    }
+  }
+
+  async #do(name: string, job: VolumeJob, signal: AbortSignal): Promise<void> {
+    const { perform, store, logger } = this.#work.options;
+    const { ID: id, Kind: kind } = job;
+    try {
+      if (job.Phase === "wait") {
+        if (!await perform("volume.job-progress", { name, id, job: { Phase: "run" } })) return;
+      }
+      if (kind === "restore") {
+        return await restore({ work: this.#work, requests: this.#requests, name, job, signal });
+      }
+      const repository = clusterOf(store)?.BackupRepository;
+      if (!repository) throw new FleetError("conflict", "the cluster has no backup repository");
+      if (kind === "backup") await this.#backUp(name, job, repository, signal);
+      else await this.#check(name, job, accessOf(repository, clusterOf(store)?.ID), signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      const Problem = messageOf(error);
+      logger.log("warn", `a ${kind} of a volume failed`, { volume: name, error: Problem });
+      await perform("volume.job-ended", { name, id, result: { Problem } });
+    }
+  }
+
+  async #backUp(name: string, job: VolumeJob, repository: BackupRepository, signal: AbortSignal) {
+    const { perform, store, clock } = this.#work.options;
+    const { ID: id, NodeID: nodeId } = job;
+    const names = job.Names ?? [name];
+    const volumes = () => names.flatMap((each) => store.get("volume", each) ?? []);
+    const isStopped = job.Phase === "stop";
+    const stops = isStopped || hasToStop(store, names, nodeId);
+    const request: BackupRequest = {
+      access: accessOf(repository, clusterOf(store)?.ID),
+      name,
+      others: names.filter((other) => other !== name),
+      slots: Object.fromEntries(
+        names.map((each) => [each, slotsOn(store, each, nodeId).slice(0, MAX_NAMED_SLOTS)]),
+      ),
+      node: nameOfNode(store, nodeId),
+      services: serviceLabels(store, names, nodeId),
+      execLabel: volumes().find(({ BackupPlan }) => BackupPlan?.ExecLabel)?.BackupPlan?.ExecLabel,
+    };
+    const ask = (what: string, more: Partial<BackupRequest> = {}) =>
+      this.#requests.ask(nodeId, what, { ...request, ...more }, signal);
+    const save = async (more: Partial<BackupRequest>) =>
+      decodeFromNode(Saved, await ask("backup-save", more), "backup-save");
+    const notes = oneByOneNotes(store, name, job);
+    let saved: Saved | undefined;
+    try {
+      const parent = isStopped ? "" : decodeFromNode(
+        str,
+        await ask("backup-read", stops ? { quiet: "unused" } : {}),
+        "backup-read",
+      );
+      if (stops) {
+        const tasks = this.#tasksWith(names, nodeId);
+        if (!isStopped) await perform("volume.job-progress", { name, id, job: { Phase: "stop" } });
+        const beganMs = this.#work.pauseBeganMs(name);
+        saved = await this.#requests.whenUnused(
+          job,
+          name,
+          () => this.#saveStopped({ ...request, quiet: "unused", parent }, nodeId, signal),
+          signal,
+        );
+        saved = { ...saved, pauseMs: Math.max(0, clock.now() - beganMs) };
+        await perform("volume.job-progress", { name, id, job: { Phase: "run" } });
+        await this.#whenBack(names, nodeId, tasks, signal);
+      } else saved = await save({ quiet: "freeze", parent });
+    } finally {
+      // Run the containers' `after` commands, because a `before` command may have paused an
+      // application. If this manager no longer leads, the new leader repeats the backup and runs
+      // these commands.
+      if (!this.#leading.aborted) {
+        const after = { ...request, isSaved: saved !== undefined };
+        await this.#requests.ask(nodeId, "backup-after", after, this.#leading)
+          .catch((error: unknown) => notes.push(messageOf(error)));
+      }
+    }
+    if (this.#running.size === 1) {
+      const tidying = this.#tidying = new AbortController();
+      const limit = AbortSignal.any([signal, tidying.signal]);
+      const ownHistory = volumes().some((volume) => isCountedApart(store, volume));
+      const wish = { ...request, keep: keepRulesOf(store, names), ownHistory };
+      await this.#tidy(nodeId, wish, repository, limit)
+        .catch((error: unknown) => {
+          if (!tidying.signal.aborted) notes.push(`old snapshots stay: ${messageOf(error)}`);
+        });
+    }
+    signal.throwIfAborted();
+    const { snapshot, bytes, added, pauseMs } = saved;
+    const result = {
+      Snapshot: snapshot.slice(0, 8),
+      Bytes: bytes,
+      Added: added,
+      PauseMs: pauseMs,
+      ...(notes.length > 0 ? { Note: notes.join("; ") } : {}),
+    };
+    await perform("volume.job-ended", { name, id, result });
+  }
+
+  /**
+   * Backs up the data of a stopped service. Makes a single attempt with a timeout, to keep the
+   * service's downtime short.
+   */
+  async #saveStopped(request: BackupRequest, nodeId: string, signal: AbortSignal): Promise<Saved> {
+    const limit = AbortSignal.timeout(MAX_STOPPED_MS);
+    const query = { request: JSON.stringify(request) };
+    try {
+      const either = AbortSignal.any([signal, limit]);
+      const answer = await this.#work.ask<unknown>(nodeId, "backup-save", query, either);
+      return decodeFromNode(Saved, answer, "backup-save");
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!limit.aborted) throw error;
+      throw new FleetError(
+        "unavailable",
+        `the repository took longer than ${
+          MAX_STOPPED_MS / 60_000
+        } minutes, so the tasks start again`,
+      );
+    }
+  }
+
+  /** Removes old snapshots. Call it only while no other job of the cluster uses the repository. */
+  async #tidy(
+    nodeId: string,
+    request: BackupRequest,
+    { PrunedAt, CreatedAt }: BackupRepository,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { store, clock, perform } = this.#work.options;
+    const prune = clock.now() - timeMs(PrunedAt ?? CreatedAt) > PRUNE_EVERY_MS;
+    const hosts = hostsOf(store);
+    await this.#requests.ask(nodeId, "backup-tidy", { ...request, prune, hosts }, signal);
+    if (prune) await perform("repository.pruned", {});
+  }
+
+  async #check(
+    name: string,
+    { ID: id, NodeID: nodeId, Snapshot: snapshot = "" }: VolumeJob,
+    access: RepositoryAccess,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { perform, clock } = this.#work.options;
+    let reportedMs = clock.monotonic();
+    const report = (count: number) => {
+      if (clock.monotonic() - reportedMs < PROGRESS_MS) return;
+      reportedMs = clock.monotonic();
+      if (!Number.isSafeInteger(count)) return;
+      perform("volume.job-progress", { name, id, job: { Bytes: count } }).catch(() => {});
+    };
+    const request = { access, name, snapshot };
+    const read = await this.#requests.ask(nodeId, "backup-check", request, signal, report);
+    const Bytes = decodeFromNode(uint, read, "backup-check");
+    await perform("volume.job-ended", { name, id, result: { Bytes } });
+  }
+
+  #tasksWith(names: readonly string[], nodeId: string): number {
+    return new Set(names.flatMap((name) => tasksWith(this.#work.options.store, nodeId, name))).size;
+  }
+
+  /**
+   * Waits for the volume's tasks to start again after a backup, for at most `START_MS`. `tasks` is
+   * the number of tasks that used the volume before the backup. A timeout does not fail the backup,
+   * because the service itself reports tasks that fail to start.
+   */
+  async #whenBack(
+    names: readonly string[],
+    nodeId: string,
+    tasks: number,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { clock } = this.#work.options;
+    const giveUpMs = clock.monotonic() + START_MS;
+    while (this.#tasksWith(names, nodeId) < tasks && clock.monotonic() < giveUpMs) {
+      await sleep(clock, STOP_LOOK_MS, signal);
+    }
+  }
+}

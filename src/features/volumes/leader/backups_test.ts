@@ -1,0 +1,397 @@
+import assert from "node:assert/strict";
+import { controlContext } from "../../../../tests/support/control_context.ts";
+import { makeTask } from "../../../../tests/support/make_task.ts";
+import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { FleetError } from "../../../base/errors.ts";
+import type { HttpAnswer } from "../../../base/http/answer.ts";
+import { silentLogger } from "../../../base/log.ts";
+import { perform } from "../../../core/control/perform.ts";
+import { decodeChanges, encodeChanges } from "../../../core/store/codec.ts";
+import { MemoryStore } from "../../../core/store/memory_store.ts";
+import { Transaction } from "../../../core/store/transaction.ts";
+import type { Cluster } from "../../../model/cluster.ts";
+import type { Node } from "../../../model/node.ts";
+import type { Service } from "../../../model/service.ts";
+import { DATA_LEVEL } from "../../../model/volume.ts";
+import { VolumeBackups } from "./backups.ts";
+import type { BackupRequest } from "./backup_requests.ts";
+import { VolumeWork } from "./work.ts";
+import type { LeaderVolumesOptions } from "./work.ts";
+
+const SAVED = { snapshot: "1234567890", bytes: 100, added: 10, pauseMs: 5 };
+
+/** Sets up a leader with a store, and a fake node whose responses the test supplies. */
+function world(Volumes: { Level?: number } = {}) {
+  const clock = new ManualClock();
+  const store = new MemoryStore();
+  let ids = 0;
+  const newId = () => `job${++ids}`;
+  const write = <T>(change: (tx: Transaction) => T): T => {
+    const tx = new Transaction(store, clock.now());
+    const result = change(tx);
+    const changes = tx.changes();
+    if (changes.length > 0) store.apply(store.index + 1, decodeChanges(encodeChanges(changes)));
+    return result;
+  };
+  /** The number of upcoming writes that the managers will reject. */
+  const refusals = { left: 0 };
+  const call = ((method, args) =>
+    Promise.resolve().then(() => {
+      if (refusals.left > 0) {
+        refusals.left--;
+        throw new FleetError("unavailable", "no space left for the log");
+      }
+      return write((tx) =>
+        perform({ ...controlContext(), tx, newId, nowMs: clock.now() }, method, args)
+      );
+    })) as LeaderVolumesOptions["perform"];
+  write((tx) => {
+    const BackupRepository = {
+      URL: "/backup",
+      Password: "secret",
+      Env: {},
+      CreatedAt: "2026-01-01T00:00:00Z",
+    };
+    const RootCA = { CACert: "", JoinTokens: { Worker: "", Manager: "" } };
+    tx.create(
+      "cluster",
+      { ID: "c", Spec: { Name: "default" }, RootCA, BackupRepository } as Cluster,
+    );
+    const Description = { Hostname: "node1", Volumes };
+    const node = { ID: "node1", Role: "worker", Spec: {}, Status: { State: "ready" }, Description };
+    tx.create("node", node as Node);
+    for (const ID of ["a", "b"]) tx.create("volume", { ID, Places: [{ NodeID: "node1" }] });
+  });
+  /** Requests to the node that the test has not answered yet. */
+  const asked: { what: string; request: BackupRequest; answer: (result: unknown) => void }[] = [];
+  const seen: string[] = [];
+  const ask = (_node: string, path: string, signal: AbortSignal): Promise<HttpAnswer> => {
+    const [what = "", query] = path.split("?");
+    const { request: text, ...plain } = Object.fromEntries(new URLSearchParams(query));
+    const request = text === undefined ? plain : JSON.parse(text);
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+    seen.push(`${what} ${request.name ?? ""}`.trim());
+    asked.push({ what, request, answer: resolve });
+    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
+    const body = (async function* () {
+      const result = await promise;
+      const line = result instanceof FleetError
+        ? { Problem: result.message, Kind: result.kind }
+        : { Result: result ?? null };
+      yield new TextEncoder().encode(`${JSON.stringify(line)}\n`);
+    })();
+    return Promise.resolve({ status: 200, contentType: "", body });
+  };
+  const lead = () => {
+    const leading = new AbortController();
+    const work = new VolumeWork({ store, clock, logger: silentLogger, ask, perform: call });
+    new VolumeBackups(work).start(leading.signal);
+    return () => leading.abort();
+  };
+  /** Answers the only open request, which must be `what`, and returns its parameters. */
+  const answer = async (what: string, result?: unknown): Promise<BackupRequest> => {
+    await clock.settle();
+    assert.deepEqual(asked.map((open) => open.what), [what]);
+    const [open] = asked.splice(0);
+    open!.answer(result);
+    await clock.settle();
+    return open!.request;
+  };
+  const begin = (name: string) => call("volume.start-job", { name, kind: "backup" });
+  const volume = (name: string) => store.get("volume", name)!;
+  /** Adds a running task of `db` that uses both volumes. */
+  const useBoth = () =>
+    write((tx) => {
+      const Mounts = ["a", "b"].map((Source) => ({ Type: "volume" as const, Source }));
+      const more = { ServiceAnnotations: { Name: "db" }, container: { Mounts } };
+      tx.create("task", makeTask("t", { Status: { State: "running" }, ...more }));
+    });
+  const restoreBoth = () => {
+    const parts = ["a", "b"].map((Name) => ({ Name, Snapshot: "11111111", Time: "", Slots: [] }));
+    return call("volume.start-job", { name: "b", kind: "restore", nodeId: "node1", parts });
+  };
+  const cancel = () =>
+    call("volume.cancel-job" as "volume.start-job", { name: "a", kind: "check" });
+  return {
+    useBoth,
+    restoreBoth,
+    cancel,
+    clock,
+    write,
+    asked,
+    seen,
+    lead,
+    answer,
+    begin,
+    volume,
+    call,
+    refusals,
+  };
+}
+
+Deno.test("backups run one after the other, and old snapshots are removed while no other run uses the repository", async () => {
+  const { lead, answer, begin, volume, seen } = world();
+  const stop = lead();
+  await begin("a");
+  await begin("b");
+  await answer("backup-read", "11111111");
+  const { parent, quiet } = await answer("backup-save", SAVED);
+  assert.deepEqual([parent, quiet], ["11111111", "freeze"]);
+  await answer("backup-after");
+  const { hosts } = await answer("backup-tidy", new FleetError("invalid", "no"));
+  assert.deepEqual(hosts, ["node1"]);
+  assert.equal(volume("a").LastBackup?.Snapshot, "12345678");
+  assert.equal(volume("a").LastBackup?.Note, "old snapshots stay: no");
+  await answer("backup-read", "22222222");
+  assert.deepEqual(seen.at(-1), "backup-save b");
+  stop();
+});
+
+Deno.test("a new leader continues a backup that the old one began", async () => {
+  const { lead, answer, begin, volume, asked, clock } = world();
+  const stop = lead();
+  await begin("a");
+  await answer("backup-read", "11111111");
+  stop();
+  await clock.settle();
+  asked.splice(0);
+  assert.equal(volume("a").Job?.Phase, "run");
+  lead();
+  for (const [what, result] of [["read", "1"], ["save", SAVED], ["after"], ["tidy"]] as const) {
+    await answer(`backup-${what}`, result);
+  }
+  assert.equal(volume("a").Job, undefined);
+  assert.equal(volume("a").LastBackup?.Problem, undefined);
+});
+
+Deno.test("the lock of a killed run is removed on the machine of that run, and the backup continues", async () => {
+  const { lead, answer, begin, volume, clock } = world();
+  lead();
+  await begin("a");
+  const words =
+    "another run uses the repository: repository is already locked by PID 7 on node1 by root (UID 0)";
+  await answer("backup-read", new FleetError("unavailable", words));
+  assert.deepEqual((await answer("backup-unlock")).hosts, ["node1"]);
+  await clock.advance(10_000);
+  await answer("backup-read", "11111111");
+  await answer("backup-save", SAVED);
+  assert.equal(volume("a").Job?.Phase, "run");
+});
+
+Deno.test("the commands for the time after a backup run even after a failure", async () => {
+  const { lead, answer, begin, volume } = world();
+  lead();
+  await begin("a");
+  await answer("backup-read", new FleetError("conflict", "pg_dump ended with code 1"));
+  assert.equal((await answer("backup-after")).isSaved, false);
+  assert.equal(volume("a").LastBackup?.Problem, "pg_dump ended with code 1");
+});
+
+Deno.test("a cancelled backup ends at once", async () => {
+  const { lead, answer, begin, volume, asked, call, clock } = world();
+  lead();
+  await begin("a");
+  await clock.settle();
+  assert.equal(asked.splice(0).length, 1);
+  await call("volume.cancel-job" as "volume.start-job", { name: "a", kind: "backup" });
+  await clock.settle();
+  assert.equal(volume("a").LastBackup?.Problem, "it was cancelled");
+  assert.equal((await answer("backup-after")).isSaved, false);
+  assert.deepEqual(asked, []);
+});
+
+Deno.test("a service's tasks stop for the last pass of a backup if its labels ask for this", async () => {
+  const { lead, answer, begin, volume, write, clock } = world();
+  const container = { Mounts: [{ Type: "volume" as const, Source: "a", Target: "/data" }] };
+  const task = makeTask("t", { Status: { State: "running" }, ServiceID: "s", container });
+  write((tx) => {
+    const Labels = { "docker-volume-backup.stop-during-backup": "true" };
+    tx.create("service", { ID: "s", Spec: { Name: "web", Labels } } as unknown as Service);
+    tx.create("task", task);
+  });
+  lead();
+  await begin("a");
+  await answer("backup-read", "11111111");
+  assert.equal(volume("a").Job?.Phase, "stop");
+  assert.equal((await answer("backup-save", new FleetError("conflict", "in use"))).quiet, "unused");
+  write((tx) => tx.update("task", { ...tx.get("task", "t")!, Status: { State: "shutdown" } }));
+  await clock.advance(1_000);
+  await answer("backup-save", SAVED);
+  assert.equal(volume("a").Job?.Phase, "run");
+  write((tx) => tx.create("task", { ...task, ID: "t2" }));
+  await clock.advance(1_000);
+  await answer("backup-after");
+  await answer("backup-tidy");
+  assert.ok(volume("a").LastBackup!.PauseMs! >= 1_000);
+});
+
+Deno.test("the pause of a job counts from the stop of the tasks, also after a change of leader", async () => {
+  const { lead, answer, begin, volume, write, asked, call, clock } = world();
+  const changeLeader = async (stop: () => void) => {
+    await clock.advance(20_000);
+    assert.equal(volume("a").Job?.Phase, "stop");
+    stop();
+    await clock.settle();
+    asked.splice(0);
+    const next = lead();
+    await clock.advance(20_000);
+    return next;
+  };
+  let stop = lead();
+  await call("volume.start-job", { name: "a", kind: "restore", snapshot: "11111111" });
+  await clock.advance(60_000);
+  await answer("backup-fetch", 100);
+  stop = await changeLeader(stop);
+  await answer("volume-adopt");
+  await answer("volume-flush");
+  assert.equal(volume("a").LastRestore?.PauseMs, 40_000);
+
+  write((tx) => {
+    const Labels = { "io.fleet.backup.stop": "true" };
+    tx.create("service", { ID: "s", Spec: { Name: "web", Labels } } as unknown as Service);
+    const container = { Mounts: [{ Type: "volume" as const, Source: "a", Target: "/data" }] };
+    tx.create("task", makeTask("t", { Status: { State: "running" }, ServiceID: "s", container }));
+  });
+  await begin("a");
+  await answer("backup-read", "11111111");
+  stop = await changeLeader(stop);
+  await answer("backup-save", SAVED);
+  await answer("backup-after");
+  await answer("backup-tidy");
+  assert.equal(volume("a").LastBackup?.PauseMs, 40_000);
+  stop();
+});
+
+Deno.test("a restore ends well although the connection breaks while the data takes its place", async () => {
+  const { lead, answer, volume, call, clock } = world();
+  lead();
+  await call("volume.start-job", { name: "a", kind: "restore", snapshot: "11111111" });
+  await answer("backup-fetch", 100);
+  await answer("volume-adopt", new FleetError("unavailable", "the node ended before it answered"));
+  await clock.advance(5_000);
+  await answer("volume-adopt");
+  await answer("volume-flush");
+  assert.equal(volume("a").LastRestore?.Bytes, 100);
+  assert.equal(volume("a").LastRestore?.Problem, undefined);
+});
+
+Deno.test("the snapshots of a lost node's data do not count as old ones of another node's data", async () => {
+  const { lead, answer, begin, write } = world();
+  lead();
+  const isApart = async (name: string) => {
+    await begin(name);
+    await answer("backup-read", "11111111");
+    await answer("backup-save", SAVED);
+    await answer("backup-after");
+    return (await answer("backup-tidy")).ownHistory;
+  };
+  assert.equal(await isApart("a"), false);
+  write((tx) => {
+    tx.create("node", { ...tx.get("node", "node1")!, ID: "node2", Status: { State: "down" } });
+    const Places = [{ NodeID: "node1", UsedAt: "2026-01-01T00:00:00Z" }, { NodeID: "node2" }];
+    tx.update("volume", { ...tx.get("volume", "a")!, Places });
+  });
+  assert.equal(await isApart("a"), true, "the data of both nodes is known");
+  write((tx) => {
+    const container = { Mounts: [{ Type: "volume" as const, Source: "b", Target: "/data" }] };
+    const { Slot: _, ...task } = makeTask("t", { Status: { State: "running" }, container });
+    tx.create("task", task);
+  });
+  assert.equal(await isApart("b"), true, "a global service has data of its own on each node");
+});
+
+Deno.test("a backup whose state cannot be stored is tried again after a pause", async () => {
+  const { clock, lead, answer, begin, volume, refusals } = world();
+  await begin("a");
+  refusals.left = 20;
+  const stop = lead();
+  await clock.settle();
+  assert.equal(refusals.left, 18, "it was tried again at once");
+  refusals.left = 0;
+  await clock.advance(5_000);
+  await answer("backup-read", "11111111");
+  assert.equal(volume("a").Job?.Phase, "run");
+  stop();
+});
+
+Deno.test("two scheduled volumes of one task get one backup, with the rules that keep most", async () => {
+  const { lead, answer, volume, useBoth, write, clock, asked } = world({ Level: DATA_LEVEL });
+  useBoth();
+  const Since = new Date(clock.now()).toISOString();
+  write((tx) => {
+    for (const [name, Keep] of [["a", { Last: 2, Daily: 7 }], ["b", { Last: 5 }]] as const) {
+      const BackupPlan = { Schedule: "@every 1h", Keep, Since };
+      tx.update("volume", { ...tx.get("volume", name)!, BackupPlan });
+    }
+  });
+  const stop = lead();
+  await clock.advance(3_620_000);
+  const { name, others, slots } = await answer("backup-read", "11111111");
+  assert.deepEqual([name, others, slots], ["a", ["b"], { a: ["db.1"], b: ["db.1"] }]);
+  await answer("backup-save", SAVED);
+  await answer("backup-after");
+  assert.deepEqual((await answer("backup-tidy")).keep, { Last: 5, Daily: 7 });
+  await clock.advance(60_000);
+  assert.deepEqual(asked, []);
+  assert.deepEqual(volume("b").LastBackup, volume("a").LastBackup);
+  assert.deepEqual(volume("b").LastBackup?.Names, ["a", "b"]);
+  stop();
+});
+
+Deno.test("an old node backs up a task's volumes one by one, with a note to upgrade it", async () => {
+  const { lead, answer, begin, volume, useBoth } = world();
+  useBoth();
+  const stop = lead();
+  await begin("b");
+  for (const each of ["a", "b"]) {
+    const { name, others } = await answer("backup-read", "11111111");
+    assert.deepEqual([name, others], [each, []]);
+    await answer("backup-save", SAVED);
+    await answer("backup-after");
+    await answer("backup-tidy");
+    assert.match(volume(each).LastBackup!.Note!, /not backed up at one moment.*: upgrade node1/);
+  }
+  stop();
+});
+
+Deno.test("a restore that has replaced one volume outlasts a failure, a cancellation and its leader", async () => {
+  const { lead, answer, volume, restoreBoth, cancel, clock, asked } = world({ Level: DATA_LEVEL });
+  const stop = lead();
+  await restoreBoth();
+  for (const what of ["fetch", "fetch", "unused", "unused"]) await answer(`backup-${what}`, 100);
+  await answer("volume-adopt");
+  await answer("volume-adopt", new FleetError("invalid", "the disk is read-only"));
+  await assert.rejects(cancel(), /has begun to replace the data/);
+  for (const name of ["a", "b"]) {
+    const { Phase, Problem } = volume(name).Job!;
+    assert.deepEqual([Phase, Problem], ["stop", "the disk is read-only"]);
+  }
+  stop();
+  await clock.settle();
+  asked.splice(0);
+  lead();
+  await answer("volume-adopt");
+  await answer("volume-adopt", new FleetError("not-found", "a person has pruned it"));
+  assert.equal((await answer("backup-fetch", 100)).name, "b");
+  await answer("volume-adopt");
+  await answer("volume-flush");
+  assert.ok(volume("a").Job, "the job ends only after the last flush");
+  await answer("volume-flush");
+  assert.deepEqual([volume("a").Job, volume("b").LastRestore?.Bytes], [undefined, 200]);
+});
+
+Deno.test("a restore replaces nothing until all its data has arrived and is unused", async () => {
+  const { lead, answer, volume, restoreBoth, cancel, seen, clock } = world({ Level: DATA_LEVEL });
+  lead();
+  await restoreBoth();
+  await answer("backup-fetch", 100);
+  await answer("backup-fetch", new FleetError("invalid", "no space"));
+  assert.deepEqual([volume("a").Job, volume("a").LastRestore?.Problem], [undefined, "no space"]);
+  await restoreBoth();
+  for (const what of ["fetch", "fetch", "unused"]) await answer(`backup-${what}`, 100);
+  await answer("backup-unused", new FleetError("conflict", "in use"));
+  await cancel();
+  await clock.advance(1_000);
+  assert.equal(volume("b").LastRestore?.Problem, "it was cancelled");
+  assert.deepEqual(seen.filter((what) => what.startsWith("volume-adopt")), []);
+});

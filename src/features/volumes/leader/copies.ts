@@ -1,0 +1,154 @@
+import { untilBeat } from "../../../base/clock.ts";
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import { dueCopies, unwantedCopies } from "../core/copies.ts";
+import type { DueCopy, UnwantedCopy } from "../core/copies.ts";
+import { nodeName } from "../../../model/node.ts";
+import { timeText } from "../../../model/meta.ts";
+import { dataTitle, isFolder } from "../../../model/task_data.ts";
+import { FROZEN_TOO_LONG } from "../../../model/volume.ts";
+import type { VolumeWork } from "./work.ts";
+
+const LOOK_EVERY_MS = 5_000;
+/** No new copy starts while this many operations (copies, takeovers and removals) are running. */
+const MAX_COPYING = 2;
+/**
+ * Pause after the first failed copy. The pause doubles with each further failure. Its upper limit
+ * is one minute or the volume's copy interval, whichever is longer.
+ */
+const FIRST_RETRY_MS = 10_000;
+const RETRY_MS = 60_000;
+const MAX_FAILURES = 1_000;
+/** If a copy pass takes longer than this, another pass runs before the containers are frozen. */
+const LONG_MS = 3_000;
+const MAX_LIVE_PASSES = 3;
+/** Limits of the pause after a freeze that took too long, which stalls the service each time. */
+const [FIRST_STALL_RETRY_MS, STALL_RETRY_MS] = [10 * 60_000, 24 * 60 * 60_000];
+
+/**
+ * Keeps copies of volumes on other nodes. If a volume's data is lost, one of the copies replaces
+ * the lost data.
+ */
+export class VolumeCopies {
+  readonly #work: VolumeWork;
+  readonly #busy = new Set<string>();
+  readonly #failed = new Map<string, { readonly pauseMs: number; readonly untilMs: number }>();
+
+  constructor(work: VolumeWork) {
+    this.#work = work;
+  }
+
+  start(signal: AbortSignal): void {
+    const { clock } = this.#work.options;
+    let cancel = () => {};
+    const regularly = () => {
+      this.#look(signal);
+      cancel = clock.after(untilBeat(clock, LOOK_EVERY_MS), regularly);
+    };
+    signal.addEventListener("abort", () => cancel(), { once: true });
+    cancel = clock.after(LOOK_EVERY_MS, regularly);
+  }
+
+  #look(signal: AbortSignal): void {
+    const { store, clock } = this.#work.options;
+    for (const copy of unwantedCopies(store)) {
+      // An older node cannot set a copy aside, so it keeps the last copy until it is upgraded.
+      if (copy.isLast && this.#work.oldNode(copy.nodeId) !== undefined) continue;
+      this.#once(`${copy.volume} drop`, () => this.#drop(copy, signal));
+    }
+    for (const copy of dueCopies(store, clock.now())) {
+      if (this.#busy.size >= MAX_COPYING) return;
+      const key = `${copy.names[0]!} ${copy.to}`;
+      if ((this.#failed.get(key)?.untilMs ?? 0) > clock.monotonic()) continue;
+      this.#once(copy.names[0]!, () => this.#copy(copy, key, signal));
+    }
+  }
+
+  #once(volume: string, act: () => Promise<void>): void {
+    if (this.#busy.has(volume)) return;
+    this.#busy.add(volume);
+    act().catch((error: unknown) =>
+      this.#work.options.logger.log("warn", "a volume was not copied", {
+        volume,
+        error: messageOf(error),
+      })
+    ).finally(() => this.#busy.delete(volume));
+  }
+
+  async #copy(due: DueCopy, key: string, signal: AbortSignal): Promise<void> {
+    const { clock, perform, store } = this.#work.options;
+    const { names: [name = "", ...rest], from, to, everyMs } = due;
+    const othersOf = (sizes: readonly number[]) =>
+      Object.fromEntries(rest.map((each, i) => [each, sizes[i + 1] ?? 0]));
+    try {
+      const { At, sizes } = await this.#send(due, signal);
+      const copy = { NodeID: to, From: from, At, Bytes: sizes[0] ?? 0 };
+      this.#failed.delete(key);
+      await perform("volume.copied", { name, copy, others: othersOf(sizes) });
+    } catch (error) {
+      if (signal.aborted) return;
+      if (this.#failed.size >= MAX_FAILURES) this.#failed.clear();
+      // Wait before the next attempt, because each attempt can freeze containers for a while.
+      const isStall = messageOf(error) === FROZEN_TOO_LONG;
+      const [leastMs, mostMs] = isStall
+        ? [FIRST_STALL_RETRY_MS, STALL_RETRY_MS]
+        : [FIRST_RETRY_MS, Math.max(RETRY_MS, everyMs)];
+      const pauseMs = Math.min(
+        Math.max(2 * (this.#failed.get(key)?.pauseMs ?? 0), leastMs),
+        mostMs,
+      );
+      this.#failed.set(key, { pauseMs, untilMs: clock.monotonic() + pauseMs });
+      const node = store.get("node", to);
+      const planned = due.names.find((each) => store.get("volume", each)?.CopyPlan) ?? name;
+      const advice = isStall
+        ? `, so the next attempt is in ${pauseMs / 60_000} min; use backups with the label ` +
+          `fleet.backup.stop=true instead, and run fleet volume update --copies 1 ${planned}`
+        : "";
+      const problem = `no copy on ${node ? nodeName(node) : to}: ${messageOf(error)}${advice}`;
+      await perform("volume.copied", { name, problem, others: othersOf([]) });
+    }
+  }
+
+  /**
+   * First copies the data while the tasks are running, then freezes the containers once and copies
+   * the remaining changes. The copy is therefore crash-consistent, like a disk after a power cut.
+   */
+  async #send({ names, from, to }: DueCopy, signal: AbortSignal): Promise<Sent> {
+    const { clock } = this.#work.options;
+    const old = this.#work.oldNode(from, to);
+    if (old !== undefined && (names.length > 1 || isFolder(names[0]!))) {
+      const what = names.map(dataTitle).join(" together with ");
+      throw new FleetError("invalid", `${old} is too old to copy ${what}: upgrade the node`);
+    }
+    const both = { from, to, store: "copies" } as const;
+    const name = names[0]!;
+    let sizes: readonly number[] = [];
+    for (let pass = 1; pass <= MAX_LIVE_PASSES; pass++) {
+      const beganMs = clock.monotonic();
+      const live = { ...both, quiet: "use", first: pass === 1 } as const;
+      sizes = old === undefined
+        ? (await this.#work.pass({ ...live, names }, signal)).sizes
+        : [(await this.#work.transfer({ ...live, name }, signal)).total];
+      if (clock.monotonic() - beganMs <= LONG_MS) break;
+    }
+    // The time is taken before the freeze, so that a copy never seems newer than it is.
+    const At = timeText(clock.now());
+    if (old === undefined) {
+      await this.#work.pass({ ...both, names, quiet: "freeze", at: At }, signal);
+    } else {
+      await this.#work.transfer({ ...both, name, quiet: "freeze" }, signal);
+      await this.#work.ask(to, "volume-keep", { name }, signal);
+    }
+    return { At, sizes };
+  }
+
+  async #drop({ volume: name, nodeId, isLast }: UnwantedCopy, signal: AbortSignal): Promise<void> {
+    await this.#work.ask(nodeId, "volume-drop", { name, store: "copies", last: isLast }, signal);
+    await this.#work.options.perform("volume.copied", { name, lost: nodeId });
+  }
+}
+
+interface Sent {
+  readonly At: string;
+  /** In the order of the names. */
+  readonly sizes: readonly number[];
+}

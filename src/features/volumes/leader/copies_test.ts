@@ -1,0 +1,71 @@
+import assert from "node:assert/strict";
+import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { resultLines } from "../../../base/http/result_lines.ts";
+import { silentLogger } from "../../../base/log.ts";
+import { MemoryStore } from "../../../core/store/memory_store.ts";
+import { Transaction } from "../../../core/store/transaction.ts";
+import type { Node } from "../../../model/node.ts";
+import { VolumeCopies } from "./copies.ts";
+import { VolumeWork } from "./work.ts";
+
+Deno.test("a failed copy is tried again soon, and then ever more rarely", async () => {
+  const clock = new ManualClock();
+  const store = new MemoryStore();
+  const tx = new Transaction(store, clock.now());
+  for (const ID of ["node1", "node2"]) {
+    const Description = { Hostname: ID, Volumes: {} };
+    tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
+  }
+  const CopyPlan = { Count: 2, EveryMs: 300_000, TakeOverMs: 0 };
+  tx.create("volume", { ID: "db_data", Places: [{ NodeID: "node1" }], CopyPlan });
+  store.apply(store.index + 1, tx.changes());
+  const beganMs = clock.monotonic();
+  const attempts: number[] = [];
+  const ask = () => {
+    attempts.push(clock.monotonic() - beganMs);
+    return Promise.reject(new FleetError("unavailable", "the node is busy"));
+  };
+  const perform = () => Promise.resolve(null as never);
+  const { signal } = new AbortController();
+  const work = new VolumeWork({ store, clock, logger: silentLogger, ask, perform });
+  new VolumeCopies(work).start(signal);
+  for (let second = 0; second < 900; second++) await clock.advance(1_000);
+  const pauses = attempts.slice(1).map((at, i) => Math.round((at - attempts[i]!) / 1_000));
+  assert.deepEqual(pauses.slice(0, 3), [10, 20, 40]);
+  assert.ok(pauses.every((pause) => pause <= 305), pauses.join());
+});
+
+Deno.test("a node learns whether its copy of another replica's data can be replaced", async () => {
+  const spare = async (State: "ready" | "down", From = "node1") => {
+    const clock = new ManualClock();
+    const store = new MemoryStore();
+    const tx = new Transaction(store, clock.now());
+    const ids = ["node1", "node2", "node3"];
+    for (const ID of ids) {
+      tx.create("node", { ID, Spec: {}, Status: { State }, Description: { Hostname: ID } } as Node);
+    }
+    const Places = ids.map((NodeID) => ({ NodeID }));
+    const Copies = [{ NodeID: "node3", From, At: "2026-01-01T00:00:00Z", Bytes: 1 }];
+    tx.create("volume", { ID: "data", Places, Copies });
+    store.apply(store.index + 1, tx.changes());
+    const paths: string[] = [];
+    const offer = { port: 1, ticket: "", certificate: "", bytes: 1, holes: false };
+    const ask = (_node: string, path: string) => {
+      paths.push(path);
+      const result = { ...offer, labels: {}, strangers: [], Bytes: 1 };
+      return Promise.resolve(resultLines(() => Promise.resolve(result)));
+    };
+    const perform = () => Promise.resolve(null as never);
+    const work = new VolumeWork({ store, clock, logger: silentLogger, ask, perform });
+    const transfer = { name: "data", from: "node2", to: "node3", store: "copies" } as const;
+    await work.transfer({ ...transfer, quiet: "use" }, new AbortController().signal);
+    return new URLSearchParams(paths[1]!.split("?")[1]).get("spare");
+  };
+  assert.deepEqual([await spare("ready"), await spare("down")], ["true", "false"]);
+  assert.equal(
+    await spare("ready", "node3"),
+    "false",
+    "after a reset, no node has the copy's data",
+  );
+});

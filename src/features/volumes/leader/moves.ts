@@ -1,0 +1,333 @@
+import { sleep } from "../../../base/clock.ts";
+import { compareText } from "../../../base/compare_text.ts";
+import { NS_PER_MS } from "../../../base/duration.ts";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import { isTemporary, retry } from "../../../base/retry.ts";
+import type { Task } from "../../../model/task.ts";
+import { dataNames, dataTitle, isFolder } from "../../../model/task_data.ts";
+import type { VolumeMove } from "../../../model/volume.ts";
+import { isMovedAway, MovedData } from "./moved_data.ts";
+import { noteFailure } from "./work.ts";
+import type { Passed, Transferred, VolumeWork } from "./work.ts";
+
+/**
+ * Maximum number of concurrent moves in the cluster. Further moves wait in the store, without a
+ * time limit, while their tasks keep running.
+ */
+const MAX_MOVING = 8;
+/**
+ * Maximum number of copy passes while the tasks are still running. No further pass follows one that
+ * took less than `SHORT_PASS_MS`, because little is then left to copy after the tasks stop.
+ */
+const MAX_PASSES = 4;
+const SHORT_PASS_MS = 3_000;
+/** Maximum attempts per step of a move. An interrupted copy pass resumes where it stopped. */
+const MAX_ATTEMPTS = 10;
+const RETRY_MS = 2_000;
+const PROGRESS_MS = 2_000;
+/** How long tasks may take to stop, in addition to their service's grace period. */
+const STOP_MS = 60_000;
+const STOP_LOOK_MS = 100;
+/**
+ * The target node pulls the tasks' images before the tasks are stopped. These constants limit the
+ * number of images and the total time for the pulls.
+ */
+const MAX_IMAGES = 10;
+const IMAGE_TIMEOUT_MS = 10 * 60_000;
+
+interface Running {
+  readonly move: VolumeMove;
+  /** The volumes that move together. */
+  readonly names: readonly string[];
+  /** Aborted when the move is cancelled, or this manager no longer leads. */
+  readonly signal: AbortSignal;
+  /** Aborted only when this manager no longer leads. */
+  readonly group: AbortSignal;
+  /**
+   * Call this before recording the end of the move in the store. Otherwise that write would look
+   * like a cancellation and abort `signal`.
+   */
+  readonly over: () => void;
+}
+
+/** Sorts moves whose tasks are stopped first, and then the oldest first. */
+function compareTurns(a: VolumeMove, b: VolumeMove): number {
+  return Number(b.Phase === "switch") - Number(a.Phase === "switch") ||
+    compareText(a.StartedAt, b.StartedAt) || compareText(a.ID, b.ID);
+}
+
+/** Carries out the volume moves that the store lists. A new leader resumes unfinished moves. */
+export class VolumeMoves {
+  readonly #work: VolumeWork;
+  readonly #moved: MovedData;
+  /** The abort controller of each running move, keyed by move id. */
+  readonly #running = new Map<string, AbortController>();
+
+  constructor(work: VolumeWork) {
+    this.#work = work;
+    this.#moved = new MovedData(work);
+  }
+
+  start(signal: AbortSignal): void {
+    const { store } = this.#work.options;
+    const unsubscribe = store.onApply((changes) => {
+      const matters = changes.some(({ table, object }) =>
+        table === "volume" || (table === "node" && this.#isLost(object.ID))
+      );
+      if (matters) this.#look(signal);
+    }, ["volume", "node"]);
+    signal.addEventListener("abort", () => {
+      unsubscribe();
+      for (const running of this.#running.values()) running.abort();
+    }, { once: true });
+    this.#moved.start(signal);
+    this.#look(signal);
+  }
+
+  /** Aborts cancelled moves, and starts waiting moves while there is room. */
+  #look(group: AbortSignal): void {
+    if (group.aborted) return;
+    const moves = new Map<string, { move: VolumeMove; names: string[] }>();
+    for (const { ID: name, Move: move } of this.#work.options.store.all("volume")) {
+      if (move) moves.set(move.ID, { move, names: [...moves.get(move.ID)?.names ?? [], name] });
+    }
+    for (const [id, running] of this.#running) if (!moves.has(id)) running.abort();
+    const waiting = [...moves.values()].filter(({ move }) => !this.#running.has(move.ID));
+    for (const { move, names } of waiting.sort((a, b) => compareTurns(a.move, b.move))) {
+      if (this.#running.size < MAX_MOVING || this.#isUrgent(move)) {
+        this.#begin(move, names.sort(), group);
+      }
+    }
+  }
+
+  /**
+   * Whether the move's service is down, so that the move must not wait for its turn. Either an
+   * earlier leader has stopped the tasks, or the node with the data is lost. In the second case the
+   * move must fail soon, because no copy can take over while a volume is moving.
+   */
+  #isUrgent({ Phase, From }: VolumeMove): boolean {
+    return Phase === "switch" || this.#isLost(From);
+  }
+
+  #isLost(nodeId: string): boolean {
+    return (this.#work.options.store.get("node", nodeId)?.Status.State ?? "down") === "down";
+  }
+
+  #begin(move: VolumeMove, names: readonly string[], group: AbortSignal): void {
+    const { ID: id } = move;
+    const running = new AbortController();
+    const over = () => void this.#running.set(id, new AbortController());
+    this.#running.set(id, running);
+    this.#move({ move, names, signal: running.signal, group, over })
+      .catch((error: unknown) => this.#giveUp(id, error, running.signal))
+      .catch(async (error: unknown) => {
+        noteFailure(this.#work.options, "the end of a move was not stored", error);
+        // The move is still in the store, so it runs again. The pause prevents a tight loop while
+        // the managers refuse writes. It is short, because the move's tasks may be stopped.
+        await sleep(this.#work.options.clock, RETRY_MS, group).catch(() => {});
+      })
+      .finally(() => {
+        this.#running.delete(id);
+        this.#look(group);
+      });
+  }
+
+  async #giveUp(id: string, error: unknown, signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return;
+    await this.#work.options.perform("volume.moved", { id, result: { Problem: messageOf(error) } });
+  }
+
+  async #move(running: Running): Promise<void> {
+    const { move, names, group, over } = running;
+    const { clock, perform } = this.#work.options;
+    const { ID: id, From: from, To: to } = move;
+    const old = this.#work.oldNode(from, to);
+    const folder = names.find(isFolder);
+    if (old !== undefined && folder !== undefined) {
+      throw new FleetError(
+        "invalid",
+        `${old} is too old to move ${dataTitle(folder)}: upgrade the node`,
+      );
+    }
+    let sent = 0;
+    if (move.Phase === "copy") {
+      sent = await this.#copy(running);
+      await this.#fetchImages(running);
+      if (!await perform("volume.progress", { id, move: { Phase: "switch" } })) return;
+    }
+    const beganMs = this.#work.pauseBeganMs(names[0]!);
+    const last = await this.#switch(running);
+    const result = {
+      PauseMs: Math.max(0, clock.now() - beganMs),
+      Bytes: sent + last,
+      LastBytes: last,
+    };
+    over();
+    if (!await perform("volume.moved", { id, result })) return;
+    if (this.#work.oldNode(from) === undefined) return void this.#moved.look(group);
+    // An older node cannot set its data aside.
+    for (const name of names) {
+      const volume = this.#work.options.store.get("volume", name);
+      if (volume?.LastMove?.ID !== id || !isMovedAway(volume)) continue;
+      await this.#work.ask(from, "volume-remove", { name }, group).catch((error: unknown) =>
+        noteFailure(this.#work.options, "the old data of a moved volume stays", error)
+      );
+    }
+  }
+
+  /**
+   * Copies the data in several passes while tasks use it. Stops as soon as a pass finishes quickly,
+   * after `MAX_PASSES` passes, or when no task uses the data. Returns the bytes sent.
+   */
+  async #copy(running: Running): Promise<number> {
+    const { move: { ID: id, From: from }, names, signal } = running;
+    const { clock, perform } = this.#work.options;
+    let sent = 0;
+    let reportedMs = 0;
+    const report = (bytes: number, total: number) => {
+      if (clock.monotonic() - reportedMs < PROGRESS_MS) return;
+      reportedMs = clock.monotonic();
+      perform("volume.progress", { id, move: { Bytes: sent + bytes, Total: total } }).catch(
+        () => {},
+      );
+    };
+    for (let pass = 1;; pass++) {
+      const beganMs = clock.monotonic();
+      const { bytes, strangers: [stranger] } = await this.#patiently(
+        signal,
+        () => this.#pass(running, names, "use", report),
+      );
+      if (stranger !== undefined) {
+        const what = names.map(dataTitle).join(" or ");
+        throw new FleetError(
+          "conflict",
+          `container ${stranger}, which belongs to no service, uses ${what}: stop it first`,
+        );
+      }
+      sent += bytes;
+      const isQuiet = names.every((name) => this.#tasksWith(name, from).length === 0);
+      const isShort = clock.monotonic() - beganMs < SHORT_PASS_MS;
+      if (isQuiet || isShort || pass >= MAX_PASSES) return sent;
+    }
+  }
+
+  /**
+   * Sends the last changes when the tasks have stopped, and has the target put the data in place on
+   * its disk. Returns the bytes sent.
+   */
+  async #switch(running: Running): Promise<number> {
+    const { move: { ID: id, From: from, To: to, Phase, StartedAt: at }, signal } = running;
+    const giveUpMs = this.#work.options.clock.monotonic() + STOP_MS + this.#graceMs(running);
+    const whenUnused = <T>(act: () => Promise<T>) =>
+      this.#patiently(signal, () => this.#whenUnused(signal, giveUpMs, act));
+    const ask = (nodeId: string, path: string, query: Record<string, string>) =>
+      whenUnused(() => this.#work.ask<unknown>(nodeId, path, query, signal));
+    const isOldTarget = this.#work.oldNode(to) !== undefined;
+    const names: string[] = [];
+    for (const name of running.names) {
+      // An earlier leader may have got this far. No task has used the data since.
+      const mayBeDone = Phase === "switch" && !isOldTarget;
+      if (!mayBeDone || await ask(to, "data-adopted", { name, at }) !== true) names.push(name);
+    }
+    if (names.length === 0) return 0;
+    const { bytes, labels } = await whenUnused(() => this.#pass(running, names, "unused"));
+    if (this.#work.oldNode(from) === undefined) {
+      await ask(from, "data-sent", { names: JSON.stringify(names), move: id, at });
+    }
+    for (const [i, name] of names.entries()) {
+      const query = { name, store: "incoming", labels: JSON.stringify(labels[i] ?? {}), at };
+      await ask(to, "volume-adopt", query);
+      if (isOldTarget) await ask(to, "volume-flush", { name });
+    }
+    return bytes;
+  }
+
+  async #pass(
+    { move: { From: from, To: to, StartedAt: at }, signal }: Running,
+    names: readonly string[],
+    quiet: "use" | "unused",
+    report?: (bytes: number, total: number) => void,
+  ): Promise<Omit<Passed, "sizes">> {
+    const both = { from, to, store: "incoming", quiet } as const;
+    const isLast = quiet === "unused";
+    if (this.#work.oldNode(from, to) === undefined) {
+      return await this.#work.pass({ ...both, names, ...(isLast ? { at } : {}) }, signal, report);
+    }
+    const done: Transferred[] = [];
+    const sum = () => done.reduce((bytes, each) => bytes + each.bytes, 0);
+    // An older target overlooks changes that keep a file's size and time, so it gets all again.
+    const anew = isLast && this.#work.oldNode(to) !== undefined;
+    for (const name of names) {
+      if (anew) await this.#work.ask(to, "volume-drop", { name, store: "incoming" }, signal);
+      const each = { ...both, name, anew };
+      const onBytes = (bytes: number, total: number) => report?.(sum() + bytes, sum() + total);
+      done.push(await this.#work.transfer({ ...each, checksum: isLast }, signal, onBytes));
+      if (isLast) await this.#work.transfer({ ...each, compare: true }, signal);
+    }
+    const strangers = done.flatMap((each) => each.strangers);
+    return { bytes: sum(), labels: done.map(({ labels }) => labels), strangers };
+  }
+
+  #tasksWith(name: string, nodeId: string): Task[] {
+    return [...this.#work.options.store.tasksOfNode(nodeId)].filter((task) =>
+      task.Status.State === "running" && dataNames(task).includes(name)
+    );
+  }
+
+  /** The longest grace period of the tasks that use the volumes, in milliseconds. */
+  #graceMs({ names, move }: Running): number {
+    const tasks = names.flatMap((name) =>
+      [move.From, move.To].flatMap((id) => [...this.#work.options.store.tasksOfNode(id)])
+        .filter((task) => dataNames(task).includes(name))
+    );
+    return Math.max(
+      0,
+      ...tasks.map(({ Spec }) => (Spec.ContainerSpec?.StopGracePeriod ?? 0) / NS_PER_MS),
+    );
+  }
+
+  /**
+   * Makes the target node pull the images of all tasks that use the moving volumes. The tasks can
+   * then start on the target as soon as the move is done.
+   */
+  async #fetchImages({ names, move: { From, To }, signal }: Running): Promise<void> {
+    const specs = names.flatMap((name) => this.#tasksWith(name, From))
+      .map(({ Spec }) => Spec.ContainerSpec);
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(IMAGE_TIMEOUT_MS)]);
+    for (const spec of specs.slice(0, MAX_IMAGES)) {
+      const auth = spec?.PullOptions?.RegistryAuth;
+      const query = { image: spec?.Image ?? "", ...(auth === undefined ? {} : { auth }) };
+      // Only log the failure: the task itself will report why its image is missing.
+      await this.#work.ask(To, "volume-image", query, limit).catch((error: unknown) =>
+        noteFailure(this.#work.options, "the target of a move cannot get an image", error)
+      );
+    }
+  }
+
+  /**
+   * Retries `act` while it fails with `conflict`, which means that a container still uses the data.
+   * Gives up at `giveUpMs`.
+   */
+  async #whenUnused<T>(signal: AbortSignal, giveUpMs: number, act: () => Promise<T>): Promise<T> {
+    const { clock } = this.#work.options;
+    for (;;) {
+      try {
+        return await act();
+      } catch (error) {
+        if (kindOf(error) !== "conflict" || clock.monotonic() > giveUpMs) throw error;
+      }
+      await sleep(clock, STOP_LOOK_MS, signal);
+    }
+  }
+
+  #patiently<T>(signal: AbortSignal, act: () => Promise<T>): Promise<T> {
+    const { clock } = this.#work.options;
+    return retry(act, {
+      clock,
+      isWorthRetry: isTemporary,
+      limit: { attempts: MAX_ATTEMPTS },
+      pauseMs: RETRY_MS,
+      signal,
+    });
+  }
+}

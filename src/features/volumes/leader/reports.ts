@@ -1,0 +1,261 @@
+import { sleep, untilBeat } from "../../../base/clock.ts";
+import { isOvertaken, reportVolumes } from "../core/control/volume_reports.ts";
+import type { ControlArgs } from "../../../core/control/methods.ts";
+import { Transaction } from "../../../core/store/transaction.ts";
+import { placeOn } from "../../../core/data/home.ts";
+import { hasDataLevel, nodesToAsk } from "../../../core/data/looks.ts";
+import { dataOf } from "../../../core/data/task_data.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { list, str } from "../../../model/json.ts";
+import type { Task } from "../../../model/task.ts";
+import { dataNames, isFolder } from "../../../model/task_data.ts";
+import { isTerminal } from "../../../model/task_state.ts";
+import { managerWithout } from "../../../model/view.ts";
+import type { Applied } from "../../../model/view.ts";
+import { NodeData, VOLUME_NEWS_MS, volumesFingerprint } from "../../../model/volume.ts";
+import type { Volume } from "../../../model/volume.ts";
+import { noteFailure } from "./work.ts";
+import type { VolumeWork } from "./work.ts";
+
+/**
+ * How often the leader polls the nodes that send no fingerprint of their volumes, such as nodes of
+ * an older version. Volumes can be created and removed outside fleet.
+ */
+const ASK_EVERY_MS = 60_000;
+/** A node's fingerprint spares the node from being polled for this long. */
+const FRESH_MS = 1.5 * VOLUME_NEWS_MS;
+/** The leader ignores a fingerprint that follows the node's last one sooner than this. */
+const LEAST_GAP_MS = 5_000;
+const ASK_TIMEOUT_MS = 15_000;
+/** Maximum number of nodes that are polled concurrently. */
+const MAX_ASKED = 16;
+/** A node that lacks a task's data is asked this often, because a disk may have been mounted. */
+const ASK_MISSING_MS = 10_000;
+/** A question names folders up to this length in all. More folders need more questions. */
+const MAX_FOLDERS_CHARS = 2_000;
+/** How often a node is asked for a pending task, before the task is placed without its answer. */
+const MAX_ATTEMPTS = 3;
+const RETRY_MS = 1_000;
+
+type Report = ControlArgs<"volume.report">;
+
+/** Keeps the store's list of each node's volumes and folders up to date. */
+export class VolumeReports {
+  readonly #work: VolumeWork;
+  readonly #waiting = new Set<string>();
+  /** When each node last sent a fingerprint. Each poll drops the entries that are too old. */
+  readonly #toldAt = new Map<string, number>();
+  /** The pending tasks that have mounts. */
+  readonly #pendingIds = new Set<string>();
+  #asked = 0;
+  /** Whether a look for pending tasks runs, and whether another must follow it. */
+  #look: "none" | "runs" | "again" = "none";
+
+  constructor(work: VolumeWork) {
+    this.#work = work;
+  }
+
+  start(signal: AbortSignal): void {
+    const { store, clock } = this.#work.options;
+    for (const task of store.waitingTasks()) {
+      if (isPendingWithMounts(task)) this.#pendingIds.add(task.ID);
+    }
+    const unsubscribe = store.onApply((changes) => {
+      for (const change of changes) this.#note(change);
+      if (changes.some(concernsLooks)) this.#maybeLook(signal);
+      this.#next(signal);
+    }, ["node", "task", "volume", "service", "cluster"]);
+    let [cancel, cancelMissing] = [() => {}, () => {}];
+    const regularly = () => {
+      const oldest = clock.monotonic() - FRESH_MS;
+      for (const [id, at] of this.#toldAt) if (at < oldest) this.#toldAt.delete(id);
+      for (const { ID } of store.all("node")) if (!this.#toldAt.has(ID)) this.#waiting.add(ID);
+      this.#next(signal);
+      cancel = clock.after(ASK_EVERY_MS, regularly);
+    };
+    const forMissing = () => {
+      for (const { Places } of store.all("volume")) {
+        for (const { NodeID, GoneAt } of Places) if (GoneAt) this.#waiting.add(NodeID);
+      }
+      this.#maybeLook(signal);
+      this.#next(signal);
+      cancelMissing = clock.after(untilBeat(clock, ASK_MISSING_MS), forMissing);
+    };
+    signal.addEventListener("abort", () => {
+      unsubscribe();
+      cancel();
+      cancelMissing();
+    }, { once: true });
+    regularly();
+    forMissing();
+  }
+
+  /**
+   * Takes the fingerprint of a node's volumes, and asks the node for its list only if the store may
+   * be out of date. Asking is expensive, because the node must open a new TLS connection.
+   */
+  told(nodeId: string, fingerprint: number, signal: AbortSignal): void {
+    const { clock } = this.#work.options;
+    if (clock.monotonic() - (this.#toldAt.get(nodeId) ?? -Infinity) < LEAST_GAP_MS) return;
+    this.#toldAt.set(nodeId, clock.monotonic());
+    const volumes = this.#storedOn(nodeId).filter((volume) => {
+      const { Shared, GoneAt } = placeOn(volume, nodeId)!;
+      return !isFolder(volume.ID) && !Shared && !GoneAt;
+    }).map(({ ID }) => ID);
+    try {
+      const isSame = fingerprint === volumesFingerprint(volumes);
+      if (isSame && !this.#wouldChange({ nodeId, volumes, keepsOthers: true })) return;
+    } catch (error) {
+      return noteFailure(this.#work.options, "a node's volumes were not compared", error);
+    }
+    this.#waiting.add(nodeId);
+    this.#next(signal);
+  }
+
+  #note(change: Applied): void {
+    if (change.table === "node") {
+      const { ID, Status, Description } = change.object;
+      const { previous } = change;
+      const isBack = previous?.Status.State !== "ready" ||
+        JSON.stringify(previous.Description?.Volumes) !== JSON.stringify(Description?.Volumes);
+      if (Status.State === "ready" && isBack) this.#waiting.add(ID);
+    } else if (change.table === "task") {
+      const { ID, Status, NodeID } = change.object;
+      if (change.op !== "remove" && isPendingWithMounts(change.object)) this.#pendingIds.add(ID);
+      else this.#pendingIds.delete(ID);
+      const starts = Status.State === "running" && change.previous?.Status.State !== "running";
+      if (starts && NodeID !== undefined && dataNames(change.object).length > 0) {
+        this.#waiting.add(NodeID);
+      }
+    }
+  }
+
+  #next(signal: AbortSignal): void {
+    const { store } = this.#work.options;
+    for (const id of this.#waiting) {
+      if (this.#asked >= MAX_ASKED || signal.aborted) return;
+      this.#waiting.delete(id);
+      const node = store.get("node", id);
+      if (node?.Status.State !== "ready" || !node.Description?.Volumes) continue;
+      this.#asked++;
+      this.#ask(id, signal)
+        .catch((error: unknown) =>
+          noteFailure(this.#work.options, "a node did not list its volumes", error)
+        )
+        .finally(() => {
+          this.#asked--;
+          this.#next(signal);
+        });
+    }
+  }
+
+  /** Asks the nodes for the data of pending tasks. The scheduler places these tasks afterwards. */
+  #maybeLook(signal: AbortSignal): void {
+    if (this.#look !== "none") return void (this.#look = "again");
+    const { store } = this.#work.options;
+    const open = this.#pending().map((task) => ({ task, nodes: nodesToAsk(store, task) }))
+      .filter(({ nodes }) => nodes.length > 0);
+    if (open.length === 0 || signal.aborted || managerWithout(store, "Volumes")) return;
+    this.#look = "runs";
+    const nodes = [...new Set(open.flatMap(({ nodes }) => nodes))].sort();
+    const looked = { taskIds: open.map(({ task }) => task.ID).sort(), index: store.index };
+    this.#askAll(nodes, signal)
+      .then(() => this.#work.options.perform("volume.looked", looked))
+      .catch((error: unknown) => noteFailure(this.#work.options, "a look was not stored", error))
+      .finally(() => {
+        const isAgain = this.#look === "again";
+        this.#look = "none";
+        if (isAgain) this.#maybeLook(signal);
+      });
+  }
+
+  #pending(): Task[] {
+    return [...this.#pendingIds].flatMap((id) => this.#work.options.store.get("task", id) ?? []);
+  }
+
+  async #askAll(nodes: string[], signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#work.options;
+    const askNext = async () => {
+      for (let id = nodes.shift(); id !== undefined; id = nodes.shift()) {
+        for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+          if (store.get("node", id)?.Status.State !== "ready") break;
+          if (await this.#ask(id, signal).catch(() => false)) break;
+          await sleep(clock, attempt * RETRY_MS, signal);
+        }
+      }
+    };
+    await Promise.all(Array.from({ length: MAX_ASKED }, askNext));
+  }
+
+  /** Asks a node and stores its answer. Returns false if the answer was outdated on arrival. */
+  async #ask(nodeId: string, signal: AbortSignal): Promise<boolean> {
+    const { store, clock, perform } = this.#work.options;
+    const stored = this.#storedOn(nodeId);
+    const usedAt = Object.fromEntries(stored.map((v) => [v.ID, placeOn(v, nodeId)!.UsedAt ?? ""]));
+    const asked = { index: store.index, usedAt };
+    const late = new AbortController();
+    const cancel = clock.after(ASK_TIMEOUT_MS, () => late.abort());
+    const answer = await this.#answerOf(nodeId, stored, AbortSignal.any([signal, late.signal]))
+      .finally(cancel);
+    const isCurrent = !this.#storedOn(nodeId).some((volume) => isOvertaken(volume, nodeId, asked));
+    const report = { nodeId, asked, ...answer };
+    if (this.#wouldChange(report)) await perform("volume.report", report);
+    return isCurrent;
+  }
+
+  async #answerOf(
+    nodeId: string,
+    stored: readonly Volume[],
+    signal: AbortSignal,
+  ): Promise<Pick<Report, "volumes" | "exact">> {
+    const { store } = this.#work.options;
+    if (!hasDataLevel(store.get("node", nodeId))) {
+      const answer = await this.#work.ask<unknown>(nodeId, "volumes", {}, signal);
+      return { volumes: decodeFromNode(list(str), answer, "volumes") };
+    }
+    const tasks = [...store.tasksOfNode(nodeId), ...this.#pending()]
+      .filter(({ Slot, Status }) => Slot !== undefined && !isTerminal(Status.State));
+    const names = tasks.flatMap((task) => dataOf(store, task)).map(({ name }) => name);
+    const folders = [...new Set([...stored.map(({ ID }) => ID), ...names])].filter(isFolder).sort();
+    const data: NodeData[] = [];
+    for (const part of inParts(folders)) {
+      const query = { folders: JSON.stringify(part) };
+      const answer = await this.#work.ask<unknown>(nodeId, "data", query, signal);
+      data.push(...decodeFromNode(list(NodeData), answer, "data"));
+    }
+    return { volumes: [], exact: { data, folders } };
+  }
+
+  /**
+   * Whether a report would change the store. A report also records which tasks use the volumes, so
+   * it can change the store even if the names are the same.
+   * @throws FleetError while a manager is too old to know volumes
+   */
+  #wouldChange(report: Report): boolean {
+    const { store, clock } = this.#work.options;
+    const tx = new Transaction(store, clock.now());
+    reportVolumes({ tx, nowMs: clock.now() }, report);
+    return tx.size > 0;
+  }
+
+  #storedOn(nodeId: string): Volume[] {
+    return [...this.#work.options.store.all("volume")].filter((volume) => placeOn(volume, nodeId));
+  }
+}
+
+const isPendingWithMounts = ({ Status, Spec }: Task) =>
+  Status.State === "pending" && (Spec.ContainerSpec?.Mounts?.length ?? 0) > 0;
+
+/** Whether a change can make a pending task need the answer of a node. */
+const concernsLooks = (change: Applied) =>
+  change.table !== "task" || isPendingWithMounts(change.object);
+
+/** Splits the folders into the lists of one or more questions. */
+function inParts(folders: readonly string[]): string[][] {
+  const parts: string[][] = [[]];
+  for (const folder of folders) {
+    if (parts.at(-1)!.join().length > MAX_FOLDERS_CHARS) parts.push([]);
+    parts.at(-1)!.push(folder);
+  }
+  return parts;
+}

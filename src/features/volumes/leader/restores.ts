@@ -1,0 +1,112 @@
+/**
+ * Runs a restore: the node fetches all data while tasks run, the tasks stop, and the node puts the
+ * data in place name by name. From the first name on, the job ends only when all are in place.
+ */
+import { sleep } from "../../../base/clock.ts";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import { hasDataLevel } from "../../../core/data/looks.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { uint } from "../../../model/json.ts";
+import { clusterOf } from "../../../model/view.ts";
+import { accessOf } from "../../../model/volume_backup.ts";
+import type { VolumeJob } from "../../../model/volume_backup.ts";
+import type { BackupRequests } from "./backup_requests.ts";
+import type { VolumeWork } from "./work.ts";
+
+/** How often a restore that is stuck halfway is tried again. It is tried until it ends. */
+const STUCK_RETRY_MS = 15_000;
+
+export interface Restore {
+  readonly work: VolumeWork;
+  readonly requests: BackupRequests;
+  /** One of the job's names. */
+  readonly name: string;
+  readonly job: VolumeJob;
+  /** Aborts when the job has ended or this manager no longer leads. */
+  readonly signal: AbortSignal;
+}
+
+/** @throws FleetError if the restore failed, and no task can start with a part of its data */
+export async function restore(run: Restore): Promise<void> {
+  const { work, name, job: { ID: id, NodeID }, signal } = run;
+  const { store, clock, perform } = work.options;
+  const pause: { beganMs?: number } = {};
+  for (;;) {
+    try {
+      return await attempt(run, pause);
+    } catch (error) {
+      const { Replacing, Problem: known } = jobOf(run, name);
+      if (!Replacing || !store.get("node", NodeID)) throw error;
+      const Problem = messageOf(error);
+      if (Problem !== known) await perform("volume.job-progress", { name, id, job: { Problem } });
+    }
+    await sleep(clock, STUCK_RETRY_MS, signal);
+  }
+}
+
+/** The job as it is stored now. */
+function jobOf({ work, job, signal }: Restore, name: string): VolumeJob {
+  signal.throwIfAborted();
+  const stored = work.options.store.get("volume", name)?.Job;
+  if (stored?.ID === job.ID) return stored;
+  throw new FleetError("canceled", "the restore has ended");
+}
+
+async function attempt(run: Restore, pause: { beganMs?: number }): Promise<void> {
+  const { work, requests, name, job, signal } = run;
+  const { store, clock, perform } = work.options;
+  const { ID: id, NodeID, Names = [name] } = job;
+  // A folder inside another folder of the job comes back as a part of that folder.
+  const names = Names.filter((inner) => !Names.some((outer) => inner.startsWith(`${outer}/`)));
+  const progress = (job: Pick<VolumeJob, "Bytes" | "Replacing">) =>
+    perform("volume.job-progress", { name, id, job: { ...job, Phase: "stop" } });
+  const whenUnused = (what: string, query: Readonly<Record<string, string>>) => {
+    const ask = () => requests.patiently(signal, () => work.ask(NodeID, what, query, signal));
+    return requests.whenUnused(job, name, ask, signal);
+  };
+  let { Bytes } = jobOf(run, name);
+  if (Bytes === undefined) {
+    Bytes = 0;
+    for (const each of names) Bytes += await fetchData(run, each);
+    if (!await progress({ Bytes })) return;
+  }
+  pause.beganMs ??= work.pauseBeganMs(name);
+  const isNew = hasDataLevel(store.get("node", NodeID));
+  // An old node cannot tell when the tasks have stopped. Its single volume is replaced in one step.
+  if (!jobOf(run, name).Replacing && (isNew || names.length > 1)) {
+    for (const each of isNew ? names : []) await whenUnused("backup-unused", { name: each });
+    if (!await progress({ Replacing: true })) return;
+  }
+  for (const each of names) {
+    const query = { name: each, store: "incoming", at: job.StartedAt };
+    await whenUnused("volume-adopt", query).catch(async (error: unknown) => {
+      if (kindOf(error) !== "not-found") throw error;
+      // A person has pruned the fetched data.
+      await fetchData(run, each);
+      await whenUnused("volume-adopt", query);
+    });
+  }
+  for (const each of names) {
+    await requests.patiently(
+      signal,
+      () => work.ask(NodeID, "volume-flush", { name: each }, signal),
+    );
+  }
+  const result = { Bytes, PauseMs: Math.max(0, clock.now() - pause.beganMs) };
+  await perform("volume.job-ended", { name, id, result });
+}
+
+/** Has the node get one name's data ready beside its volumes. Returns the size in bytes. */
+async function fetchData(run: Restore, name: string): Promise<number> {
+  const { work, requests, signal } = run;
+  const { NodeID, Aside, Snapshot: snapshot = "" } = jobOf(run, name);
+  if (Aside !== undefined) {
+    const ask = () => work.ask(NodeID, "backup-aside", { name, id: `${name}@${Aside}` }, signal);
+    return decodeFromNode(uint, await requests.patiently(signal, ask), "backup-aside");
+  }
+  const { BackupRepository: repository, ID } = clusterOf(work.options.store) ?? {};
+  if (!repository) throw new FleetError("conflict", "the cluster has no backup repository");
+  const request = { access: accessOf(repository, ID), name, snapshot };
+  const answer = await requests.ask(NodeID, "backup-fetch", request, signal);
+  return decodeFromNode(uint, answer, "backup-fetch");
+}

@@ -1,0 +1,252 @@
+import type { Clock } from "../../../base/clock.ts";
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import type { HttpAnswer } from "../../../base/http/answer.ts";
+import { resultOf } from "../../../base/http/result_lines.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { ControlArgs, ControlResult } from "../../../core/control/methods.ts";
+import { hasDataLevel } from "../../../core/data/looks.ts";
+import { nameOfNode } from "../../../core/data/reasons.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { bool, int, labels, list, obj, str } from "../../../model/json.ts";
+import { timeMs } from "../../../model/meta.ts";
+import type { MemoryStore } from "../../../core/store/memory_store.ts";
+
+/**
+ * How long a node may stay silent while it handles a volume request. `FETCH_SILENCE_MS` applies
+ * while the node receives a volume's data. It is shorter, because the node then reports its
+ * progress every second.
+ */
+const FETCH_SILENCE_MS = 90_000;
+const SILENCE_MS = 15 * 60_000;
+
+type VolumeMethod =
+  | "volume.report"
+  | "volume.progress"
+  | "volume.moved"
+  | "volume.copied"
+  | "volume.looked"
+  | "volume.take-over"
+  | "volume.taken-over"
+  | "volume.lease"
+  | "volume.witness-released"
+  | "volume.doubt"
+  | "volume.loss-ended"
+  | "volume.start-job"
+  | "volume.job-progress"
+  | "volume.job-ended"
+  | "repository.pruned";
+
+export interface LeaderVolumesOptions {
+  readonly store: MemoryStore;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Sends a request to a node, and resolves with the node's answer. */
+  readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
+  readonly perform: <M extends VolumeMethod>(
+    method: M,
+    args: ControlArgs<M>,
+  ) => Promise<ControlResult<M>>;
+}
+
+/** Helpers shared by the leader's volume operations. */
+export class VolumeWork {
+  readonly options: LeaderVolumesOptions;
+
+  constructor(options: LeaderVolumesOptions) {
+    this.options = options;
+  }
+
+  /**
+   * Sends a request about volumes to a node, and returns the result.
+   * @throws FleetError with the node's reason; timeout if the node is silent for too long
+   */
+  async ask<T>(
+    nodeId: string,
+    path: string,
+    query: Readonly<Record<string, string | number | boolean>>,
+    signal: AbortSignal,
+    onBytes: (bytes: number) => void = () => {},
+  ): Promise<T> {
+    const pairs = Object.entries(query).map(([key, value]) => [key, String(value)]);
+    // Time out if the node stays silent, so that one hung node does not delay the work on other
+    // nodes.
+    const silence = new AbortController();
+    const limitMs = ["volume-fetch", "data-fetch"].includes(path) ? FETCH_SILENCE_MS : SILENCE_MS;
+    const giveUp = () => silence.abort(new FleetError("timeout", "the node does not answer"));
+    // Backup requests get no timeout here, because backing up a large volume takes hours. A backup
+    // that stops the volume's services has a separate timeout.
+    const watch = () =>
+      path.startsWith("backup-") ? () => {} : this.options.clock.after(limitMs, giveUp);
+    let cancel = watch();
+    const alive = AbortSignal.any([signal, silence.signal]);
+    try {
+      const answer = await this.options.ask(nodeId, `${path}?${new URLSearchParams(pairs)}`, alive);
+      return await resultOf<T>(answer, (progress) => {
+        cancel();
+        cancel = watch();
+        onBytes((progress as { Bytes: number }).Bytes);
+      });
+    } finally {
+      cancel();
+    }
+  }
+
+  /**
+   * Returns the time at which the volume's tasks began to stop for a move or a job. The tasks stop
+   * when the phase becomes `switch` or `stop`. That phase change is the volume's most recent
+   * update, so the volume's `UpdatedAt` gives the time, even after a change of leader.
+   */
+  pauseBeganMs(name: string): number {
+    const { store, clock } = this.options;
+    return timeMs(store.get("volume", name)?.UpdatedAt) || clock.now();
+  }
+
+  /** The name of the first of these nodes that lacks `DATA_LEVEL`. A removed node is not old. */
+  oldNode(...nodeIds: string[]): string | undefined {
+    const { store } = this.options;
+    const old = nodeIds.find((id) => store.get("node", id) && !hasDataLevel(store.get("node", id)));
+    return old === undefined ? undefined : nameOfNode(store, old);
+  }
+
+  /**
+   * Runs one pass over several volumes and folders, between two nodes with `DATA_LEVEL`. A pass with
+   * `at` is the last one: it is of one moment, and ends with the data on the target's disk.
+   * @throws FleetError unavailable, conflict
+   */
+  async pass(
+    { names, from, to, store, quiet, first = false, at }: Pass,
+    signal: AbortSignal,
+    onBytes: (bytes: number, total: number) => void = () => {},
+  ): Promise<Passed> {
+    const { sizes, strangers, ...ticket } = decodeFromNode(
+      OfferOfAll,
+      await this.ask<unknown>(from, "data-offer", { names: JSON.stringify(names), quiet }, signal),
+      "data-offer",
+      (text) => text,
+    );
+    const total = sizes.reduce((sum, bytes) => sum + bytes, 0);
+    const parts = JSON.stringify(
+      names.map((name) => ({ name, ...this.#heldCopy(name, from, to) })),
+    );
+    const last = at === undefined ? {} : { at, from };
+    const query = { parts, store, first, address: this.#addressOf(from), ...ticket, ...last };
+    const report = (sent: number) => onBytes(Number.isSafeInteger(sent) ? sent : 0, total);
+    const answer = await this.ask<unknown>(to, "data-fetch", query, signal, report);
+    const { Bytes, Labels } = decodeFromNode(FetchedAll, answer, "data-fetch");
+    return { bytes: Bytes, sizes, labels: Labels, strangers };
+  }
+
+  #addressOf(nodeId: string): string {
+    const node = this.options.store.get("node", nodeId);
+    return node?.Status.Addr || node?.Description?.Overlay?.Addr || "";
+  }
+
+  /** What the copy that the target may already hold has to do with the data on `from`. */
+  #heldCopy(name: string, from: string, to: string): { continues: boolean; isSpare: boolean } {
+    const volume = this.options.store.get("volume", name);
+    const copy = volume?.Copies?.find(({ NodeID }) => NodeID === to);
+    const continues = copy?.From === from;
+    // The target may already hold a copy that came from another node, `copy.From`. `isSpare` allows
+    // the target to delete that copy. Deleting is safe only if that other node is ready and still
+    // has the data. After a reset of the volume, `copy.From` equals `to`, which means that the
+    // copy's origin is unknown. Such a copy must stay.
+    const isSpare = copy !== undefined && !continues && copy.From !== to &&
+      this.options.store.get("node", copy.From)?.Status.State === "ready" &&
+      volume!.Places.some(({ NodeID, GoneAt }) => NodeID === copy.From && !GoneAt);
+    return { continues, isSpare };
+  }
+
+  /**
+   * Copies one volume from one node to another, if one of them lacks `DATA_LEVEL`.
+   * @throws FleetError unavailable, conflict
+   */
+  async transfer(
+    request: Transfer,
+    signal: AbortSignal,
+    onBytes: (bytes: number, total: number) => void = () => {},
+  ): Promise<Transferred> {
+    const { name, from, to, store, quiet } = request;
+    const { first = false, compare = false, checksum = false, anew = false } = request;
+    const offer = decodeFromNode(
+      Offer,
+      await this.ask<unknown>(from, "volume-offer", { name, quiet }, signal),
+      "volume-offer",
+      // Keep line breaks, because a certificate has several lines.
+      (text) => text,
+    );
+    const { port, ticket, certificate, bytes, holes, strangers } = offer;
+    const connection = { address: this.#addressOf(from), port, ticket, certificate };
+    const { continues, isSpare: spare } = this.#heldCopy(name, from, to);
+    const how = { first, compare, checksum, continues: continues && !anew };
+    const query = { name, spare, store, ...connection, bytes, holes, ...how };
+    const answer = await this.ask<unknown>(
+      to,
+      "volume-fetch",
+      query,
+      signal,
+      (sent) => onBytes(Number.isSafeInteger(sent) ? sent : 0, bytes),
+    );
+    const { Bytes } = decodeFromNode(Fetched, answer, "volume-fetch");
+    return { bytes: Bytes, total: bytes, labels: offer.labels, strangers };
+  }
+}
+
+interface Transfer {
+  readonly name: string;
+  readonly from: string;
+  readonly to: string;
+  readonly store: "incoming" | "copies";
+  readonly quiet: "use" | "freeze" | "unused";
+  readonly first?: boolean;
+  readonly compare?: boolean;
+  /** Only a target with `DATA_LEVEL` obeys this. */
+  readonly checksum?: boolean;
+  /** Whether the target must take no files from its standby copy. */
+  readonly anew?: boolean;
+}
+
+interface Pass extends Pick<Transfer, "from" | "to" | "store" | "quiet" | "first"> {
+  readonly names: readonly string[];
+  readonly at?: string;
+}
+
+/** `sizes` and `labels` are in the order of the names. A last pass has no sizes. */
+export interface Passed extends Pick<Transferred, "bytes" | "strangers"> {
+  readonly sizes: readonly number[];
+  readonly labels: readonly Transferred["labels"][];
+}
+
+export interface Transferred {
+  readonly bytes: number;
+  readonly total: number;
+  readonly labels: Readonly<Record<string, string>>;
+  /** Containers that use the data but belong to no service, so the cluster cannot stop them. */
+  readonly strangers: readonly string[];
+}
+
+/** The sending node's answer to a `volume-offer` request. */
+const Offer = obj({
+  port: int,
+  ticket: str,
+  certificate: str,
+  bytes: int,
+  holes: bool,
+  labels,
+  strangers: list(str),
+});
+/** The receiving node's answer to a `volume-fetch` request. */
+const Fetched = obj({ Bytes: int });
+/** The answers to `data-offer` and `data-fetch`. */
+const OfferOfAll = obj({
+  port: int,
+  ticket: str,
+  certificate: str,
+  sizes: list(int),
+  strangers: list(str),
+});
+const FetchedAll = obj({ Bytes: int, Labels: list(labels) });
+
+/** Logs a failure at debug level, because a retry may succeed. */
+export function noteFailure({ logger }: LeaderVolumesOptions, what: string, error: unknown): void {
+  logger.log("debug", what, { error: messageOf(error) });
+}

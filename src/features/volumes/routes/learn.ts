@@ -1,0 +1,30 @@
+import { resultOf } from "../../../base/http/result_lines.ts";
+import { nodesWithVolumes } from "../core/listing.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { list, str } from "../../../model/json.ts";
+import type { Backend } from "../../../api/backend.ts";
+import { answerOfNode } from "../../../api/node_answer.ts";
+
+/** How long a request waits for the nodes' lists of volumes. */
+const LEARN_TIMEOUT_MS = 15_000;
+
+/**
+ * If the managers do not know the volume `name` yet, asks all nodes which volumes they have, and
+ * reports the answers to the managers.
+ */
+export async function learnOf(backend: Backend, name: string, caller: AbortSignal): Promise<void> {
+  const { value } = await backend.read((view) => ({
+    isKnown: view.get("volume", name) !== undefined,
+    nodes: nodesWithVolumes(view),
+  }));
+  if (value.isKnown) return;
+  const signal = AbortSignal.any([caller, AbortSignal.timeout(LEARN_TIMEOUT_MS)]);
+  await Promise.all(value.nodes.map(async ({ id }) => {
+    const answer = answerOfNode(backend, { taskId: "", nodeId: id, path: "volumes?" }, signal);
+    const volumes = await answer.then((found) => resultOf<unknown>(found))
+      .then((found) => decodeFromNode(list(str), found, "volumes")).catch(() => undefined);
+    if (!volumes) return;
+    const args = { nodeId: id, volumes, keepsOthers: true };
+    await backend.call("volume.report", args, signal);
+  }));
+}

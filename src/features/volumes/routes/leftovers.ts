@@ -1,0 +1,105 @@
+import type { Hono } from "hono";
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import { resultOf } from "../../../base/http/result_lines.ts";
+import { dueCopies } from "../core/copies.ts";
+import { lossOf, nodesWithVolumes } from "../core/listing.ts";
+import { hasDataLevel } from "../../../core/data/looks.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { bool, int, list, obj, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import type { View } from "../../../model/view.ts";
+import { isSpared, nameOfAside } from "../model/volume_list.ts";
+import type { AsideVolume } from "../model/volume_list.ts";
+import type { Backend } from "../../../api/backend.ts";
+import { answerOfNode } from "../../../api/node_answer.ts";
+import { bodyOf } from "../../../api/routes/query.ts";
+
+/** `Named` says that a person has named the id, and so allows the deletion of a last copy. */
+const Chosen = obj({ Aside: list(obj({ ID: str, Node: str, Named: opt(bool) })) });
+/** A part of a node's answer to `volume-sizes`. */
+export const NodeLeftovers = obj({
+  Aside: list(obj({ id: str, bytes: int, kind: opt(str), until: opt(str) })),
+});
+type NamedNode = { readonly id: string; readonly name: string };
+
+/** The rows for a node's leftover data. */
+export function asideRows(
+  view: View,
+  node: NamedNode,
+  { Aside }: Infer<typeof NodeLeftovers>,
+): AsideVolume[] {
+  const copying = dueCopies(view, Date.now()).filter(({ to }) => to === node.id);
+  return Aside.map(({ id: ID, bytes: Bytes, kind, until }) => {
+    const name = nameOfAside(ID);
+    const { Move, Job } = view.get("volume", name) ?? {};
+    const isCopied = ID.endsWith("@unfinished") && copying.some((due) => due.names.includes(name));
+    const work = Move ? "move" : Job?.Kind === "restore" ? "restore" : isCopied ? "copy" : "";
+    const loss = kind === "copy" ? "its source has lost data since" : lossOf(view, name);
+    return {
+      ...{ ID, Node: node.name, Bytes },
+      ...(kind === undefined ? {} : { Kind: kind }),
+      ...(until === undefined ? {} : { Until: until }),
+      ...(work === "" ? {} : { NeededBy: work }),
+      ...(loss === undefined ? {} : { LastBecause: loss }),
+    };
+  });
+}
+
+/** Routes that delete data that was set aside, except what running work needs. */
+export function leftoverRoutes(app: Hono, backend: Backend): void {
+  app.post("/fleet/volumes/prune", async (c) => {
+    return c.json(await prune(backend, (row) => !isSpared(row), c.req.raw.signal));
+  });
+  // A route of its own, because an older manager would ignore a list and delete everything.
+  app.post("/fleet/volumes/prune-listed", async (c) => {
+    const { Aside } = await bodyOf(c, Chosen, "prune");
+    const isChosen = (row: AsideVolume) =>
+      Aside.some(({ ID, Node, Named }) =>
+        ID === row.ID && Node === row.Node && (Named || !isSpared(row))
+      );
+    const nodes = Aside.map(({ Node }) => Node);
+    return c.json(await prune(backend, isChosen, c.req.raw.signal, nodes));
+  });
+}
+
+async function prune(
+  backend: Backend,
+  isChosen: (row: AsideVolume) => boolean,
+  signal: AbortSignal,
+  only?: readonly string[],
+): Promise<{ Deleted: AsideVolume[]; Problems: string[] }> {
+  const [deleted, problems]: [AsideVolume[], string[]] = [[], []];
+  const pruneNode = async (node: NamedNode) => {
+    const ask = async (path: string) =>
+      resultOf<unknown>(await answerOfNode(backend, { taskId: "", nodeId: node.id, path }, signal));
+    const answer = decodeFromNode(NodeLeftovers, await ask("volume-sizes?"), "volume-sizes");
+    const { value: { rows, isNew, isBusy } } = await backend.read((view) => ({
+      rows: asideRows(view, node, answer),
+      isNew: hasDataLevel(view.get("node", node.id)),
+      isBusy: [...view.all("volume")].some(({ Move, Job }) =>
+        Move?.To === node.id || Job?.Kind === "restore"
+      ),
+    }));
+    const chosen = rows.filter((row) => isChosen(row) && !row.NeededBy);
+    if (chosen.length === 0) return;
+    if (!isNew) {
+      if (isBusy) throw new FleetError("conflict", "a move or restore runs: prune afterwards");
+      if (chosen.length < rows.length) {
+        throw new FleetError("conflict", "this node can only delete all at once: upgrade the node");
+      }
+      await ask("volume-clear?");
+      return void deleted.push(...chosen);
+    }
+    for (const row of chosen) {
+      const ids = await ask(`data-prune?${new URLSearchParams({ ids: JSON.stringify([row.ID]) })}`);
+      if (decodeFromNode(list(str), ids, "data-prune").length > 0) deleted.push(row);
+    }
+  };
+  const { value: nodes } = await backend.read(nodesWithVolumes);
+  await Promise.all(
+    nodes.filter(({ name }) => only?.includes(name) ?? true).map((node) =>
+      pruneNode(node).catch((error) => problems.push(`${node.name}: ${messageOf(error)}`))
+    ),
+  );
+  return { Deleted: deleted.sort((a, b) => a.ID < b.ID ? -1 : 1), Problems: problems.sort() };
+}

@@ -1,0 +1,99 @@
+/** Reads the backup repository through the nodes. */
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import { resultOf } from "../../../base/http/result_lines.ts";
+import { nodesForBackups } from "../core/backups.ts";
+import { nodeName } from "../../../model/node.ts";
+import { dataTitle, isDataName } from "../../../model/task_data.ts";
+import { clusterOf } from "../../../model/view.ts";
+import { accessOf } from "../../../model/volume_backup.ts";
+import type { Snapshot } from "../../../model/volume_backup.ts";
+import type { Backend } from "../../../api/backend.ts";
+import { answerOfNode } from "../../../api/node_answer.ts";
+
+/** Time limit for a node to open the repository or to list its snapshots. */
+const OPEN_TIMEOUT_MS = 120_000;
+
+export async function askRepository<T>(
+  backend: Backend,
+  { nodeId, what, request }: { nodeId: string; what: string; request: object },
+  signal: AbortSignal,
+): Promise<T> {
+  const query = new URLSearchParams({ request: JSON.stringify(request) });
+  const asked = { taskId: "", nodeId, path: `${what}?${query}` };
+  const limit = AbortSignal.any([signal, AbortSignal.timeout(OPEN_TIMEOUT_MS)]);
+  return await resultOf<T>(await answerOfNode(backend, asked, limit));
+}
+
+/** The nodes that can use a repository. @throws FleetError unavailable if there is none */
+export async function repositoryNodes(backend: Backend): Promise<{ id: string; name: string }[]> {
+  const { value } = await backend.read((view) =>
+    nodesForBackups(view).map((node) => ({ id: node.ID, name: nodeName(node) }))
+  );
+  if (value.length > 0) return value;
+  throw new FleetError("unavailable", "no node has restic: install the package restic");
+}
+
+/**
+ * The snapshots that have `name`, with the entries of their other names too. Without a name, all.
+ * @throws FleetError not-found without a repository; unavailable
+ */
+export async function snapshotsOf(
+  backend: Backend,
+  name: string | undefined,
+  signal: AbortSignal,
+): Promise<Snapshot[]> {
+  if (name !== undefined && !isDataName(name)) {
+    throw new FleetError("invalid", `"${name}" is neither a volume name nor a folder for data`);
+  }
+  const { value: cluster } = await backend.read(clusterOf);
+  const repository = cluster?.BackupRepository;
+  if (!repository) {
+    throw new FleetError(
+      "not-found",
+      "the cluster has no backup repository: fleet volume repository URL",
+    );
+  }
+  const access = accessOf(repository, cluster.ID);
+  const request = { access, sets: true, ...(name === undefined ? {} : { name }) };
+  const problems: string[] = [];
+  for (const { id: nodeId, name } of await repositoryNodes(backend)) {
+    try {
+      return await askRepository(backend, { nodeId, what: "backup-list", request }, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      problems.push(`${name}: ${messageOf(error)}`);
+    }
+  }
+  throw new FleetError("unavailable", problems.join("; "));
+}
+
+/**
+ * Chooses the snapshot of `name` whose id begins with `wanted`. If `wanted` is empty, chooses the
+ * newest snapshot, preferring first those taken on the node `from`, and then those made by this
+ * cluster.
+ * @throws FleetError not-found; invalid if several ids begin with `wanted`
+ */
+export function chosenSnapshot(
+  snapshots: readonly Snapshot[],
+  name: string,
+  wanted: string,
+  from?: string,
+): Snapshot {
+  // The snapshot lists that nodes return contain only the first 8 characters of each id, so compare
+  // only those characters.
+  const all = snapshots.filter(({ ID, Volume }) =>
+    Volume === name && ID.startsWith(wanted.slice(0, 8))
+  );
+  if (wanted !== "" && all.length > 1) {
+    throw new FleetError(
+      "invalid",
+      `several snapshots begin with ${wanted}: give more characters of the id`,
+    );
+  }
+  const own = all.filter(({ Foreign }) => !Foreign);
+  const ofNode = ({ Node }: Snapshot) => from !== undefined && Node === from;
+  const found = own.find(ofNode) ?? all.find(ofNode) ?? own[0] ?? all[0];
+  if (found) return found;
+  const which = wanted === "" ? "no backup" : `no snapshot ${wanted}`;
+  throw new FleetError("not-found", `the repository has ${which} of ${dataTitle(name)}`);
+}

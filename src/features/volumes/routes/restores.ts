@@ -1,0 +1,152 @@
+import type { Hono } from "hono";
+import { FleetError, kindOf } from "../../../base/errors.ts";
+import { resultOf } from "../../../base/http/result_lines.ts";
+import { nodesWithVolumes } from "../core/listing.ts";
+import { planAsideRestore, planRestores } from "../core/restore_plan.ts";
+import type { RestorePlan } from "../core/restore_plan.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { decode, list, obj, opt, str } from "../../../model/json.ts";
+import { RestorePart } from "../../../model/volume_backup.ts";
+import type { Snapshot } from "../../../model/volume_backup.ts";
+import type { Backend } from "../../../api/backend.ts";
+import { answerOfNode } from "../../../api/node_answer.ts";
+import { lookUp } from "../../../api/routes/lookup.ts";
+import { bodyOf } from "../../../api/routes/query.ts";
+import { chosenSnapshot, snapshotsOf } from "./repository.ts";
+
+const ASIDE_TIMEOUT_MS = 30_000;
+/** The id of set-aside data. A folder's name can contain `@`, too. */
+const ASIDE = /^(.+)@(\d{4}-\d\d-\d\dT[\d:.]+Z|unfinished)$/;
+
+/** `Parts` and `Node` are those of one restore of a plan. */
+const RestoreBody = obj({ Node: opt(str), Snapshot: opt(str), Parts: opt(list(RestorePart)) });
+const Sizes = obj({ Aside: list(obj({ id: str })) });
+
+interface Wish {
+  /** Empty for all data in the repository. */
+  readonly names: readonly string[];
+  readonly nodeId?: string;
+  /** The beginning of a snapshot's id, or empty. */
+  readonly wanted: string;
+}
+
+export async function nodeIdOf(
+  backend: Backend,
+  reference: string | undefined,
+): Promise<{ nodeId?: string }> {
+  if (reference === undefined) return {};
+  return { nodeId: (await backend.read((view) => lookUp(view, "node", reference).ID)).value };
+}
+
+/** Routes that plan and start restores. */
+export function restoreRoutes(app: Hono, backend: Backend): void {
+  app.get("/fleet/repository/restore-plan", async (c) => {
+    const names = namesIn(c.req.query("volumes") || "[]");
+    const where = await nodeIdOf(backend, c.req.query("node") || undefined);
+    const wish = { names, wanted: c.req.query("snapshot") ?? "", ...where };
+    const { restores, problems } = await planOf(backend, wish, c.req.raw.signal);
+    return c.json({ Restores: restores, Problems: problems.map(({ message }) => message) });
+  });
+
+  app.post("/fleet/volumes/:name/restore", async (c) => {
+    const { signal } = c.req.raw;
+    const { Node, Snapshot: wanted = "", Parts } = await bodyOf(c, RestoreBody, "restore");
+    const given = c.req.param("name");
+    const name = ASIDE.exec(given)?.[1] ?? given;
+    const where = await nodeIdOf(backend, Node);
+    const start = async (nodeId: string, parts: readonly RestorePart[]) => {
+      const args = { name, kind: "restore", nodeId, parts } as const;
+      // A leader of an older version reads only `snapshot`.
+      const snapshot = parts.length === 1 ? parts[0]!.Snapshot : undefined;
+      const all = { ...args, ...(snapshot === undefined ? {} : { snapshot }) };
+      return (await backend.call("volume.start-job", all, signal)).id;
+    };
+    if (Parts) {
+      if (where.nodeId === undefined) throw new FleetError("invalid", "Parts: name a Node, too");
+      return c.json({ ID: await start(where.nodeId, Parts) }, 201);
+    }
+    const plan = await planOf(backend, { names: [given], wanted, ...where }, signal);
+    const [restore] = plan.restores;
+    if (!restore) throw plan.problems[0];
+    const id = restore.Parts.find(({ Name }) => Name === name)?.Snapshot;
+    const found = plan.snapshots.find(({ ID, Volume }) => ID === id && Volume === name);
+    const ID = await start(restore.NodeID, restore.Parts);
+    return c.json({ ID, ...(found ? { Snapshot: found } : {}), Restore: restore }, 201);
+  });
+}
+
+function namesIn(text: string): readonly string[] {
+  try {
+    return decode(list(str), JSON.parse(text), "volumes");
+  } catch {
+    throw new FleetError("invalid", "volumes: expected a JSON list of names");
+  }
+}
+
+async function planOf(
+  backend: Backend,
+  { names, wanted, ...where }: Wish,
+  signal: AbortSignal,
+): Promise<RestorePlan & { readonly snapshots: readonly Snapshot[] }> {
+  const [first = ""] = names;
+  if (names.some((name) => ASIDE.test(name))) {
+    if (names.length > 1 || wanted !== "") {
+      throw new FleetError(
+        "invalid",
+        "name set-aside data alone: the other data of its tasks comes back with it",
+      );
+    }
+    return { ...await asidePlan(backend, first, where.nodeId, signal), snapshots: [] };
+  }
+  if (wanted !== "" && names.length !== 1) {
+    throw new FleetError("invalid", "a snapshot is of one volume: name only that");
+  }
+  const snapshots = await snapshotsOf(backend, names.length === 1 ? first : undefined, signal);
+  const wish = {
+    ...where,
+    ...(names.length > 0 ? { names } : {}),
+    ...(wanted === "" ? {} : { snapshot: chosenSnapshot(snapshots, first, wanted) }),
+  };
+  const { value } = await backend.read((view) => planRestores(view, snapshots, wish));
+  return { ...value, snapshots };
+}
+
+/** Finds the node that has the set-aside data `id`, and plans its restore there. */
+async function asidePlan(
+  backend: Backend,
+  id: string,
+  nodeId: string | undefined,
+  caller: AbortSignal,
+): Promise<RestorePlan> {
+  const [, name = "", time = ""] = ASIDE.exec(id)!;
+  if (time === "unfinished") {
+    throw new FleetError("invalid", `${id} is only a part of the data, and cannot be used`);
+  }
+  const { value: nodes } = await backend.read(nodesWithVolumes);
+  const signal = AbortSignal.any([caller, AbortSignal.timeout(ASIDE_TIMEOUT_MS)]);
+  const asked = nodes.filter((node) => node.id === (nodeId ?? node.id));
+  const silent: string[] = [];
+  const lists = await Promise.all(asked.map(async (node) => {
+    const request = { taskId: "", nodeId: node.id, path: "volume-sizes?" };
+    const { Aside } = await answerOfNode(backend, request, signal).then(resultOf<unknown>)
+      .then((answer) => decodeFromNode(Sizes, answer, "volume-sizes"))
+      .catch((error: unknown) => {
+        if (kindOf(error) === "canceled") throw error;
+        silent.push(node.name);
+        return { Aside: [] };
+      });
+    const names = Aside.flatMap(({ id }) => id.endsWith(`@${time}`) ? [ASIDE.exec(id)![1]!] : []);
+    return { node, names };
+  }));
+  const [found, ...others] = lists.filter(({ names }) => names.includes(name));
+  if (!found) {
+    const more = silent.length > 0 ? ` (${silent.sort().join(", ")} did not answer)` : "";
+    throw new FleetError("not-found", `no ready node has ${id}${more}: see fleet volume ls`);
+  }
+  if (others.length > 0) {
+    const hosts = [found, ...others].map(({ node }) => node.name).sort().join(", ");
+    throw new FleetError("invalid", `${id} is on ${hosts}: name one with --node`);
+  }
+  const aside = { name, time, nodeId: found.node.id, names: found.names };
+  return (await backend.read((view) => planAsideRestore(view, aside))).value;
+}

@@ -1,0 +1,277 @@
+import type { Hono } from "hono";
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import { resultOf } from "../../../base/http/result_lines.ts";
+import { choosePlace, isAway } from "../core/control/volumes.ts";
+import { companions } from "../../../core/data/companions.ts";
+import { copiedSetOf, sourcesOf } from "../../../core/data/copied_sets.ts";
+import { placeOn } from "../../../core/data/home.ts";
+import { mayStillRun, takeOverNote } from "../../../core/data/lease_notes.ts";
+import { hasCurrentLease } from "../../../core/data/lease_terms.ts";
+import { listVolumes, nodesWithVolumes, servicesWith, tasksWith } from "../core/listing.ts";
+import { hasDataLevel } from "../../../core/data/looks.ts";
+import { nameOfNode } from "../../../core/data/reasons.ts";
+import { usableCopy } from "../../../core/data/take_overs.ts";
+import type { UsableCopy } from "../../../core/data/take_overs.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { slotName } from "../../../model/task.ts";
+import { dataTitle, isFolder } from "../../../model/task_data.ts";
+import { int, obj, opt, str } from "../../../model/json.ts";
+import type { View } from "../../../model/view.ts";
+import { MOVED_KEPT_MS } from "../../../model/volume.ts";
+import type { Volume } from "../../../model/volume.ts";
+import type { AsideVolume, ListedVolume } from "../model/volume_list.ts";
+import type { Backend } from "../../../api/backend.ts";
+import { answerOfNode } from "../../../api/node_answer.ts";
+import { lookUp } from "../../../api/routes/lookup.ts";
+import { bodyOf, looseBoolean } from "../../../api/routes/query.ts";
+import { learnOf } from "./learn.ts";
+import { asideRows, leftoverRoutes, NodeLeftovers } from "./leftovers.ts";
+
+/** How long a request to list volumes waits for the nodes to measure the volumes' sizes. */
+const SIZES_TIMEOUT_MS = 15_000;
+/** A request names this many characters of folders at most. Further folders get no size. */
+const MAX_NAMES_CHARS = 4_000;
+const ADOPT_TIMEOUT_MS = 10 * 60_000;
+const ADOPT_LOOK_MS = 100;
+
+const MoveBody = obj({ From: opt(str), To: opt(str) });
+const UpdateBody = obj({ Copies: opt(int), EveryMs: opt(int), TakeOverMs: opt(int) });
+
+interface NodeVolume {
+  readonly name: string;
+  readonly bytes?: number;
+  readonly createdAt: string;
+}
+
+/**
+ * Routes under /fleet/volumes, for the volumes of all nodes. `own` is the unrestricted backend. It
+ * records the nodes' answers, which are no change by the person who reads.
+ */
+export function volumeRoutes(app: Hono, backend: Backend, own: Backend = backend): void {
+  const ask = async <T>(
+    nodeId: string,
+    path: string,
+    query: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+  ) => {
+    const request = { taskId: "", nodeId, path: `${path}?${new URLSearchParams(query)}` };
+    return await resultOf<T>(await answerOfNode(backend, request, signal));
+  };
+  const find = async (name: string) =>
+    (await backend.read((view) => foundVolume(view, name))).value;
+
+  app.get("/fleet/volumes", async (c) => {
+    const { value } = await backend.read((view) => ({
+      rows: listVolumes(view, Date.now()),
+      nodes: nodesWithVolumes(view),
+    }), c.req.raw.signal);
+    const signal = AbortSignal.any([c.req.raw.signal, AbortSignal.timeout(SIZES_TIMEOUT_MS)]);
+    const nodes = looseBoolean(c, "brief") ? [] : value.nodes;
+    const rows = new Map(value.rows.map((row) => [`${row.NodeID} ${row.Name}`, row]));
+    const aside: AsideVolume[] = [];
+    const problems: string[] = [];
+    await Promise.all(nodes.map(async ({ id, name }) => {
+      try {
+        let chars = 0;
+        const names = value.rows.filter(({ NodeID }) => NodeID === id).map(({ Name }) => Name)
+          .filter((each) => isFolder(each) && (chars += each.length) <= MAX_NAMES_CHARS);
+        const query = { names: JSON.stringify(names) };
+        const answer = await ask<{ Volumes: NodeVolume[] }>(id, "volume-sizes", query, signal);
+        for (const volume of answer.Volumes) {
+          const key = `${id} ${volume.name}`;
+          const known = rows.get(key) ?? unused(volume.name, { id, name });
+          rows.set(key, {
+            ...known,
+            ...(volume.createdAt === "" ? {} : { CreatedAt: volume.createdAt }),
+            ...(volume.bytes === undefined ? {} : { Bytes: volume.bytes }),
+          });
+        }
+        const left = decodeFromNode(NodeLeftovers, answer, "volume-sizes");
+        if (left.Aside.length === 0) return;
+        aside.push(...(await backend.read((view) => asideRows(view, { id, name }, left))).value);
+      } catch (error) {
+        problems.push(`${name}: ${messageOf(error)}`);
+      }
+    }));
+    const order = ({ Name, Node }: ListedVolume) => `${Name} ${Node}`;
+    return c.json({
+      Volumes: [...rows.values()].sort((a, b) => order(a) < order(b) ? -1 : 1),
+      Aside: aside.sort((a, b) => a.ID < b.ID ? -1 : 1),
+      Problems: problems.sort(),
+    });
+  });
+
+  /**
+   * Returns the volume from the managers' store. The nodes are queried only if the store does not
+   * know the volume. This keeps the route cheap, because clients poll it during a move.
+   */
+  app.get("/fleet/volumes/:name", async (c) => {
+    const name = c.req.param("name");
+    await learnOf(own, name, c.req.raw.signal);
+    const { value } = await backend.read((view) => ({
+      volume: foundVolume(view, name),
+      Data: listVolumes(view, Date.now()).filter((row) => row.Name === name),
+      Services: servicesWith(view, name),
+      With: othersWith(view, foundVolume(view, name)),
+      ...takeOverNotes(view, foundVolume(view, name)),
+    }), c.req.raw.signal);
+    const { volume, ...rest } = value;
+    return c.json({ ...volume, Name: name, ...rest });
+  });
+
+  app.post("/fleet/volumes/:name/move", async (c) => {
+    await learnOf(backend, c.req.param("name"), c.req.raw.signal);
+    const { From, To } = await bodyOf(c, MoveBody, "move");
+    const { value } = await backend.read((view) => ({
+      ...(To === undefined ? {} : { to: lookUp(view, "node", To).ID }),
+      ...(From === undefined ? {} : { from: lookUp(view, "node", From).ID }),
+    }));
+    const args = { name: c.req.param("name"), ...value };
+    const { id, to } = await backend.call("volume.move", args, c.req.raw.signal);
+    const { value: answer } = await backend.read((view) => {
+      const moving = [...view.all("volume")].filter(({ Move, LastMove }) =>
+        (Move ?? LastMove)?.ID === id
+      );
+      const source = view.get("node", (moving[0]?.Move ?? moving[0]?.LastMove)?.From ?? "");
+      const With = moving.map(({ ID }) => ID).filter((name) => name !== args.name).sort();
+      const kept = source && hasDataLevel(source) &&
+        { Kept: { Node: nameOfNode(view, source.ID), ForMs: MOVED_KEPT_MS } };
+      return { ID: id, To: nameOfNode(view, to), ...(With.length > 0 ? { With } : {}), ...kept };
+    });
+    return c.json(answer, 201);
+  });
+  app.post("/fleet/volumes/:name/cancel", async (c) => {
+    await backend.call("volume.cancel", { name: c.req.param("name") }, c.req.raw.signal);
+    return c.body(null, 204);
+  });
+  app.post("/fleet/volumes/:name/reset", async (c) => {
+    await backend.call("volume.reset", { name: c.req.param("name") }, c.req.raw.signal);
+    return c.body(null, 204);
+  });
+  app.post("/fleet/volumes/:name/update", async (c) => {
+    await learnOf(backend, c.req.param("name"), c.req.raw.signal);
+    const { Copies, EveryMs, TakeOverMs } = await bodyOf(c, UpdateBody, "volume");
+    const plan = {
+      ...(Copies === undefined ? {} : { Count: Copies }),
+      ...(EveryMs === undefined ? {} : { EveryMs }),
+      ...(TakeOverMs === undefined ? {} : { TakeOverMs }),
+    };
+    await backend.call("volume.update", { name: c.req.param("name"), plan }, c.req.raw.signal);
+    return c.body(null, 204);
+  });
+
+  app.post("/fleet/volumes/:name/use-copy", async (c) => {
+    const name = c.req.param("name");
+    const { value: copy } = await backend.read((view) => copyToUse(view, foundVolume(view, name)));
+    await backend.call("volume.take-over", { name, nodeId: copy.nodeId }, c.req.raw.signal);
+    const signal = AbortSignal.any([c.req.raw.signal, AbortSignal.timeout(ADOPT_TIMEOUT_MS)]);
+    for (;;) {
+      const volume = await find(name);
+      const place = placeOn(volume, copy.nodeId);
+      if (!place) {
+        throw new FleetError("unavailable", volume.CopyProblem ?? "the copy was given up");
+      }
+      if (!place.Adopting) return c.json({ At: copy.at });
+      if (signal.aborted) {
+        throw new FleetError(
+          "timeout",
+          `the copy of ${name} is not in place yet: see fleet volume ls`,
+        );
+      }
+      await new Promise((resolve) => setTimeout(resolve, ADOPT_LOOK_MS));
+    }
+  });
+
+  app.delete("/fleet/volumes/:name", async (c) => {
+    const name = c.req.param("name");
+    const reference = c.req.query("node");
+    const { value } = await backend.read((view) => {
+      const volume = view.get("volume", name);
+      const removed = volume?.Places.find(({ NodeName }) => reference && NodeName === reference);
+      const nodeId = removed?.NodeID ??
+        (reference ? lookUp(view, "node", reference).ID : undefined);
+      const known = volume?.Places.length ? choosePlace(view, volume, nodeId, "--node") : undefined;
+      const place = known?.NodeID ?? nodeId;
+      // A person's folder is never deleted, and missing data cannot be. Only the record goes.
+      const isOnlyRecord = isFolder(name) || !!known?.GoneAt || !view.get("node", place ?? "");
+      return { place, isOnlyRecord, services: servicesWith(view, name) };
+    });
+    if (value.services.length > 0 && !looseBoolean(c, "force")) {
+      throw new FleetError(
+        "conflict",
+        `${dataTitle(name)} belongs to ${
+          value.services.join(", ")
+        }: remove the service first, or use --force`,
+      );
+    }
+    if (value.place === undefined) {
+      throw new FleetError("not-found", `no data of ${dataTitle(name)} is known: name its node`);
+    }
+    if (!value.isOnlyRecord) await ask(value.place, "volume-remove", { name }, c.req.raw.signal);
+    await backend.call("volume.forget", { name, nodeId: value.place }, c.req.raw.signal);
+    return c.body(null, 204);
+  });
+
+  leftoverRoutes(app, backend);
+}
+
+/** The other volumes and folders that are moved and copied together with this one. */
+function othersWith(view: View, volume: Volume): string[] {
+  const names = sourcesOf(volume).flatMap((id) => companions(view, volume.ID, id));
+  return [...new Set(names)].filter((name) => name !== volume.ID).sort();
+}
+
+/**
+ * The copy that replaces a volume's data. If replicas have their own data, lost data comes first.
+ * @throws FleetError conflict while tasks use the data; not-found without a copy
+ */
+function copyToUse(view: View, volume: Volume): UsableCopy {
+  const isLost = (id: string) => isAway(view, id) || placeOn(volume, id)?.GoneAt !== undefined;
+  const all = sourcesOf(volume);
+  const sources = all.some(isLost) ? all.filter(isLost) : all;
+  for (const id of sources.filter((id) => !isAway(view, id))) {
+    const tasks = tasksWith(view, id, volume.ID).map(slotName).sort();
+    if (tasks.length === 0) continue;
+    throw new FleetError(
+      "conflict",
+      `${tasks.join(", ")} uses the data of ${dataTitle(volume.ID)} on ${nameOfNode(view, id)}`,
+    );
+  }
+  const [copy] = sources.flatMap((id) => copiedSetOf(view, volume.ID, id) ?? [])
+    .flatMap((set) => usableCopy(view, set) ?? []);
+  if (copy) return copy;
+  throw new FleetError(
+    "not-found",
+    `no node that answers has a copy of ${volume.ID} and of all other data of its tasks`,
+  );
+}
+
+/** Leases and warnings for the people who plan the volume's copies, or who let one take over. */
+function takeOverNotes(view: View, volume: Volume) {
+  const sets = sourcesOf(volume).flatMap((id) => copiedSetOf(view, volume.ID, id) ?? []);
+  const TakeOverNotes = sets.flatMap((set) => takeOverNote(view, set, Date.now()) ?? []);
+  const MayStillRun = sets.flatMap((set) => mayStillRun(view, set, Date.now()) ?? []);
+  const LeasedOn = sets.filter((set) => hasCurrentLease(view, set, Date.now()))
+    .map(({ from }) => nameOfNode(view, from));
+  return {
+    ...(LeasedOn.length > 0 ? { LeasedOn } : {}),
+    ...(TakeOverNotes.length > 0 ? { TakeOverNotes } : {}),
+    ...(MayStillRun.length > 0 ? { MayStillRun } : {}),
+  };
+}
+
+function foundVolume(view: View, name: string): Volume {
+  const volume = view.get("volume", name);
+  if (volume) return volume;
+  throw new FleetError("not-found", `${dataTitle(name)} not found: no node has data of it`);
+}
+
+/** The list entry for a volume that has not been reported to the managers yet. */
+const unused = (Name: string, { id, name }: { id: string; name: string }): ListedVolume => ({
+  Name,
+  Node: name,
+  NodeID: id,
+  Available: true,
+  Tasks: [],
+  Copies: [],
+});

@@ -1,0 +1,54 @@
+import { repositoryOf } from "./registry_login.ts";
+
+/**
+ * The address at which each node's agent serves the cluster's images to the engine on the same
+ * node. Engines accept plain HTTP from loopback addresses without any settings.
+ */
+export const IMAGE_REGISTRY = "127.0.0.1:2378";
+
+const DIGEST = /^sha256:[0-9a-f]{64}$/;
+
+export const isDigest = (text: string): boolean => DIGEST.test(text);
+
+/**
+ * The name for an image in the cluster's own registry. If `image` begins with another registry's
+ * address, that address becomes part of the path: `ghcr.io/acme/web:2` becomes
+ * `127.0.0.1:2378/ghcr.io/acme/web:2`.
+ */
+export function clusterReference(image: string): string {
+  if (image.startsWith(`${IMAGE_REGISTRY}/`)) return image;
+  const [, path = "", tag = ""] = /^(.*?)(:[^:/@]*)?(?:@.*)?$/.exec(image) ?? [];
+  const parts = path.toLowerCase().split("/").map((part) =>
+    part.replaceAll(/[^a-z0-9._-]+/g, "-").replaceAll(/([._-])[._-]+/g, "$1")
+      .replaceAll(/^[._-]+|[._-]+$/g, "")
+  );
+  return `${IMAGE_REGISTRY}/${parts.filter((part) => part !== "").join("/")}${tag}`;
+}
+
+/**
+ * The repository, and the digest or tag, of an image in the cluster's registry; undefined for any
+ * other image.
+ */
+export function clusterImage(
+  image: string,
+): { readonly name: string; readonly reference: string } | undefined {
+  if (!image.startsWith(`${IMAGE_REGISTRY}/`)) return undefined;
+  const [, name = "", tag, digest] =
+    /^([^:@]+)(?::([^@]+))?(?:@(.+))?$/.exec(image.slice(IMAGE_REGISTRY.length + 1)) ?? [];
+  return name === "" ? undefined : { name, reference: digest ?? tag ?? "latest" };
+}
+
+/**
+ * The name and reference under which the cluster's registry stores an image, whether it was pushed
+ * there or copied from another registry. Undefined for an external image without a digest, because
+ * its tag may later point to a different image.
+ */
+export function storedAs(
+  image: string,
+): { readonly name: string; readonly reference: string } | undefined {
+  const own = clusterImage(image);
+  const [, digest = ""] = image.split("@");
+  if (own || !isDigest(digest)) return own;
+  const { registry, name } = repositoryOf(image);
+  return { name: `${registry.replace(":", "-")}/${name}`, reference: digest };
+}

@@ -1,0 +1,10 @@
+import type { Feature } from "../features/feature.ts";
+import { accounts } from "../features/accounts/feature.ts";
+import { domains } from "../features/domains/feature.ts";
+import { images } from "../features/images/feature.ts";
+import { repos } from "../features/repos/feature.ts";
+import { schedules } from "../features/schedules/feature.ts";
+import { volumes } from "../features/volumes/feature.ts";
+
+/** The features of this release. They start in this order. */
+export const FEATURES: readonly Feature[] = [images, volumes, domains, repos, accounts, schedules];
