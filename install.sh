@@ -300,6 +300,14 @@ obtain() {
   name=fleet-linux-$arch
   if is_executable_source "$source"; then
     say "Taking fleet from $source."
+    if [ -z "$unsigned" ] && [ -f "$source" ] && [ ! -e "$KEYFILE" ]; then
+      case $RELEASE_KEY in
+        '' | @*)
+          warn "this machine has no release key, so nothing proves what is in $source"
+          unsigned=yes
+          ;;
+      esac
+    fi
     if [ -z "$unsigned" ]; then
       check_release "$(dirname "$source")"
       [ "$signed" = "${version:-$signed}" ] ||

@@ -4,6 +4,7 @@ import type { Verb } from "../verb.ts";
 import { factsText, inspectBackup, sizeText } from "./facts.ts";
 import { addPassphraseFlag, passphrase, passphraseHeader } from "./passphrase.ts";
 import type { PassphraseFlags } from "./passphrase.ts";
+import { passphraseWarning } from "../../src/model/passphrase.ts";
 
 interface Flags extends PassphraseFlags {
   readonly inspect?: boolean;
@@ -29,7 +30,7 @@ export const verb: Verb<Flags> = {
         "fleet backup --inspect cluster.backup",
       );
   },
-  async run({ client, env, print }, [file = ""], flags) {
+  async run({ client, env, print, warn }, [file = ""], flags) {
     if (flags.inspect) {
       const bytes = await env.readFile(file);
       const facts = await inspectBackup(client, bytes, await passphrase(env, flags, "known"));
@@ -39,6 +40,8 @@ export const verb: Verb<Flags> = {
       throw new FleetError("conflict", `${file} exists: choose another name, or add --force`);
     }
     const word = await passphrase(env, flags, "new");
+    const weak = passphraseWarning(word);
+    if (weak) warn(`Warning: ${weak}`);
     const response = await client.request("POST", "/fleet/backup", {
       headers: passphraseHeader(word),
     });

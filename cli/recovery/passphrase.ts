@@ -30,7 +30,7 @@ export async function passphrase(
   const text = passphraseFile !== undefined
     ? await firstLine(env, "--passphrase-file", passphraseFile)
     : env.variable(VARIABLE) || await asked(env, kind);
-  checkPassphrase(text, kind);
+  checkPassphrase(text);
   return text;
 }
 

@@ -13,7 +13,7 @@ export interface About {
 /** The requests that the upgrade sends to one node. */
 export type Ask = {
   about(): Promise<About>;
-  upgrade(query: Query): Promise<{ From: string; To: string }>;
+  upgrade(query: Query): Promise<{ From: string; To: string; Warning?: string }>;
 };
 
 export function askNode(client: ApiClient, id: string | undefined): Ask {

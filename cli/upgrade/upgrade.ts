@@ -82,7 +82,7 @@ function absoluteSource(env: CliEnvironment, source: string): string {
   return absolutePath(source, { folder: env.cwd(), home: env.variable("HOME") ?? "/root" });
 }
 
-async function upgradeHere({ client, env, print }: VerbContext, flags: Flags, query: Query) {
+async function upgradeHere({ client, env, print, warn }: VerbContext, flags: Flags, query: Query) {
   const here = askNode(client, undefined);
   const plan = await here.upgrade({ ...query, check: true });
   print(
@@ -93,7 +93,8 @@ async function upgradeHere({ client, env, print }: VerbContext, flags: Flags, qu
   if (plan.From === plan.To) return print("It is up to date.");
   if (flags.dryRun) return print("Nothing was changed.");
   await confirm(env, "Upgrade it now? Containers keep running.", flags.yes);
-  const { from, to } = await begin(env, here, query, plan.To);
+  const { from, to, warning } = await begin(env, here, query, plan.To);
+  if (warning) warn(`Warning: ${warning}`);
   await upgraded(env, here, { name: "this node", to, timeoutMs: timeoutOf(flags) });
   print(`Upgraded: ${from} -> ${to}`);
 }
@@ -129,6 +130,14 @@ async function upgradeAll(context: VerbContext, flags: Flags, query: Query) {
   if (away.length > 0) print(`\nUnreachable, and skipped: ${unknown}.`);
   if (flags.dryRun) return print("\nNothing was changed.");
   await confirm(env, "\nUpgrade them in this order? Containers keep running.", flags.yes);
+  for (const node of flags.allowDowngrade ? todo.toReversed() : []) {
+    await askNode(client, node.ID).upgrade({ ...query, check: true, rehearse: true }).catch(
+      (cause) => {
+        const said = `${hostname(node)}: ${messageOf(cause)}. Nothing was changed.`;
+        throw new FleetError("unavailable", said, { cause });
+      },
+    );
+  }
   for (const [i, node] of todo.entries()) {
     const name = hostname(node);
     const timeoutMs = timeoutOf(flags);
@@ -141,7 +150,8 @@ async function upgradeAll(context: VerbContext, flags: Flags, query: Query) {
     });
     try {
       await quorumWithout(context, node, timeoutMs);
-      const { from, to } = await begin(env, askNode(client, node.ID), query, target);
+      const { from, to, warning } = await begin(env, askNode(client, node.ID), query, target);
+      if (warning) warn(`Warning: ${name}: ${warning}`);
       await upgraded(env, askNode(client, node.ID), { name, to, timeoutMs });
       print(from === to ? `${name}: ${to}` : `${name}: ${from} -> ${to}`);
     } catch (error) {
@@ -189,8 +199,8 @@ async function begin(env: CliEnvironment, ask: Ask, query: Query, target: string
   const before = await ask.about().catch(noAnswer);
   if (target !== "" && before?.Version === target) return { from: target, to: target };
   try {
-    const { From, To } = await ask.upgrade(query);
-    return { from: From, to: To };
+    const { From, To, Warning } = await ask.upgrade(query);
+    return { from: From, to: To, warning: Warning };
   } catch (error) {
     const busy = error instanceof ApiError && error.status === 409 && target !== "";
     if (busy) return { from: target, to: target };

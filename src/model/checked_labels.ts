@@ -9,7 +9,7 @@ import type { Service } from "./service.ts";
 import { DOMAIN_LABEL, LOGINS_LABEL } from "./service_domains.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import type { View } from "./view.ts";
-import { DATA_LEVEL } from "./volume.ts";
+import { managerBelow } from "./levels.ts";
 
 type Checked = Pick<Service, "CheckedLabels">;
 
@@ -41,10 +41,7 @@ export function checkedLabels(view: View, spec: ServiceSpec, before?: Service): 
 }
 
 /** The manager that receives a request checks the person's rights, so each must know the labels. */
-export const hasOlderManager = (view: View): boolean =>
-  [...view.all("node")].some(({ Role, Description }) =>
-    Role === "manager" && Description && (Description.Volumes?.Level ?? 0) < DATA_LEVEL
-  );
+const hasOlderManager = (view: View): boolean => managerBelow(view, "kernel", 2) !== undefined;
 
 /** The labels of `spec` that have no effect because nobody has checked them, by first spelling. */
 export function uncheckedLabels(spec: ServiceSpec, { CheckedLabels = [] }: Checked): string[] {

@@ -181,6 +181,8 @@ export const Cluster = obj({
   Web: opt(WebSettings),
   /** Internal, because it contains the client secret. */
   SignOn: opt(SignOn),
+  /** Internal: the levels in use; see `levels.ts`. */
+  Levels: opt(map(int)),
 });
 export type Cluster = Infer<typeof Cluster>;
 

@@ -1,4 +1,4 @@
-import { bool, int, labels, list, obj, oneOf, opt, str } from "./json.ts";
+import { bool, int, labels, list, map, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { NodeLease } from "./lease.ts";
 import { annotationFields, metaFields } from "./meta.ts";
@@ -89,6 +89,8 @@ export const NodeDescription = obj({
   Images: opt(ImageSupport),
   /** Internal: whether the node moves and copies volumes. */
   Volumes: opt(VolumeSupport),
+  /** Internal: the levels of the node's version; see `levels.ts`. */
+  Levels: opt(map(int)),
 });
 export type NodeDescription = Infer<typeof NodeDescription>;
 

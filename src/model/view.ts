@@ -60,11 +60,3 @@ export function clusterOf(view: View): Objects["cluster"] | undefined {
   for (const cluster of view.all("cluster")) return cluster;
   return undefined;
 }
-
-/** A manager whose version of fleet lacks a feature, as its node's description shows. */
-export function managerWithout(view: View, field: "Volumes" | "Images"): Node | undefined {
-  for (const node of view.all("node")) {
-    if (node.Role === "manager" && node.Description && !node.Description[field]) return node;
-  }
-  return undefined;
-}

@@ -14,7 +14,7 @@ import { createNode } from "./node.ts";
 import { ANNOUNCE_TIMEOUT_MS, databasesIn } from "./node_parts.ts";
 import type { Local } from "./node_parts.ts";
 import { tracerOf } from "./tracing.ts";
-import { agentUpgrader, beginTrial } from "./upgrades.ts";
+import { agentUpgrader, beginTrial, levelsNeeded } from "./upgrades.ts";
 import { nodeAnswers } from "./node_answers.ts";
 import { settingsLogLevel } from "./settings_file.ts";
 import { serveTls } from "../adapters/api_tls/server.ts";
@@ -37,6 +37,7 @@ import { Passwords } from "../features/accounts/routes/passwords.ts";
 import { ScryptHasher } from "../features/accounts/adapters/password_hasher.ts";
 import { serveConnection } from "../api/front/front.ts";
 import type { FrontOptions } from "../api/front/front.ts";
+import type { Needs } from "../adapters/upgrade/going_back.ts";
 
 /**
  * The time limit for shutting down. After this time, the process exits even if some components are
@@ -73,7 +74,8 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   );
   figures.measureEngine(engine);
   const local: Local = { figures, tracer: await tracerOf(build) };
-  const upgrader = agentUpgrader(options, build, logger, () => {
+  const needs = (): Promise<Needs> => levelsNeeded(node, local);
+  const upgrader = agentUpgrader(options, build, logger, needs, () => {
     const end = () => stopped.resolve(0);
     setTimeout(end, ANNOUNCE_TIMEOUT_MS);
     void local.announceRestart?.().then(end, end);

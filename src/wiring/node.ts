@@ -26,6 +26,7 @@ import type { NodeNetwork, Trust } from "../roles/node/ports.ts";
 import { raftPath, workerPath } from "./node_parts.ts";
 import type { NodeParts } from "./node_parts.ts";
 import { startAgent } from "./node_agent.ts";
+import { LEVELED } from "./levels.ts";
 
 /**
  * Time limit for a Docker credential helper to return a registry login. Tasks on any node may be
@@ -126,6 +127,7 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
     startAgent: (host) => startAgent(host, parts, databases),
     checkEngine: () => checkEngine(engine),
     onFatal,
+    features: LEVELED,
   });
 }
 

@@ -18,6 +18,8 @@ import { proxyFolders, proxyHost } from "../features/domains/wiring/tools.ts";
 import { overlayNetworks } from "./overlay_networks.ts";
 import { ANNOUNCE_TIMEOUT_MS, workerPath } from "./node_parts.ts";
 import type { NodeParts } from "./node_parts.ts";
+import { levelsOf } from "../model/levels.ts";
+import { LEVELED } from "./levels.ts";
 
 /** Timeout for asking the engine which containers would lose their network if this node left. */
 const ENGINE_TIMEOUT_MS = 5_000;
@@ -42,6 +44,7 @@ export async function startAgent(
     logger,
   });
   local.proxy = proxy;
+  local.tasks = () => agent.worker.tasks().map(({ task }) => task);
   const networks = overlayNetworks(host, options, engine, logger, () => local.proxy?.problems);
   local.networks = networks.sync;
   local.figures.agent = networks.facts;
@@ -58,6 +61,7 @@ export async function startAgent(
     overlaySupport: networks.recentSupport,
     imageSupport: () => images.support(),
     volumeSupport: () => volumes.support(),
+    levels: levelsOf(LEVELED),
     imageSources: images,
   });
   volumes.fetchImage = (image, auth, signal) => executor.fetchImage(image, auth, signal);

@@ -158,11 +158,13 @@ async function answerOf(
         force: query.get("force") === "true",
         unsigned: query.get("unsigned") === "true",
         allowDowngrade: query.get("allowDowngrade") === "true",
+        // Sent together with `check`, so that older nodes install nothing either.
+        rehearse: query.get("rehearse") === "true",
       };
-      const { from, to } = query.get("check") === "true"
+      const { from, to, warning } = query.get("check") === "true" && !request.rehearse
         ? await upgrader.check(request)
         : await upgrader.upgrade(request);
-      return { From: from, To: to };
+      return { From: from, To: to, Warning: warning };
     }
   }
   throw new FleetError("forbidden", `"${what}" is not a request that a node answers`);

@@ -11,12 +11,14 @@ import type { OwnImages } from "../features/images/wiring/images.ts";
 import type { OwnRepos } from "../features/repos/wiring/tools.ts";
 import type { OwnVolumes } from "../features/volumes/wiring/volumes.ts";
 import type { OverlaySupport } from "../model/node.ts";
+import type { Task } from "../model/task.ts";
 
 /**
  * Components that the node shares with the rest of the agent process. The optional fields are set
  * when the node starts running tasks in a cluster.
  */
 export interface Local {
+  tasks?: () => Task[];
   readonly tracer: Tracer | undefined;
   readonly figures: Figures;
   networks?: NetworkSync;

@@ -3,6 +3,12 @@ import { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { Logger } from "../base/log.ts";
 import type { FleetNode } from "../roles/node/fleet_node.ts";
 import { ownCommand } from "./own_command.ts";
+import type { Needs } from "../adapters/upgrade/going_back.ts";
+import { levelsInUse, levelsOf } from "../model/levels.ts";
+import { taskLevels } from "../model/task_levels.ts";
+import { LEVELED } from "./levels.ts";
+import type { Local } from "./node_parts.ts";
+import { isTerminal } from "../model/task_state.ts";
 
 /**
  * How long a new executable may take to open a session with the managers, before the upgrade counts
@@ -14,6 +20,7 @@ export function agentUpgrader(
   options: AgentOptions,
   build: BuildInfo,
   logger: Logger,
+  needs: () => Promise<Needs>,
   stop: () => void,
 ): Upgrader {
   const { command, args } = ownCommand();
@@ -24,8 +31,22 @@ export function agentUpgrader(
     version: build.version,
     variable: (name) => Deno.env.get(name),
     logger,
+    needs,
     stop,
   });
+}
+
+/** The levels that another executable must have to replace this node's. */
+export async function levelsNeeded(node: FleetNode, local: Local): Promise<Needs> {
+  const { state, manager } = node.localState();
+  if (state === "inactive") return { levels: {}, by: "tasks" };
+  // A locked or failed node cannot read its data, which may have any of this version's levels.
+  if (state === "locked" || state === "error") return { levels: levelsOf(LEVELED), by: "data" };
+  if (manager) {
+    return { levels: (await node.read((view) => levelsInUse(view, LEVELED))).value, by: "data" };
+  }
+  const wanted = (local.tasks?.() ?? []).filter(({ DesiredState }) => !isTerminal(DesiredState));
+  return { levels: taskLevels(wanted), by: "tasks" };
 }
 
 /**

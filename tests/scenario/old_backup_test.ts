@@ -25,7 +25,7 @@ for (const [format, passphrase] of Object.entries(PASSPHRASES)) {
   });
 }
 
-Deno.test("a new backup needs a long passphrase, and an old one with a short passphrase can be opened", async () => {
+Deno.test("a backup needs a passphrase of 8 characters", async () => {
   const made: string[] = [];
   const { app } = api({
     backend: {
@@ -41,10 +41,10 @@ Deno.test("a new backup needs a long passphrase, and an old one with a short pas
     const response = await app(new Request(`http://fleet${path}`, { method: "POST", headers }));
     return `${response.status} ${await response.text()}`;
   };
-  for (const short of ["", "8 chars.", "hunter2hunt"]) {
-    assert.match(await post("/fleet/backup", short), /^400 .*at least 12 characters/);
+  for (const short of ["", "7 chars"]) {
+    assert.match(await post("/fleet/backup", short), /^400 .*at least 8 characters/);
   }
-  assert.match(await post("/fleet/backup", "hidden words"), /^200/);
-  assert.deepEqual(made, ["hidden words"]);
+  assert.match(await post("/fleet/backup", "8 chars."), /^200/);
+  assert.deepEqual(made, ["8 chars."]);
   assert.match(await post("/fleet/backup/inspect", "8 chars."), /^401 .*was tried/);
 });

@@ -37,8 +37,8 @@ function serve({ network }: VmLab, folder: string): AsyncDisposable & { url: str
   };
 }
 
-const GOOD = "0.2.0";
-const BROKEN = "0.1.9";
+const GOOD = "0.3.0";
+const BROKEN = "0.2.9";
 const KEYS = releaseKeys();
 
 /**
@@ -153,7 +153,7 @@ Deno.test("three new nodes run fleet as a system service on real kernels", async
           timeoutMs: 300_000,
         });
         assert.equal(code, 3, stderr);
-        assert.match(stderr, /the upgrade to fleet 0\.1\.9 failed, and 0\.1\.0 runs again/);
+        assert.match(stderr, /the upgrade to fleet 0\.2\.9 failed, and 0\.2\.0 runs again/);
         assert.match(await vm2.must("journalctl -u fleet"), /a start of the broken build/);
       });
 
@@ -167,9 +167,9 @@ Deno.test("three new nodes run fleet as a system service on real kernels", async
         const said = await vm1.must(`fleet upgrade --all --yes --from ${server.url}`, {
           timeoutMs: 600_000,
         });
-        assert.match(said, /vm1: 0\.1\.0 -> 0\.2\.0\n\nAll done\.\n$/);
+        assert.match(said, /vm1: 0\.2\.0 -> 0\.3\.0\n\nAll done\.\n$/);
         for (const machine of lab.machines) {
-          assert.match(await machine.must("fleet --version"), /^fleet version 0\.2\.0/);
+          assert.match(await machine.must("fleet --version"), /^fleet version 0\.3\.0/);
         }
         assert.equal(await containers(), before);
       });

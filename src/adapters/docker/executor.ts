@@ -24,6 +24,7 @@ import type { ImageSources } from "./images.ts";
 import { LABEL } from "./labels.ts";
 import { limiter } from "./limiter.ts";
 import type { TaskFiles } from "./task_files.ts";
+import type { Levels } from "../../model/levels.ts";
 
 /**
  * Maximum numbers of parallel create and start calls to the engine. More would only slow each call
@@ -61,6 +62,7 @@ export interface DockerExecutorOptions {
   readonly imageSupport?: () => ImageSupport;
   /** Reports whether this node can move and copy volumes, for the node's description. */
   readonly volumeSupport?: () => VolumeSupport;
+  readonly levels?: Levels;
   /** Gives access to the cluster's images and its registry logins. */
   readonly imageSources?: ImageSources;
 }
@@ -133,6 +135,7 @@ export class DockerExecutor implements Executor {
       ...(overlay ? { Overlay: overlay } : {}),
       ...(images ? { Images: images } : {}),
       ...(volumes ? { Volumes: volumes } : {}),
+      ...(this.#options.levels ? { Levels: this.#options.levels } : {}),
     };
   }
 

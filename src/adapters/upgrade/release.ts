@@ -35,14 +35,17 @@ export interface Offer {
    * has no checksum.
    */
   readonly sums?: { readonly text: string; readonly name: string };
+  readonly warning?: string;
 }
 
 export interface Release {
   readonly version: string;
   readonly bytes: Uint8Array;
+  readonly warning?: string;
 }
 
 const VERSION = /^[0-9A-Za-z.+-]{1,64}$/;
+const NO_KEY = "this node has no release key (/etc/fleet/release.pem)";
 const UNSIGNED = "give --unsigned to accept it anyway";
 
 /**
@@ -57,6 +60,10 @@ export async function findOffer(request: ReleaseRequest, machine: ReleaseMachine
   const name = `fleet-linux-${machine.arch}`;
   if (await isExecutable(source)) {
     if (request.unsigned) return await unsignedFile(source);
+    if (machine.releaseKey === undefined && !isUrl(source)) {
+      const warning = `${NO_KEY}, so nothing proves what is in ${source}`;
+      return { ...await unsignedFile(source), warning };
+    }
     const text = await signedRelease(folderOf(source), machine.releaseKey);
     const version = versionIn(text);
     checkVersion(source, version, request.version?.replace(/^v/, "") || version);
@@ -87,11 +94,11 @@ function checkVersion(place: string, signed: string, wanted: string): void {
  * @throws FleetError as {@link findOffer}; forbidden for a wrong checksum
  */
 export async function obtain(request: ReleaseRequest, machine: ReleaseMachine): Promise<Release> {
-  const { version, path, sums } = await findOffer(request, machine);
+  const { path, sums, ...offer } = await findOffer(request, machine);
   const bytes = await read(path);
   if (!bytes) throw new FleetError("unavailable", `there is no ${path}`);
   if (sums) checkSum(bytes, sums);
-  return { version, bytes };
+  return { ...offer, bytes };
 }
 
 async function unsignedFile(path: string): Promise<Offer> {
@@ -123,7 +130,7 @@ async function signedRelease(folder: string, key: string | undefined): Promise<s
   if (!key) {
     throw new FleetError(
       "forbidden",
-      `this node has no release key (/etc/fleet/release.pem), so nothing proves what is in ${folder}: ${UNSIGNED}`,
+      `${NO_KEY}, so nothing proves what is in ${folder}: ${UNSIGNED}`,
     );
   }
   const path = `${folder}/RELEASE`;

@@ -67,17 +67,21 @@ export async function stage(executable: string, bytes: Uint8Array): Promise<stri
  * @throws FleetError invalid if it does not run on this machine or prints no version
  */
 export async function versionOf(path: string): Promise<string> {
+  const version = /^fleet version ([0-9A-Za-z.+-]+)/.exec(await outputOf(path, "--version"))?.[1];
+  if (version) return version;
+  throw new FleetError("invalid", "the new executable does not print its version");
+}
+
+/** The output of an executable; empty if it fails. @throws FleetError invalid if it does not run */
+export async function outputOf(path: string, argument: string): Promise<string> {
   // If the file cannot be started, `Deno.Command` throws at once, before it returns a promise.
   const output = await Promise.try(() =>
-    new Deno.Command(path, { args: ["--version"], stdin: "null" }).output()
+    new Deno.Command(path, { args: [argument], stdin: "null" }).output()
   )
     .catch((error: unknown) => {
       throw new FleetError("invalid", `the new executable does not run here: ${messageOf(error)}`);
     });
-  const said = new TextDecoder().decode(output.stdout);
-  const version = /^fleet version ([0-9A-Za-z.+-]+)/.exec(said)?.[1];
-  if (output.success && version) return version;
-  throw new FleetError("invalid", "the new executable does not print its version");
+  return output.success ? new TextDecoder().decode(output.stdout) : "";
 }
 
 /**

@@ -5,6 +5,8 @@ import { compareVersions, isOlder } from "../../base/versions.ts";
 import { findOffer, obtain } from "./release.ts";
 import type { ReleaseMachine, ReleaseRequest } from "./release.ts";
 import { guardPath, placesOf, stage, swap, versionOf } from "./swap.ts";
+import { checkGoingBack } from "./going_back.ts";
+import type { Needs } from "./going_back.ts";
 
 export interface UpgraderOptions {
   /** The executable of this process; undefined when it runs from source. */
@@ -15,6 +17,7 @@ export interface UpgraderOptions {
   readonly version: string;
   readonly variable: (name: string) => string | undefined;
   readonly logger: Logger;
+  readonly needs: () => Promise<Needs>;
   /** Shuts this process down properly. */
   readonly stop: () => void;
 }
@@ -23,6 +26,14 @@ export interface UpgradeRequest extends Partial<ReleaseRequest> {
   /** Allow a version with another major number, or more than one minor version away. */
   readonly force?: boolean;
   readonly allowDowngrade?: boolean;
+  /** Fetch and run the executable for all checks, but do not install it. */
+  readonly rehearse?: boolean;
+}
+
+interface Outcome {
+  readonly from: string;
+  readonly to: string;
+  readonly warning?: string;
 }
 
 const RELEASE_KEY = "/etc/fleet/release.pem";
@@ -70,7 +81,7 @@ export class Upgrader {
    * one.
    * @throws FleetError
    */
-  async check(request: UpgradeRequest): Promise<{ from: string; to: string }> {
+  async check(request: UpgradeRequest): Promise<Outcome> {
     const { version } = await findOffer(this.#source(request), this.#machine());
     // `version` is empty for an unsigned executable, because the only way to learn its version
     // would be to run it.
@@ -83,7 +94,7 @@ export class Upgrader {
    * ends soon afterwards.
    * @throws FleetError, in which case the old executable is still in place
    */
-  async upgrade(request: UpgradeRequest): Promise<{ from: string; to: string }> {
+  async upgrade(request: UpgradeRequest): Promise<Outcome> {
     const { executable, dataDir, version, logger, stop } = this.#options;
     if (executable === undefined) {
       throw new FleetError(
@@ -103,11 +114,22 @@ export class Upgrader {
         throw new FleetError("invalid", `the release is ${release.version}, but says it is ${to}`);
       }
       this.#refuseVersion(to, request);
+      if (isOlder(to, version)) await checkGoingBack(staged, to, await this.#options.needs());
+      const outcome = {
+        from: version,
+        to,
+        ...(release.warning ? { warning: release.warning } : {}),
+      };
+      if (request.rehearse) {
+        await Deno.remove(staged);
+        this.#busy = false;
+        return outcome;
+      }
       await swap(executable, staged, to, dataDir);
       logger.log("info", `upgrading from ${version} to ${to}`);
       this.#arrangeStart(executable);
       setTimeout(stop, STOP_DELAY_MS);
-      return { from: version, to };
+      return outcome;
     } catch (error) {
       this.#busy = false;
       if (staged !== "") await Deno.remove(staged).catch(() => {});

@@ -1,21 +1,20 @@
+/** Keeps the managers' versions and the cluster's data compatible. */
 import { FleetError } from "../../base/errors.ts";
+import { lacking, levelsInUse, managerBelow, nodeLevel } from "../../model/levels.ts";
+import type { Leveled, Levels } from "../../model/levels.ts";
 import { nodeName } from "../../model/node.ts";
-import { managerWithout } from "../../model/view.ts";
+import type { Node } from "../../model/node.ts";
+import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
+import type { Transaction } from "../store/transaction.ts";
 
 /**
- * Throws if any manager is too old for the feature `what`, because that manager would halt on an
- * unknown log entry. A manager supports the feature if its node's description has `field`. Domains
- * and accounts have no field of their own. They use `Volumes`, because a manager that does not
- * support volumes supports neither domains nor accounts.
+ * Refuses `what` while a manager lacks the feature's level. That manager would halt at an unknown
+ * table, or drop an unknown field.
  * @throws FleetError unavailable
  */
-export function checkManagersKnow(
-  view: View,
-  what: string,
-  field: "Volumes" | "Images" = "Volumes",
-): void {
-  const node = managerWithout(view, field);
+export function checkManagersKnow(view: View, feature: string, what = feature, level = 1): void {
+  const node = managerBelow(view, feature, level);
   if (!node) return;
   throw new FleetError(
     "unavailable",
@@ -23,4 +22,34 @@ export function checkManagersKnow(
       nodeName(node)
     } has a version of fleet that does not know ${what}: upgrade it first (fleet upgrade --all)`,
   );
+}
+
+/** @throws FleetError invalid if the node could not read the cluster's data */
+export function checkPromotion(view: View, node: Node): void {
+  const lacks = lacking(clusterOf(view)?.Levels, (name) => nodeLevel(node, name));
+  if (!lacks) return;
+  const why = node.Description
+    ? `its fleet lacks levels that the cluster uses (${lacks}): upgrade it first (fleet upgrade --all)`
+    : "its version is still unknown: promote it once it is ready (fleet node ls)";
+  throw new FleetError("invalid", `node ${nodeName(node)} cannot be a manager, because ${why}`);
+}
+
+/** @throws FleetError invalid if a joining node with `levels` could not read the cluster's data */
+export function checkJoiningManager(view: View, levels: Levels = {}): void {
+  const lacks = lacking(clusterOf(view)?.Levels, (name) => levels[name]);
+  if (!lacks) return;
+  throw new FleetError(
+    "invalid",
+    `this node cannot join as a manager, because it has not shown the levels that the cluster uses (${lacks}): join it as a worker, run fleet upgrade --all, and promote it`,
+  );
+}
+
+/** Records the levels in use in the transaction that upgrades or demotes the last older manager. */
+export function recordLevels(tx: Transaction, features: readonly Leveled[]): void {
+  if (!tx.changes().some(({ table }) => table === "node")) return;
+  const cluster = clusterOf(tx);
+  const recorded = (name: string): number => cluster?.Levels?.[name] ?? 0;
+  if (!cluster || features.every(({ name, level }) => recorded(name) >= level)) return;
+  const Levels = levelsInUse(tx, features);
+  if (lacking(Levels, recorded)) tx.update("cluster", { ...cluster, Levels });
 }

@@ -9,6 +9,7 @@ import type { ControlContext } from "./context.ts";
 import { find, findVersion } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
 import { forgetNode } from "./volume_places.ts";
+import { checkPromotion } from "./manager_versions.ts";
 
 /**
  * Changes a node's name, labels, availability and desired role. The node's actual role is changed
@@ -32,6 +33,7 @@ export function updateNode(context: ControlContext, args: ControlArgs<"node.upda
   };
   const wasManager = node.Spec.Role === "manager";
   if (wasManager && spec.Role === "worker") checkDemotion(context, node);
+  if (!wasManager && spec.Role === "manager") checkPromotion(tx, node);
   tx.update("node", { ...(accepted ? withReportedName(node) : node), Spec: spec });
   return null;
 }

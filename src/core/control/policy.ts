@@ -3,7 +3,6 @@ import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
 import { checkManagersKnow } from "./manager_versions.ts";
-import { hasOlderManager } from "../../model/checked_labels.ts";
 
 /** The most running tasks that may be moved in one minute. More would amount to an outage. */
 const MAX_MOVES_PER_MINUTE = 1_000;
@@ -33,12 +32,8 @@ export function updatePolicy(
   // A manager of an older version would drop these settings.
   if (policy.Volumes !== undefined) checkManagersKnow(tx, "volumes");
   if (policy.HostAccess !== undefined) checkManagersKnow(tx, "accounts");
-  if (policy.ViewerEnv !== undefined && hasOlderManager(tx)) {
-    throw new FleetError(
-      "unavailable",
-      "a manager has a version of fleet that shows viewers all variables: upgrade it first (fleet upgrade --all)",
-    );
-  }
+  if (percent !== undefined) checkManagersKnow(tx, "images");
+  if (policy.ViewerEnv !== undefined) checkManagersKnow(tx, "accounts", "hidden variables", 2);
   const cluster = findCluster(tx);
   tx.update("cluster", { ...cluster, Policy: { ...cluster.Policy, ...policy } });
   return null;

@@ -24,6 +24,7 @@ import { checkedLabels, uncheckedLabels, withCheckedDomains } from "../../model/
 import { otherSpelling } from "../../model/own_labels.ts";
 import { serviceWarnings } from "../../model/service_warnings.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 
 /** Creates a service, with a generated name if it has none. The orchestrator creates its tasks. */
 export function createService(
@@ -41,6 +42,7 @@ export function createService(
   const spec = keepScaled(given, given);
   makeRoom({ tx }, spec, id);
   check(tx, spec, id);
+  if (isTimedOrScaled(spec)) checkManagersKnow(tx, "schedules", SCHEDULES);
   const checked = checkedLabels(tx, spec);
   const domains = settleDomains({ tx, newId }, withCheckedDomains(spec, checked), id);
   if (ingressPorts(spec).length > 0) ensureIngress(tx, newId);
@@ -65,6 +67,11 @@ export function createService(
     ],
   };
 }
+
+const SCHEDULES = "schedules and scaling by load";
+/** The labels of swarm-cronjob do not count, because that program works with older managers. */
+const isTimedOrScaled = (spec: ServiceSpec): boolean =>
+  Boolean(workingScaling(spec) ?? (!isCronjob(spec) && workingSchedule(spec)));
 
 /** A job runs at once, unless it has a schedule. */
 function firstExecution(spec: ServiceSpec, nowMs: number): { LastExecution?: string } {
@@ -100,6 +107,9 @@ export function updateService(
   if (ingressPorts(spec).length > 0) ensureIngress(tx, newId);
   if (args.order !== undefined && isJobMode(modeOf(spec))) {
     throw new FleetError("invalid", `${spec.Name} is a job: its updates have no order`);
+  }
+  if (isTimedOrScaled(spec) && !isTimedOrScaled(service.Spec)) {
+    checkManagersKnow(tx, "schedules", SCHEDULES);
   }
   const checked = checkedLabels(tx, spec, service);
   const warnings = [

@@ -1,6 +1,6 @@
 import { timeText } from "../../model/meta.ts";
 import type { Task } from "../../model/task.ts";
-import { managerWithout } from "../../model/view.ts";
+import { managerBelow } from "../../model/levels.ts";
 import type { Change, View } from "../../model/view.ts";
 import { MAX_VOLUMES } from "../../model/volume.ts";
 import type { Volume } from "../../model/volume.ts";
@@ -24,7 +24,7 @@ export class Claims {
 
   /** False while a manager is too old to store volumes. */
   get isPossible(): boolean {
-    return this.#isPossible ??= managerWithout(this.#view, "Volumes") === undefined;
+    return this.#isPossible ??= managerBelow(this.#view, "volumes", 1) === undefined;
   }
 
   /** The volume's record, with the claims of this pass. */

@@ -10,6 +10,9 @@ import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { bindSources, hostPortsOf } from "./node_info.ts";
 import type { NodeInfo } from "./node_info.ts";
+import { nodeLevel } from "../../model/levels.ts";
+import { taskLevels } from "../../model/task_levels.ts";
+import { nodeName } from "../../model/node.ts";
 
 /** Decides whether a node can take a task, and explains a refusal. */
 export interface Filter {
@@ -55,6 +58,7 @@ export function filtersFor(view: View, task: Task, nowMs: number): Filter[] {
     filters.push(constraintFilter(constraint));
   }
   for (const feature of engineFeatures(task.Spec)) filters.push(engineFilter(feature));
+  for (const need of Object.entries(taskLevels([task]))) filters.push(levelFilter(...need));
   for (const path of bindSources(task)) filters.push(pathFilter(path, nowMs));
   if (task.NetworksAttachments?.some(({ Addresses }) => Addresses?.length)) filters.push(overlay);
   const encrypted = (task.NetworksAttachments ?? []).flatMap(({ NetworkID }) => {
@@ -257,6 +261,20 @@ function engineFilter(feature: EngineFeature): Filter {
       what: `engine ${feature.name}`,
       say: (count) =>
         `engine too old for ${feature.name} on ${nodes(count)}, needs Docker ${feature.since}`,
+    }),
+  };
+}
+
+function levelFilter(feature: string, level: number): Filter {
+  return {
+    dynamic: false,
+    passes: ({ node }) => nodeLevel(node, feature) >= level,
+    refusal: ({ node }) => ({
+      what: `level ${feature}`,
+      say: (count) => {
+        const where = count === 1 ? nodeName(node) : `${nodeName(node)} and ${count - 1} more`;
+        return `fleet too old for ${feature} on ${where}, run fleet upgrade --all`;
+      },
     }),
   };
 }

@@ -39,9 +39,19 @@ export function encodeChanges(changes: readonly Change[]): Uint8Array {
   return bytes;
 }
 
-/** @throws FleetError corrupt for a format that this program does not know */
+/** @throws FleetError corrupt for a format or a table that this program does not know */
 export function decodeChanges(bytes: Uint8Array): Change[] {
-  return JSON.parse(unframed(bytes, "log entry")) as Change[];
+  const changes = JSON.parse(unframed(bytes, "log entry")) as Change[];
+  for (const { table } of changes) checkTable(table, "log entry");
+  return changes;
+}
+
+function checkTable(table: TableName, what: string): void {
+  if (TABLES.includes(table)) return;
+  throw new FleetError(
+    "corrupt",
+    `${what} has a table "${table}" that this fleet does not know; run the version that wrote it`,
+  );
 }
 
 /** Number of objects to encode before yielding to the event loop. */
@@ -82,12 +92,7 @@ export function decodeSnapshot(
     }
     const space = line.indexOf(" ");
     const table = line.slice(0, space) as TableName;
-    if (!(table in tables)) {
-      throw new FleetError(
-        "corrupt",
-        `snapshot has a table "${table}" that this fleet does not know; run the version that wrote it`,
-      );
-    }
+    checkTable(table, "snapshot");
     (tables[table] as unknown[]).push(JSON.parse(line.slice(space + 1)));
   }
   if (!head) throw new FleetError("corrupt", "a snapshot without a head");

@@ -15,6 +15,9 @@ import type { View } from "../../model/view.ts";
 import type { Trust } from "../node/ports.ts";
 import { trustFor } from "./external_ca.ts";
 import type { ExternalCa } from "./external_ca.ts";
+import { checkJoiningManager } from "../../core/control/manager_versions.ts";
+import type { Levels } from "../../model/levels.ts";
+import { decode, int, map } from "../../model/json.ts";
 
 /**
  * A node's request for a certificate. A joining node adds its join token; a renewing node is
@@ -24,6 +27,7 @@ export interface IssueRequest {
   readonly csr: string;
   readonly token?: string;
   readonly availability?: string;
+  readonly levels?: Levels;
 }
 
 export interface IssueReply {
@@ -41,7 +45,7 @@ const AVAILABILITIES = ["active", "pause", "drain"] as const;
 
 /** Checks the shape of an issue request. @throws FleetError invalid */
 export function decodeIssueRequest(body: unknown): IssueRequest {
-  const { csr, token, availability } = (body ?? {}) as Record<string, unknown>;
+  const { csr, token, availability, levels } = (body ?? {}) as Record<string, unknown>;
   if (typeof csr !== "string" || csr.length === 0 || csr.length > MAX_CSR_LENGTH) {
     throw new FleetError("invalid", "csr: expected a PEM certificate request");
   }
@@ -55,6 +59,7 @@ export function decodeIssueRequest(body: unknown): IssueRequest {
     csr,
     ...(token === undefined ? {} : { token }),
     ...(availability === undefined ? {} : { availability: availability as string }),
+    ...(levels === undefined ? {} : { levels: decode(map(int), levels, "levels") }),
   };
 }
 
@@ -210,6 +215,7 @@ function admit(
   sign: Sign,
 ): IssueReply {
   const { role, labels } = redeemToken(context, request.token ?? "", trust.equal);
+  if (role === "manager") checkJoiningManager(context.tx, request.levels);
   const signed = sign(context, { nodeId, role });
   admitNode(context, {
     id: nodeId,

@@ -41,6 +41,7 @@ import { StoreMachine } from "./store_machine.ts";
 import { WriteContext } from "./write_context.ts";
 import type { ContextExtras } from "./write_context.ts";
 import { Writer } from "./writer.ts";
+import type { Leveled } from "../../model/levels.ts";
 
 export type RaftInbox = link.RaftInbox<Message>;
 export type ManagerTransport = link.RaftTransport<Message>;
@@ -64,6 +65,7 @@ export interface ManagerOptions {
   /** Index of the entry that added this member; 0 for the founder. */
   readonly joinedIndex: number;
   readonly tickMs: number;
+  readonly features?: readonly Leveled[] | undefined;
   /**
    * Starts the work that only the leader does, such as the control loops. If any loop fails, all
    * loops are stopped. The loop that promotes and demotes nodes (`runRoleManager`) is started
@@ -132,6 +134,7 @@ export class Manager {
     const machine = new StoreMachine(
       this.store,
       () => new Promise((resolve) => void options.clock.after(SNAPSHOT_PAUSE_MS, resolve)),
+      options.features,
     );
     const { log, joinedIndex } = options;
     this.#memory = new MemberMemory(log, { joinedIndex, name: newId(options.random) });
@@ -195,8 +198,15 @@ export class Manager {
         onFailure: (error) => options.onFailure(error),
       },
     });
-    const { clock, tracer, defer } = options;
-    this.writer = new Writer({ store: this.store, proposer: this.runner, clock, tracer, defer });
+    const { clock, tracer, defer, features } = options;
+    this.writer = new Writer({
+      store: this.store,
+      proposer: this.runner,
+      clock,
+      tracer,
+      defer,
+      features,
+    });
     this.#leaderCalls = new LeaderCalls({
       dialer: options.dialer,
       clock: options.clock,

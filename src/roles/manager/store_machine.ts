@@ -2,13 +2,17 @@ import { decodeChanges, decodeSnapshot, encodeSnapshot } from "../../core/store/
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 import type { StateMachine } from "./raft_runner.ts";
 import type { Snapshot } from "../../core/raft/types.ts";
+import { checkReadable } from "../../model/levels.ts";
+import type { Leveled } from "../../model/levels.ts";
 
 export class StoreMachine implements StateMachine {
   readonly #store: MemoryStore;
   readonly #pause: () => Promise<void>;
+  readonly #features: readonly Leveled[];
 
   /** `pause` is awaited between the parts of a snapshot and lets other work run. */
-  constructor(store: MemoryStore, pause: () => Promise<void>) {
+  constructor(store: MemoryStore, pause: () => Promise<void>, features: readonly Leveled[] = []) {
+    this.#features = features;
     this.#store = store;
     this.#pause = pause;
   }
@@ -18,13 +22,16 @@ export class StoreMachine implements StateMachine {
     const changes = decodeChanges(data);
     // Nobody else has these objects yet. With the right version, the store need not copy them.
     for (const change of changes) {
-      if (change.op !== "remove") (change.object.Version as { Index: number }).Index = index;
+      if (change.op === "remove") continue;
+      if (change.table === "cluster") checkReadable(change.object, this.#features);
+      (change.object.Version as { Index: number }).Index = index;
     }
     this.#store.apply(index, changes);
   }
 
   restore(snapshot: Snapshot): void {
     const { tables } = decodeSnapshot(snapshot.data);
+    checkReadable(tables.cluster[0], this.#features);
     this.#store.restore(snapshot.meta.index, tables);
   }
 

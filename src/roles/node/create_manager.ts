@@ -39,6 +39,7 @@ export function createManager(
       running.blocked = new Set(nodeIds);
     },
     onFailure,
+    features: options.features,
     onRemoved: () => logger.log("info", "this node is no longer a manager", { node: nodeId }),
   });
   options.onManager?.(manager);

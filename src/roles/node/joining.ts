@@ -6,6 +6,7 @@ import type { TlsCredentials } from "../../model/rpc.ts";
 import type { IssueReply } from "../manager/certificate_authority.ts";
 import { DEFAULT_PORT } from "./addresses.ts";
 import type { NodeNetwork, Trust } from "./ports.ts";
+import type { Levels } from "../../model/levels.ts";
 
 export interface Joined {
   readonly reply: IssueReply;
@@ -31,6 +32,7 @@ export async function joinCluster(options: {
   readonly remoteAddrs: readonly string[];
   readonly token: string;
   readonly availability: string;
+  readonly levels?: Levels;
   readonly network: NodeNetwork;
   readonly trust: Trust;
   readonly nowMs: number;
@@ -63,7 +65,7 @@ export async function joinCluster(options: {
 async function joinThrough(
   address: string,
   digest: string,
-  { token, availability, network, trust, nowMs }: Parameters<typeof joinCluster>[0],
+  { token, availability, levels, network, trust, nowMs }: Parameters<typeof joinCluster>[0],
 ): Promise<Joined> {
   const caPem = await fetchRoot(address, network, nowMs);
   if (!trust.equal(trust.caDigest(caPem), digest)) {
@@ -75,7 +77,8 @@ async function joinThrough(
   const { keyPem, csrPem } = trust.createKeyAndCsr();
   const caller = await network.dialAnonymously(address, caPem);
   try {
-    const reply = await caller.call("ca.issue", { csr: csrPem, token, availability }) as IssueReply;
+    const request = { csr: csrPem, token, availability, levels };
+    const reply = await caller.call("ca.issue", request) as IssueReply;
     trust.verify(reply.certPem, caPem, nowMs);
     return {
       reply,

@@ -36,6 +36,8 @@ import { becomeManager } from "./role_change.ts";
 import { halt } from "./running.ts";
 import { LOCKED } from "./sentences.ts";
 import { storedMembership } from "./stored_membership.ts";
+import { checkReadable, levelsOf } from "../../model/levels.ts";
+import { clusterOf } from "../../model/view.ts";
 
 /**
  * How long `init` and `join` wait for this node's agent to open its first session with a manager.
@@ -121,6 +123,7 @@ export async function restore(
   life.assertOutside();
   const { archive, trust, clock, checkEngine } = options;
   const backup = backups.readBackup(await archive.open(file, request.passphrase));
+  checkReadable(backup.tables.cluster[0], options.features);
   const identity = backups.restoredIdentity(backup, request, options);
   await checkEngine();
   await life.fromOutside(() => {
@@ -200,7 +203,10 @@ async function rewriteLog(options: FleetNodeOptions, alone: Identity): Promise<I
     await forceNewCluster(log, {
       nodeId: alone.nodeId,
       nowMs: options.clock.now(),
-      begin: (tx) => backups.beginAgain(tx, alone),
+      begin: (tx) => {
+        checkReadable(clusterOf(tx), options.features);
+        backups.beginAgain(tx, alone);
+      },
     });
   } finally {
     log.close();
@@ -232,6 +238,7 @@ export async function join(
       remoteAddrs: request.RemoteAddrs ?? [],
       token: request.JoinToken ?? "",
       availability,
+      levels: levelsOf(options.features),
       network,
       trust,
       nowMs: clock.now(),

@@ -18,6 +18,7 @@ import type { RaftLog } from "../manager/raft_runner.ts";
 import type { Attachments } from "./attachments.ts";
 import type { Archive, Interfaces, KeyLock, NodeNetwork, StateFiles, Trust } from "./ports.ts";
 import type { RunningAgent } from "./running.ts";
+import type { Leveled } from "../../model/levels.ts";
 
 export interface AgentHost {
   readonly nodeId: string;
@@ -95,4 +96,6 @@ export interface FleetNodeOptions {
    * end.
    */
   readonly onFatal: (error: unknown) => void;
+  /** The levels of this version. */
+  readonly features?: readonly Leveled[];
 }

@@ -14,7 +14,7 @@ import { OUTSIDE, Outside } from "./outside.ts";
 
 export const RELEASES = `https://${OUTSIDE}`;
 /** The version in the channel `next`. The channel `stable` has `dist/fleet`. */
-export const NEXT_VERSION = "0.2.0";
+export const NEXT_VERSION = "0.3.0";
 
 export interface Site {
   readonly outside: Outside;

@@ -6,7 +6,7 @@ import { must } from "../../../src/adapters/lab_hosts/process.ts";
 import { DebianMachine } from "../support/debian_machine.ts";
 import { BINARY } from "../support/fleet_lab.ts";
 
-const VERSION = "0.1.0";
+const VERSION = "0.2.0";
 
 Deno.test("the Debian package installs what fleet needs, keeps its data, and deletes it on purge", async () => {
   const machine = await DebianMachine.create();

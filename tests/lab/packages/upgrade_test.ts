@@ -1,13 +1,13 @@
 /**
- * Tests `fleet upgrade --all`: first to a build that does not start and is rolled back, then to a
- * build that works.
+ * Tests `fleet upgrade --all` from the last release: first to a build that does not start and is
+ * rolled back, then to this version.
  */
 import assert from "node:assert/strict";
-import { compileAs } from "../../../scripts/compile.ts";
 import { layOutRelease } from "../../../scripts/release.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import { releaseKeys } from "../../support/release_keys.ts";
 import { until } from "../../support/until.ts";
+import { releasedBinary } from "../support/released.ts";
 
 const GOOD = "0.2.0";
 const BROKEN = "0.1.9";
@@ -25,7 +25,7 @@ Deno.test("an upgrade continues after a kill, and rolls back a build that does n
       key,
     });
   try {
-    await compileAs(GOOD, `${folder}/good`);
+    const old = await releasedBinary("ee5c4e6");
     await Deno.writeTextFile(
       `${folder}/broken`,
       `#!/bin/sh\n[ "$1" = --version ] && echo "fleet version ${BROKEN}, broken" && exit\necho "a start of the broken build" >&2\nexit 1\n`,
@@ -33,13 +33,13 @@ Deno.test("an upgrade continues after a kill, and rolls back a build that does n
     );
     await release(BROKEN, `${folder}/broken`);
     await release("0.9.0", `${folder}/broken`);
-    await release(GOOD, `${folder}/good`);
+    await release(GOOD, BINARY);
     await withFleetLab("upgrade", 3, async (lab) => {
       // Give every host its own executable, as an installation does.
       const own = (host: string) => `${folder}/${host}/fleet`;
       for (const { name } of lab.lab.hosts) {
         await Deno.mkdir(`${folder}/${name}`);
-        await Deno.copyFile(BINARY, own(name));
+        await Deno.copyFile(old, own(name));
         await lab.host(name).stop("agent");
         await lab.host(name).startAgent([own(name)], undefined, {
           FLEET_RELEASE_KEY_FILE: `${folder}/release.pem`,

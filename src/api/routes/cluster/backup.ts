@@ -12,7 +12,7 @@ const PASSPHRASE_HEADER = "fleet-passphrase";
  */
 export function backupRoutes(app: Hono, backend: Backend): void {
   app.post("/fleet/backup", async (c) => {
-    const file = await backend.backup(passphraseOf(c, "new"));
+    const file = await backend.backup(passphraseOf(c));
     return c.body(file.slice().buffer, 200, { "content-type": "application/octet-stream" });
   });
   app.post(
@@ -35,7 +35,7 @@ async function fileOf(c: Context): Promise<Uint8Array> {
 }
 
 /** @throws FleetError invalid */
-function passphraseOf(c: Context, kind: "new" | "known" = "known"): string {
+function passphraseOf(c: Context): string {
   let text = "";
   try {
     const bytes = Uint8Array.fromBase64(c.req.header(PASSPHRASE_HEADER) ?? "");
@@ -43,6 +43,6 @@ function passphraseOf(c: Context, kind: "new" | "known" = "known"): string {
   } catch {
     throw new FleetError("invalid", `the header ${PASSPHRASE_HEADER} is not base64 of a text`);
   }
-  checkPassphrase(text, kind);
+  checkPassphrase(text);
   return text;
 }

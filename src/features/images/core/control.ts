@@ -106,7 +106,7 @@ function checkShare(view: View, node: Node): void {
  * about an image.
  */
 export function checkManagers(view: View): void {
-  checkManagersKnow(view, "images", "Images");
+  checkManagersKnow(view, "images");
 }
 
 /** Records that a node has, or no longer has, all files of an image. */

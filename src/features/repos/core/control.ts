@@ -33,7 +33,7 @@ export function createRepo(
   { tx, newId }: ControlContext,
   { spec, secrets }: ControlArgs<"repo.create">,
 ): { id: string } {
-  checkManagersKnow(tx, "Git repositories");
+  checkManagersKnow(tx, "repos", "Git repositories");
   check(spec, secrets);
   const { Name } = spec;
   if (tx.byName("repo", Name)) throw new FleetError("conflict", `repo ${Name} already exists`);

@@ -10,7 +10,7 @@ import { list, str } from "../../../model/json.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataNames, isFolder } from "../../../model/task_data.ts";
 import { isTerminal } from "../../../model/task_state.ts";
-import { managerWithout } from "../../../model/view.ts";
+import { managerBelow } from "../../../model/levels.ts";
 import type { Applied } from "../../../model/view.ts";
 import { NodeData, VOLUME_NEWS_MS, volumesFingerprint } from "../../../model/volume.ts";
 import type { Volume } from "../../../model/volume.ts";
@@ -155,7 +155,7 @@ export class VolumeReports {
     const { store } = this.#work.options;
     const open = this.#pending().map((task) => ({ task, nodes: nodesToAsk(store, task) }))
       .filter(({ nodes }) => nodes.length > 0);
-    if (open.length === 0 || signal.aborted || managerWithout(store, "Volumes")) return;
+    if (open.length === 0 || signal.aborted || managerBelow(store, "volumes", 1)) return;
     this.#look = "runs";
     const nodes = [...new Set(open.flatMap(({ nodes }) => nodes))].sort();
     const looked = { taskIds: open.map(({ task }) => task.ID).sort(), index: store.index };

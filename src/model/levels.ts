@@ -1,0 +1,74 @@
+/**
+ * A level says how much of a feature a version of fleet understands. All features share one scale:
+ * 0 is release 3cc8c55, 1 is ee5c4e6, and 2 is 0.2.0. See `docs/versions.md`.
+ */
+import { FleetError } from "../base/errors.ts";
+import type { Cluster } from "./cluster.ts";
+import type { Node } from "./node.ts";
+import type { TableName } from "./objects.ts";
+import { clusterOf } from "./view.ts";
+import type { View } from "./view.ts";
+
+/** A feature, or the kernel. */
+export interface Leveled {
+  readonly name: string;
+  readonly level: number;
+  readonly tables: readonly TableName[];
+}
+
+/** Levels by the name of their feature. A missing feature has level 0. */
+export type Levels = Readonly<Record<string, number>>;
+
+export const levelsOf = (features: readonly Leveled[] = []): Levels =>
+  Object.fromEntries(features.map(({ name, level }) => [name, level] as const).sort());
+
+/** Nodes before 0.2.0 advertise no levels. Other fields of their description show their release. */
+export function nodeLevel({ Description = {} }: Node, feature: string): number {
+  const { Levels, Volumes, Images } = Description;
+  return Levels ? Levels[feature] ?? 0 : Volumes?.Level ?? (Volumes || Images ? 1 : 0);
+}
+
+/** The levels of `needed` that are missing, as `images 1, volumes 2`; empty if there are none. */
+export function lacking(
+  needed: Levels | undefined,
+  has: (feature: string) => number | undefined,
+): string {
+  return Object.entries(needed ?? {}).filter(([name, level]) => (has(name) ?? 0) < level)
+    .map(([name, level]) => `${name} ${level}`).sort().join(", ");
+}
+
+/** The managers that have described themselves, including nodes that are being promoted. */
+const managersOf = (view: View): Node[] =>
+  [...view.all("node")].filter(({ Role, Spec, Description }) =>
+    Description && (Role === "manager" || Spec.Role === "manager")
+  );
+
+export const managerBelow = (view: View, feature: string, level: number): Node | undefined =>
+  managersOf(view).find((node) => nodeLevel(node, feature) < level);
+
+/**
+ * The levels that a manager needs. A level is in use once all managers have it, because the leader
+ * then stores its data unasked. It stays in use, because the log keeps removed objects.
+ */
+export function levelsInUse(view: View, features: readonly Leveled[]): Levels {
+  const managers = managersOf(view);
+  const used = { ...clusterOf(view)?.Levels };
+  for (const { name, level, tables } of managers.length > 0 ? features : []) {
+    const common = Math.min(level, ...managers.map((node) => nodeLevel(node, name)));
+    // ee5c4e6 records no levels, and promotes nodes that cannot read its tables.
+    const isStored = name !== "kernel" && tables.some((table) => view.count(table) > 0);
+    used[name] = Math.max(used[name] ?? 0, common, Number(isStored));
+  }
+  return used;
+}
+
+/** @throws FleetError corrupt if the cluster has data that this version would drop or misread */
+export function checkReadable(cluster: Cluster | undefined, features?: readonly Leveled[]): void {
+  const own = levelsOf(features);
+  const unknown = lacking(cluster?.Levels, (name) => own[name]);
+  if (!unknown) return;
+  throw new FleetError(
+    "corrupt",
+    `the cluster's data has levels that this fleet does not know (${unknown}); run the version that wrote it`,
+  );
+}

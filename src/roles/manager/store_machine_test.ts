@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import type { Snapshot } from "../../core/raft/types.ts";
+import { MemoryStore } from "../../core/store/memory_store.ts";
+import { StoreMachine } from "./store_machine.ts";
+
+Deno.test("data of a newer version is refused with one sentence, and none of it is applied", () => {
+  const store = new MemoryStore();
+  const machine = new StoreMachine(store, () => Promise.resolve(), [{
+    name: "kernel",
+    level: 2,
+    tables: [],
+  }]);
+  const framed = (text: string) => new TextEncoder().encode(`\x01${text}`);
+  const known = { ID: "a", Version: { Index: 0 }, Spec: {} };
+  const cases = [
+    ["alarm", known, /table "alarm" .*; run the version that wrote it$/],
+    ["cluster", { ...known, Levels: { kernel: 3, alarms: 3 } }, /\(alarms 3, kernel 3\); run the/],
+  ] as const;
+  for (const [table, object, message] of cases) {
+    const changes = [{ op: "create", table: "config", object: known }, {
+      op: "create",
+      table,
+      object,
+    }];
+    assert.throws(() => machine.apply(1, framed(JSON.stringify(changes))), {
+      kind: "corrupt",
+      message,
+    });
+    const data = framed(`{"index":1}\n${table} ${JSON.stringify(object)}\n`);
+    assert.throws(() => machine.restore({ meta: { index: 1 }, data } as Snapshot), {
+      kind: "corrupt",
+      message,
+    });
+    assert.deepEqual([store.index, store.count("config")], [0, 0]);
+  }
+});

@@ -1,0 +1,164 @@
+/** Upgrades a filled cluster of each release node by node, and tries what mixed versions forbid. */
+import assert from "node:assert/strict";
+import { GitServer } from "../../support/git_server.ts";
+import { until } from "../../support/until.ts";
+import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
+import type { FleetLab } from "../support/fleet_lab.ts";
+import { beginRequests, contents, fill } from "../support/old_cluster.ts";
+import { releasedBinary } from "../support/released.ts";
+import type { Release } from "../support/released.ts";
+
+const STACK = "services: { web: { image: busybox:latest, command: sleep 9999, init: true } }\n";
+const BROKEN = `#!/bin/sh\n[ "$1" = --version ] && echo "fleet version 0.1.9, broken"\n`;
+const CREATE = "service create -q -d --no-resolve-image --init";
+
+for (const release of ["3cc8c55", "ee5c4e6"] as const) {
+  Deno.test(`a cluster of release ${release} is upgraded node by node`, async (t) => {
+    await using cleanup = new AsyncDisposableStack();
+    const folder = await Deno.makeTempDir({ prefix: "fleet-releases-" });
+    cleanup.defer(() => Deno.remove(folder, { recursive: true }));
+    await withFleetLab("releases", 3, (lab) => walk(t, lab, release, folder));
+  });
+}
+
+async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder: string) {
+  await using cleanup = new AsyncDisposableStack();
+  const old = await releasedBinary(release);
+  const isFirst = release === "3cc8c55";
+  const fleet = (host: string, line: string) => lab.fleet(host, ...line.split(" "));
+  const says = async (host: string, line: string, code: number, sentence: RegExp) => {
+    const said = await lab.try(host, ...line.split(" "));
+    assert.match(said.stderr, sentence);
+    assert.equal(said.code, code, said.stderr);
+  };
+  const restart = async (host: string) => {
+    await lab.host(host).stop("agent");
+    await lab.host(host).startAgent([`${folder}/${host}/fleet`], undefined, {
+      FLEET_RELEASE_KEY_FILE: `${folder}/no-key.pem`,
+    });
+  };
+  const nodes = async () =>
+    (await lab.try("h1", "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}"))
+      .stdout;
+  const ready = () =>
+    until("all nodes are ready", async () => {
+      const said = await nodes();
+      return said.match(/Ready/g)?.length === 3 && said.includes("Leader");
+    }, 60_000);
+  const upgrade = async (host: string) => {
+    await fleet(host, `upgrade --yes --unsigned --from ${BINARY}`);
+    await ready();
+  };
+  const back = (file: string) => `upgrade --yes --allow-downgrade --from ${file}`;
+
+  for (const { name } of lab.lab.hosts) {
+    await Deno.mkdir(`${folder}/${name}`);
+    await Deno.copyFile(old, `${folder}/${name}/fleet`);
+    await restart(name);
+  }
+  await lab.form({ managers: 2 });
+  // The old release then stores snapshots as well as log entries.
+  await fleet("h1", "update --snapshot-interval 30");
+  const repo: string[] = [];
+  if (!isFirst) {
+    const server = await GitServer.start(lab.host("h3").address, async (command) => {
+      const { code, stderr } = await lab.host("h3").exec(command, { timeoutMs: 60_000 });
+      assert.equal(code, 0, stderr);
+    });
+    cleanup.defer(() => server.stop());
+    await server.push({ "shop/compose.yaml": STACK });
+    repo.push(`${server.folder}/token`, server.http);
+  }
+  await fill(lab, release, { folder, repo });
+  await lab.converged("web", 3);
+  const before = await contents(lab, release);
+  const endRequests = beginRequests(lab);
+  cleanup.defer(async () => void await endRequests());
+
+  await t.step("a new leader refuses what an old manager would drop", async () => {
+    await upgrade("h1");
+    await until("the new manager leads", async () => {
+      if ((await nodes()).includes("h1 Ready Leader")) return true;
+      await restart("h2");
+      await ready();
+      return false;
+    }, 180_000);
+    const newer = isFirst
+      ? [
+        "user add bob",
+        "policy set --image-cleanup 90%",
+        `${CREATE} --mode replicated-job --schedule @daily busybox true`,
+      ]
+      : [];
+    for (const line of ["policy set --viewer-env names", ...newer]) {
+      await says("h1", line, 1, /manager h2 has a version .*fleet upgrade --all/);
+    }
+    assert.match((await lab.try("h1", "doctor")).stdout, /several versions: .*0\.2\.0 on h1/);
+  });
+
+  await t.step("a manager can go back while another one is still old", async () => {
+    if (!isFirst) await says("h1", back(await releasedBinary("3cc8c55")), 1, /lacks .*volumes 1/);
+    await says("h1", back(old), 0, /Warning: this node has no release key/);
+    await ready();
+    await upgrade("h1");
+  });
+
+  await t.step("an old worker is not promoted, and gets no task that it cannot start", async () => {
+    await upgrade("h2");
+    await says("h1", "node promote h3", 1, /node h3 cannot be a manager.*fleet upgrade --all/);
+    if (isFirst) await fleet("h1", "image push busybox:latest");
+    const image = "127.0.0.1:2378/busybox:latest";
+    await fleet("h1", `${CREATE} --name own --constraint node.hostname==h3 ${image} sleep 9999`);
+    if (isFirst) {
+      await until(
+        "the task waits",
+        async () => /too old for images on h3/.test((await lab.tasks("own"))[0]?.Status.Err ?? ""),
+      );
+    }
+    await upgrade("h3");
+    await lab.converged("own", 1);
+    if (isFirst) await says("h3", back(old), 1, /tasks \(images 1\): drain the node first/);
+    await fleet("h1", "service rm own");
+  });
+
+  await t.step("an upgraded cluster refuses to go back before any node changes", async () => {
+    await says(
+      "h1",
+      `${back(old)} --all`,
+      1,
+      /h[12]: fleet 0\.1\.0 lacks .*demote .*Nothing was changed/,
+    );
+    assert.equal((await lab.get<{ Version: string }>("h3", "/fleet/self/about")).Version, "0.2.0");
+  });
+
+  await t.step("nothing is lost, and no container has restarted", async () => {
+    const { written, failed } = await endRequests();
+    assert.deepEqual(failed, []);
+    assert.ok(written.length > 10);
+    const stored = (await fleet("h2", "config ls --format {{.Name}}")).split("\n");
+    assert.deepEqual(written.filter((name) => !stored.includes(name)), []);
+    assert.deepEqual(await contents(lab, release), before);
+    if (!isFirst) await fleet("h1", "domain certificate --rm shop.test");
+    await fleet("h1", `backup --inspect --passphrase-file ${folder}/pass ${folder}/old.backup`);
+    await Deno.writeTextFile(`${folder}/pass`, "8 chars.");
+    await says("h1", `backup --passphrase-file ${folder}/pass ${folder}/new`, 0, /fewer than 12/);
+  });
+
+  await t.step("a worker goes back, and returns from an older build that fails", async () => {
+    await Deno.writeTextFile(`${folder}/broken`, BROKEN);
+    await says("h3", back(`${folder}/broken`), 3, /0\.1\.9 failed, and 0\.2\.0 runs again/);
+    await fleet("h3", back(old));
+    await ready();
+    assert.deepEqual(await contents(lab, release), before);
+  });
+
+  await t.step("an old node joins only as a worker", async () => {
+    await fleet("h3", "leave --force --yes");
+    const join = async (role: string) =>
+      `join --token ${(await fleet("h1", `join-token -q ${role}`)).trim()} ${
+        lab.host("h1").address
+      }`;
+    await says("h3", await join("manager"), 1, /cannot join as a manager.*join it as a worker/);
+    await fleet("h3", await join("worker"));
+  });
+}

@@ -1,0 +1,107 @@
+/** Fills a cluster of a release through that release's own command line, and reads it back. */
+import assert from "node:assert/strict";
+import type { FleetLab } from "./fleet_lab.ts";
+import type { Release } from "./released.ts";
+
+const FIRST = `
+fleet network create -d overlay back
+echo hush | fleet secret create word -
+echo hello | fleet config create page -
+fleet token create --role worker --ttl 1h
+fleet policy set --moves-per-minute 7
+fleet node update --label-add disk=ssd h3
+create="fleet service create -q -d --no-resolve-image --stop-grace-period 1s"
+$create --name web --mode global --network back -p 8080:80 --secret word \\
+  --config source=page,target=/www/index.html busybox httpd -f -h /www
+$create --detach=false --name db --constraint node.role==manager --mount source=rows,target=/rows \\
+  busybox sh -c 'echo row >>/rows/all; exec sleep 9999'
+echo 'a long passphrase' >pass`;
+
+const SECOND = `
+fleet image push busybox:latest
+echo password | fleet registry login -u ann --password-stdin 127.0.0.1:5999
+fleet user add ann
+fleet policy set --volumes stay --image-cleanup 99%
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=shop.test \\
+  -addext subjectAltName=DNS:shop.test -keyout key.pem -out cert.pem
+fleet domain certificate --cert cert.pem --key key.pem shop.test
+$create --name yearly --mode replicated-job --schedule '0 3 29 2 *' busybox true
+fleet repo add --token-file "$2" "$3"
+fleet volume update --copies 2 --every 1h rows
+fleet volume repository --password-file pass "$PWD/restic"
+fleet volume backup rows`;
+
+/** `folder` has the release as `h1/fleet`, and gets the backup `old.backup` with its `pass`. */
+export async function fill(
+  lab: FleetLab,
+  release: Release,
+  { folder, repo }: { folder: string; repo: readonly string[] },
+): Promise<void> {
+  const script = `cd "$1"; PATH=$1/h1:$PATH ${FIRST} ${release === "3cc8c55" ? "" : SECOND}
+fleet backup --passphrase-file pass old.backup`;
+  const { code, stdout, stderr } = await lab.host("h1")
+    .exec(["sh", "-exc", script, "sh", folder, ...repo], { timeoutMs: 180_000 });
+  assert.equal(code, 0, stdout + stderr);
+}
+
+/** Everything that an upgrade must leave as it is. */
+export async function contents(lab: FleetLab, release: Release): Promise<Record<string, unknown>> {
+  const found: Record<string, unknown> = {};
+  for (const path of ["/nodes", "/services", "/secrets"]) {
+    const rows = await lab.get<{ ID: string; Spec: { Name?: string; Labels: object } }[]>(
+      "h1",
+      path,
+    );
+    for (const { ID, Spec } of rows) found[`${path}/${ID}`] = [Spec.Name, Spec.Labels];
+  }
+  const lines = [
+    "config inspect --format {{.Spec.Data}} page",
+    "network inspect --format {{.Id}} back",
+    "join-token -q worker",
+    "token ls -q",
+    "exec db.1 -- cat /rows/all",
+    ...(release === "3cc8c55" ? [] : [
+      "image ls -q",
+      "registry ls -q",
+      "user ls -q",
+      "schedule ls -q",
+      "repo ls --format {{.Stack}}{{.Commit}}",
+      "volume ls -q",
+      "volume snapshots -q rows",
+    ]),
+  ];
+  for (const line of lines) {
+    const { code, stdout, stderr } = await lab.try("h1", ...line.split(" "));
+    assert.ok(code === 0 && stdout.trim(), `${line}: ${stderr}`);
+    found[line] = stdout;
+  }
+  found["policy"] =
+    (await lab.get<{ MovesPerMinute: number }>("h1", "/fleet/policy")).MovesPerMinute;
+  for (const { host, id } of [...await lab.containers("web"), ...await lab.containers("db")]) {
+    found[id] = (await lab.host(host).docker(["inspect", "-f", "{{.State.StartedAt}}", id])).stdout;
+  }
+  return found;
+}
+
+/** Fetches pages from every node and writes configs, until the returned function is called. */
+export function beginRequests(
+  lab: FleetLab,
+): () => Promise<{ written: string[]; failed: string[] }> {
+  const written: string[] = [], failed: string[] = [];
+  let round = 0, busy: Promise<void> | undefined;
+  const once = async (): Promise<void> => {
+    const { address } = lab.lab.hosts[++round % lab.lab.hosts.length]!;
+    const page = await lab.host("h3").exec(["curl", "-sSm5", "--noproxy", "*", `${address}:8080`]);
+    if (page.stdout !== "hello\n") failed.push(`${address}: ${page.stderr}`);
+    const Name = `write-${round}`;
+    // Two managers have no majority while one of them restarts.
+    await lab.post(`h${1 + round % 2}`, "/configs/create", { Name, Data: btoa(Name) })
+      .then(() => written.push(Name), () => {});
+  };
+  const timer = setInterval(() => busy ??= once().finally(() => busy = undefined), 200);
+  return async () => {
+    clearInterval(timer);
+    await busy;
+    return { written, failed };
+  };
+}

@@ -1,0 +1,35 @@
+import { fromRoot } from "../../../scripts/run.ts";
+import { withFileLock } from "../../../src/adapters/lab_hosts/lock.ts";
+import { must } from "../../../src/adapters/lab_hosts/process.ts";
+
+export type Release = "3cc8c55" | "ee5c4e6";
+
+const BUILD_MS = 300_000;
+/** Builds commit `$2` of the checkout `$1` with the Deno `$3`, unless the file `$4` exists. */
+const BUILD = `set -e
+[ ! -x "$4" ] || exit 0
+git -C "$1" cat-file -e "$2" || { echo "commit $2 is missing: git fetch --unshallow" >&2; exit 1; }
+source=$(mktemp -d)
+trap 'rm -rf "$source"' EXIT
+git clone --quiet --shared --no-checkout "$1" "$source"
+cd "$source"
+git checkout --quiet "$2"
+mkdir -p dist "$1/dist/cache"
+cp -rs "$1/dist/cache/" dist/cache
+"$3" run -A scripts/compile.ts
+cp dist/fleet "$4.new"
+mv "$4.new" "$4"`;
+
+/** The executable of a release, built from git once and kept below `dist/`. */
+export async function releasedBinary(commit: Release): Promise<string> {
+  const path = fromRoot(`dist/released/fleet-${commit}`);
+  await Deno.mkdir(fromRoot("dist/released"), { recursive: true });
+  const command = ["sh", "-c", BUILD, "sh", fromRoot(""), commit, Deno.execPath(), path];
+  await withFileLock(
+    `${path}.lock`,
+    commit,
+    BUILD_MS,
+    () => must(command, { timeoutMs: BUILD_MS }),
+  );
+  return path;
+}
