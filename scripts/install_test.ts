@@ -33,6 +33,21 @@ remove`;
   }
 });
 
+Deno.test("install.sh takes an unsigned local file only on a machine without a release key", async () => {
+  const folder = await Deno.makeTempDir();
+  try {
+    await Deno.writeTextFile(`${folder}/mine`, "#!/bin/sh\n");
+    const script = `work=${folder} from=${folder}/mine KEYFILE=${folder}/key arch=x86_64; obtain`;
+    const { code, stderr } = await withFunctions(script);
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /^warning: this machine has no release key/);
+    await Deno.writeTextFile(`${folder}/key`, "a key");
+    assert.match((await withFunctions(script)).stderr, /give --unsigned/);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});
+
 Deno.test("only a failed installation says that nothing was removed", async () => {
   const failed = "trap cleanup EXIT; exit 1";
   assert.match((await withFunctions(failed)).stderr, /^Nothing of an earlier installation/);

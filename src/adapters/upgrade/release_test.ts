@@ -98,6 +98,22 @@ Deno.test("an executable must be signed for its version and platform, and is not
   });
 });
 
+Deno.test("without a release key, a local file gets a warning and a download is refused", async () => {
+  await withReleases(async ({ folder, release, upgrader }) => {
+    await release("1.2.0");
+    await Deno.remove(`${folder}/release.pem`);
+    await using server = Deno.serve(
+      { hostname: "127.0.0.1", port: 0, onListen() {} },
+      () => new Response("x"),
+    );
+    for (const source of [`${folder}/site`, `http://127.0.0.1:${server.addr.port}/${NAME}`]) {
+      await assert.rejects(upgrader.upgrade({ source }), /no release key .*give --unsigned/);
+    }
+    const { warning = "" } = await upgrader.upgrade({ source: `${folder}/built` });
+    assert.match(warning, /no release key/);
+  });
+});
+
 Deno.test("a signed file is accepted, and an unsigned one only on request", async () => {
   await withReleases(async ({ folder, release, ran, upgrader }) => {
     await release("1.2.0");

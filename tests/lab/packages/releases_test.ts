@@ -4,7 +4,7 @@ import { GitServer } from "../../support/git_server.ts";
 import { until } from "../../support/until.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
-import { beginRequests, contents, fill } from "../support/old_cluster.ts";
+import { beginRequests, contents, fill, openLog, stopUpgraded } from "../support/old_cluster.ts";
 import { releasedBinary } from "../support/released.ts";
 import type { Release } from "../support/released.ts";
 
@@ -65,8 +65,9 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
       const { code, stderr } = await lab.host("h3").exec(command, { timeoutMs: 60_000 });
       assert.equal(code, 0, stderr);
     });
-    cleanup.defer(() => server.stop());
+    cleanup.defer(() => server.close());
     await server.push({ "shop/compose.yaml": STACK });
+    await Deno.writeTextFile(`${server.folder}/token`, server.token);
     repo.push(`${server.folder}/token`, server.http);
   }
   await fill(lab, release, { folder, repo });
@@ -152,13 +153,46 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
     assert.deepEqual(await contents(lab, release), before);
   });
 
-  await t.step("an old node joins only as a worker", async () => {
-    await fleet("h3", "leave --force --yes");
-    const join = async (role: string) =>
-      `join --token ${(await fleet("h1", `join-token -q ${role}`)).trim()} ${
-        lab.host("h1").address
-      }`;
-    await says("h3", await join("manager"), 1, /cannot join as a manager.*join it as a worker/);
-    await fleet("h3", await join("worker"));
+  await t.step(
+    "an old node joins only as a worker, and is promoted after its upgrade",
+    async () => {
+      await fleet("h3", "leave --force --yes");
+      const join = async (role: string) =>
+        `join --token ${(await fleet("h1", `join-token -q ${role}`)).trim()} ${
+          lab.host("h1").address
+        }`;
+      await says("h3", await join("manager"), 1, /cannot join as a manager.*join it as a worker/);
+      await fleet("h3", await join("worker"));
+      await upgrade("h3");
+      await fleet("h1", "node promote h3");
+      await until("h3 is a manager", async () => (await nodes()).includes("h3 Ready Reachable"));
+    },
+  );
+
+  await t.step("a manager names unknown data, and keeps it", async () => {
+    for (const host of ["h3", "h2", "h1"]) await stopUpgraded(lab.host(host).layout.dataDir);
+    let log = openLog(lab.host("h1").layout.dataDir);
+    const { hardState } = log.initialState();
+    const index = log.lastIndex() + 1;
+    const data = new TextEncoder().encode('\x01[{"op":"remove","table":"alarm","id":"a"}]');
+    log.append({
+      entries: [{ index, term: hardState.term, type: "normal", data }],
+      hardState: { ...hardState, commit: index },
+    });
+    log.close();
+    await restart("h1");
+    await until(
+      "the manager says why it is out of service",
+      async () =>
+        /table "alarm" .*run the version that wrote it/.test(
+          (await lab.try("h1", "node", "ls")).stderr,
+        ),
+    );
+    assert.equal((await lab.try("h1", "init", "--force-new-cluster", "--yes")).code, 1);
+    await lab.host("h1").stop("agent");
+    log = openLog(lab.host("h1").layout.dataDir);
+    const kept = log.entries(index, log.lastIndex() + 1, Infinity);
+    log.close();
+    assert.deepEqual(kept.map((entry) => [...entry.data]), [[...data]]);
   });
 }

@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import type { FleetLab } from "./fleet_lab.ts";
 import type { Release } from "./released.ts";
+import { stateFiles } from "../../../src/adapters/host/data_directory.ts";
+import { DataKeys } from "../../../src/adapters/host/data_keys.ts";
+import { RaftLogStore } from "../../../src/adapters/sqlite/raft_log_store.ts";
+import { silentLogger } from "../../../src/base/log.ts";
+import { until } from "../../support/until.ts";
 
+// On Engine 28, other nodes of 3cc8c55 reach a container only on its first network.
 const FIRST = `
 fleet network create -d overlay back
 echo hush | fleet secret create word -
@@ -11,15 +17,15 @@ fleet token create --role worker --ttl 1h
 fleet policy set --moves-per-minute 7
 fleet node update --label-add disk=ssd h3
 create="fleet service create -q -d --no-resolve-image --stop-grace-period 1s"
-$create --name web --mode global --network back -p 8080:80 --secret word \\
+$create --name web --mode global -p 8080:80 --secret word \\
   --config source=page,target=/www/index.html busybox httpd -f -h /www
-$create --detach=false --name db --constraint node.role==manager --mount source=rows,target=/rows \\
+$create --detach=false --name db --network back --constraint node.role==manager --mount source=rows,target=/rows \\
   busybox sh -c 'echo row >>/rows/all; exec sleep 9999'
 echo 'a long passphrase' >pass`;
 
 const SECOND = `
 fleet image push busybox:latest
-echo password | fleet registry login -u ann --password-stdin 127.0.0.1:5999
+echo password | fleet registry login -u ann --password-stdin 127.0.0.1:2378
 fleet user add ann
 fleet policy set --volumes stay --image-cleanup 99%
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=shop.test \\
@@ -92,7 +98,9 @@ export function beginRequests(
   const once = async (): Promise<void> => {
     const { address } = lab.lab.hosts[++round % lab.lab.hosts.length]!;
     const page = await lab.host("h3").exec(["curl", "-sSm5", "--noproxy", "*", `${address}:8080`]);
-    if (page.stdout !== "hello\n") failed.push(`${address}: ${page.stderr}`);
+    if (page.stdout !== "hello\n") {
+      failed.push(`${new Date().toISOString()} ${address}: ${page.stderr}`);
+    }
     const Name = `write-${round}`;
     // Two managers have no majority while one of them restarts.
     await lab.post(`h${1 + round % 2}`, "/configs/create", { Name, Data: btoa(Name) })
@@ -104,4 +112,25 @@ export function beginRequests(
     await busy;
     return { written, failed };
   };
+}
+
+/** Opens the log of a stopped manager. */
+export function openLog(dataDir: string): RaftLogStore {
+  const path = `${dataDir}/raft.db`;
+  const files = stateFiles(dataDir, {});
+  const keys = new DataKeys({ files, paths: [path], exists: () => true, logger: silentLogger });
+  return RaftLogStore.open(path, keys.keys());
+}
+
+/** Stops an agent that an upgrade has started, and whose process the lab does not know. */
+export async function stopUpgraded(dataDir: string): Promise<void> {
+  const isAgent = async (pid: string): Promise<boolean> =>
+    (await Deno.readTextFile(`/proc/${pid}/cmdline`).catch(() => "")).includes(
+      `\0agent\0--data-dir\0${dataDir}\0`,
+    );
+  for await (const { name } of Deno.readDir("/proc")) {
+    if (!await isAgent(name)) continue;
+    Deno.kill(Number(name), "SIGTERM");
+    await until("the agent has ended", async () => !await isAgent(name));
+  }
 }

@@ -20,7 +20,7 @@ const published = (port: number, Protocol: "tcp" | "udp" = "tcp") => ({
 
 function world(): TestCluster {
   const cluster = new TestCluster();
-  cluster.addNode("n1");
+  cluster.addNode("n1", { Description: { Hostname: "n1", Levels: { domains: 2 } } });
   const JoinTokens = { Worker: "", Manager: "" };
   cluster.write((tx) =>
     tx.create("cluster", { ID: "c", Spec: {}, RootCA: { CACert: "", JoinTokens } })
