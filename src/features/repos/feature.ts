@@ -2,4 +2,6 @@ import type { Feature } from "../feature.ts";
 
 export const repos: Feature = {
   name: "repos",
+  level: 2,
+  tables: ["repo"],
 };

@@ -2,4 +2,6 @@ import type { Feature } from "../feature.ts";
 
 export const schedules: Feature = {
   name: "schedules",
+  level: 1,
+  tables: [],
 };

@@ -2,4 +2,6 @@ import type { Feature } from "../feature.ts";
 
 export const volumes: Feature = {
   name: "volumes",
+  level: 2,
+  tables: ["volume"],
 };
