@@ -178,6 +178,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
     log.append({
       entries: [{ index, term: hardState.term, type: "normal", data }],
       hardState: { ...hardState, commit: index },
+      snapshot: undefined,
     });
     log.close();
     await restart("h1");
