@@ -1,5 +1,5 @@
 import { compareText } from "../../src/base/compare_text.ts";
-import { readsProxyFolder } from "../../src/features/domains/model/proxy_folder.ts";
+import { readsProxyFolder } from "../../src/model/proxy_folder.ts";
 import type { ApiNode, ApiTask } from "../api_types.ts";
 import { ApiError, ConnectError } from "../client.ts";
 import type { ApiClient } from "../client.ts";

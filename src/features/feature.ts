@@ -1,6 +1,9 @@
-import type { Leveled } from "../model/levels.ts";
+import type { ControlFeature } from "../core/control/feature.ts";
+import type { OrchestratorFeature } from "../core/orchestrator/orchestrate.ts";
+import type { DispatcherFeature } from "../core/dispatcher/assignments.ts";
+import type { NodeFeature } from "./node_part.ts";
 
 /** What a feature adds to the kernel. `src/wiring/features.ts` lists the features. */
-export interface Feature extends Leveled {
-  readonly name: string;
+export interface Feature<Own extends object = object>
+  extends ControlFeature, OrchestratorFeature, DispatcherFeature, NodeFeature<Own> {
 }

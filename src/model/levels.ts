@@ -5,22 +5,22 @@
 import { FleetError } from "../base/errors.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Node } from "./node.ts";
-import type { TableName } from "./objects.ts";
+import type { StoredFeature } from "./objects.ts";
 import { clusterOf } from "./view.ts";
 import type { View } from "./view.ts";
+import { SCHEMAS, tablesIn } from "./objects.ts";
 
-/** A feature, or the kernel. */
-export interface Leveled {
-  readonly name: string;
-  readonly level: number;
-  readonly tables: readonly TableName[];
-}
+const KERNEL: StoredFeature = { name: "kernel", level: 2, tables: SCHEMAS };
+
+export const withKernel = (
+  features: readonly StoredFeature[],
+): StoredFeature[] => [KERNEL, ...features];
 
 /** Levels by the name of their feature. A missing feature has level 0. */
 export type Levels = Readonly<Record<string, number>>;
 
-export const levelsOf = (features: readonly Leveled[] = []): Levels =>
-  Object.fromEntries(features.map(({ name, level }) => [name, level] as const).sort());
+export const levelsOf = (features: readonly StoredFeature[]): Levels =>
+  Object.fromEntries(withKernel(features).map(({ name, level }) => [name, level] as const).sort());
 
 /** Nodes before 0.2.0 advertise no levels. Other fields of their description show their release. */
 export function nodeLevel({ Description = {} }: Node, feature: string): number {
@@ -50,20 +50,23 @@ export const managerBelow = (view: View, feature: string, level: number): Node |
  * The levels that a manager needs. A level is in use once all managers have it, because the leader
  * then stores its data unasked. It stays in use, because the log keeps removed objects.
  */
-export function levelsInUse(view: View, features: readonly Leveled[]): Levels {
+export function levelsInUse(view: View): Levels {
   const managers = managersOf(view);
   const used = { ...clusterOf(view)?.Levels };
-  for (const { name, level, tables } of managers.length > 0 ? features : []) {
+  for (const { name, level, tables } of managers.length > 0 ? withKernel(view.features) : []) {
     const common = Math.min(level, ...managers.map((node) => nodeLevel(node, name)));
     // ee5c4e6 records no levels, and promotes nodes that cannot read its tables.
-    const isStored = name !== "kernel" && tables.some((table) => view.count(table) > 0);
+    const isStored = name !== "kernel" && tablesIn(tables).some((table) => view.count(table) > 0);
     used[name] = Math.max(used[name] ?? 0, common, Number(isStored));
   }
   return used;
 }
 
 /** @throws FleetError corrupt if the cluster has data that this version would drop or misread */
-export function checkReadable(cluster: Cluster | undefined, features?: readonly Leveled[]): void {
+export function checkReadable(
+  cluster: Cluster | undefined,
+  features: readonly StoredFeature[],
+): void {
   const own = levelsOf(features);
   const unknown = lacking(cluster?.Levels, (name) => own[name]);
   if (!unknown) return;

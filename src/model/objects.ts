@@ -1,19 +1,15 @@
 import { Audit } from "./audit.ts";
-import { Certificate } from "../features/domains/model/certificate.ts";
 import { Cluster } from "./cluster.ts";
 import { Config } from "./config.ts";
-import { Image } from "../features/images/model/image.ts";
-import { canonical } from "./json.ts";
+import type { canonical } from "./json.ts";
 import { Network } from "./network.ts";
 import { Node } from "./node.ts";
-import { Repo } from "../features/repos/model/repo.ts";
 import { Secret } from "./secret.ts";
 import { Service } from "./service.ts";
 import { Task } from "./task.ts";
-import { User } from "../features/accounts/model/user.ts";
-import { Volume } from "./volume.ts";
+import type { Volume } from "./volume.ts";
 
-/** The replicated tables, with the schemas of their objects. */
+/** The kernel's replicated tables, with the schemas of their objects. */
 export const SCHEMAS = {
   cluster: Cluster,
   node: Node,
@@ -23,14 +19,9 @@ export const SCHEMAS = {
   secret: Secret,
   config: Config,
   audit: Audit,
-  image: Image,
-  volume: Volume,
-  repo: Repo,
-  certificate: Certificate,
-  user: User,
 } as const;
 
-/** The object type of each table. */
+/** The object type of each table. A feature adds its own with `declare module`. */
 export interface Objects {
   cluster: Cluster;
   node: Node;
@@ -40,16 +31,21 @@ export interface Objects {
   secret: Secret;
   config: Config;
   audit: Audit;
-  image: Image;
   volume: Volume;
-  repo: Repo;
-  certificate: Certificate;
-  user: User;
 }
 export type TableName = keyof Objects;
-export const TABLES = Object.keys(SCHEMAS) as TableName[];
+export type Schemas = { readonly [T in TableName]?: Parameters<typeof canonical>[0] };
 
-/** `object` with its fields in the order in which the raft log and snapshots store them. */
-export function canonicalObject<T extends TableName>(table: T, object: Objects[T]): Objects[T] {
-  return canonical(SCHEMAS[table], object) as Objects[T];
+/** The schemas of all tables, in the order in which snapshots store them. */
+export const schemasOf = (features: readonly StoredFeature[]): Schemas =>
+  Object.assign({ ...SCHEMAS }, ...features.map(({ tables }) => tables));
+
+export const tablesIn = (schemas: Schemas): TableName[] => Object.keys(schemas) as TableName[];
+
+/** What the store knows of a feature. Other parts of the kernel extend this with their hooks. */
+export interface StoredFeature {
+  readonly name: string;
+  /** `docs/versions.md` says when the level must rise. */
+  readonly level: number;
+  readonly tables: Schemas;
 }

@@ -1,7 +1,6 @@
 import { list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { ROLES } from "./roles.ts";
-import type { Role } from "./roles.ts";
 
 /** A rule that gives `Role` to everyone whose sign-on claim (such as `groups`) has `Value`. */
 export const SignOnRule = obj({ Value: str, Role: oneOf(ROLES), Stacks: opt(list(str)) });

@@ -1,4 +1,4 @@
-import type { Objects, TableName } from "./objects.ts";
+import type { Objects, StoredFeature, TableName } from "./objects.ts";
 import type { Node } from "./node.ts";
 import type { Task } from "./task.ts";
 
@@ -13,6 +13,8 @@ import type { Task } from "./task.ts";
 export interface View {
   /** Raft index of the last applied change. */
   readonly index: number;
+  /** The features whose tables this state has, and whose rules apply to it. */
+  readonly features: readonly StoredFeature[];
   get<T extends TableName>(table: T, id: string): Objects[T] | undefined;
   all<T extends TableName>(table: T): Iterable<Objects[T]>;
   count(table: TableName): number;

@@ -5,17 +5,13 @@ import { messageOf } from "../base/errors.ts";
 import { needsRestartForUnit, prepareRequests } from "./agent_process.ts";
 import { Figures, metricsOf } from "./figures.ts";
 import { apiByUser, startUi } from "./front_ends.ts";
-import { OwnImages } from "../features/images/wiring/images.ts";
 import { fileReader } from "./file_reader.ts";
-import { OwnRepos } from "../features/repos/wiring/tools.ts";
-import { OwnVolumes } from "../features/volumes/wiring/volumes.ts";
-import { dialLoopback } from "../features/images/adapters/loopback.ts";
 import { createNode } from "./node.ts";
 import { ANNOUNCE_TIMEOUT_MS, databasesIn } from "./node_parts.ts";
 import type { Local } from "./node_parts.ts";
 import { tracerOf } from "./tracing.ts";
 import { agentUpgrader, beginTrial, levelsNeeded } from "./upgrades.ts";
-import { nodeAnswers } from "./node_answers.ts";
+import { kernelCalls } from "./node_answers.ts";
 import { settingsLogLevel } from "./settings_file.ts";
 import { serveTls } from "../adapters/api_tls/server.ts";
 import { Engine, socketPath } from "../adapters/docker/engine.ts";
@@ -38,6 +34,10 @@ import { ScryptHasher } from "../features/accounts/adapters/password_hasher.ts";
 import { serveConnection } from "../api/front/front.ts";
 import type { FrontOptions } from "../api/front/front.ts";
 import type { Needs } from "../adapters/upgrade/going_back.ts";
+import { openFeatures } from "./open_features.ts";
+import type { OpenFeatures } from "./open_features.ts";
+import { answering } from "../roles/exchange/node_calls.ts";
+import type { OwnAnswers } from "../roles/exchange/node.ts";
 
 /**
  * The time limit for shutting down. After this time, the process exits even if some components are
@@ -81,24 +81,13 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     void local.announceRestart?.().then(end, end);
     if (!local.announceRestart) end();
   });
-  const images = new OwnImages(options.dataDir, engine, logger);
-  const volumes = new OwnVolumes(engine, options.dataDir, logger);
-  const repos = new OwnRepos(options, env);
-  const parts = { options, build, engine, upgrader, images, volumes, repos };
+  const parts = { options, build, engine, upgrader, logger };
   const day = new DayRecorder(engine, {
     folder: options.dataDir,
     address: () => node.localState().nodeAddr,
   });
-  const answers = nodeAnswers({
-    ...parts,
-    day,
-    localState: () => node.localState(),
-    overlaySupport: () => local.support,
-    networks: () => local.networks?.state(),
-    proxy: () => local.proxy,
-    uiLinks: () => ui?.links,
-  });
-  const node = createNode({ ...parts, answers, logger, local }, (error) => {
+  const answers: OwnAnswers = { answer: (path, signal) => calls.answer(path, signal) };
+  const node = createNode({ ...parts, answers, local, features: () => features }, (error) => {
     logger.log("error", messageOf(error));
     stopped.resolve(1);
   });
@@ -110,7 +99,23 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     meter: figures.meter,
     tracer: local.tracer,
   });
-  repos.api = api;
+  const features: OpenFeatures = openFeatures({
+    ...parts,
+    env,
+    node,
+    api,
+    tasks: () => local.tasks,
+  });
+  const ownCalls = kernelCalls({
+    ...parts,
+    day,
+    localState: () => node.localState(),
+    overlaySupport: () => local.support,
+    imageSupport: features.ports.imageSupport,
+    networks: () => local.networks?.state(),
+    uiLinks: () => ui?.links,
+  });
+  const calls = answering([ownCalls, ...features.nodeCalls]);
   const ui = await startUi(options, node, api, passwords);
   const metrics = figures.serve(node);
   const dialEngine = () => engine.dial();
@@ -122,7 +127,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
       ...more,
       app: api(user),
       dialEngine,
-      dialRegistry: dialLoopback,
+      dialRegistry: features.ports.dialRegistry,
       logger,
       isRemote,
       openRemote: (head) => remoteExchange(node, askEngine, head),
@@ -161,8 +166,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     tcp?.reload();
   };
   Deno.addSignalListener("SIGHUP", () => void reload(options, reloads, logger, serviceManager));
-  await images.start(node.images);
-  await volumes.start();
+  await features.start();
   await node.start();
   day.start();
   const stopReleasing = releaseSpareMemory(realClock);
@@ -175,8 +179,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   await serviceManager.stopping();
   logger.log("info", "stopping; containers keep running");
   const hard = setTimeout(() => Deno.exit(code), STOP_TIMEOUT_MS);
-  await images.close();
-  await volumes.close();
+  await features.close();
   await ui?.close();
   await metrics?.close();
   await node.stop();

@@ -1,7 +1,6 @@
 import { setImmediate } from "node:timers";
 import { exists } from "../adapters/host/maybe_file.ts";
 import type { Logger } from "../base/log.ts";
-import { domainTools } from "../features/domains/wiring/tools.ts";
 import { issuerOf } from "../core/pki/roots.ts";
 import { probe, signExternally } from "../adapters/cfssl/external_ca.ts";
 import * as certificates from "../adapters/crypto/certificates.ts";
@@ -9,8 +8,6 @@ import { checkEngine } from "../adapters/docker/executor.ts";
 import { stateFiles } from "../adapters/host/data_directory.ts";
 import { DataKeys } from "../adapters/host/data_keys.ts";
 import { SealableFiles } from "../adapters/host/sealable_files.ts";
-import { openPublic } from "../features/images/adapters/public_registry.ts";
-import { runHelper } from "../adapters/host/run_helper.ts";
 import { machineAnswers } from "../adapters/host/machine_answers.ts";
 import { realClock, realInterfaces, realRandom } from "../adapters/host/real_clock.ts";
 import { connectAnonymously, rpcDialer } from "../adapters/rpc/client.ts";
@@ -26,19 +23,14 @@ import type { NodeNetwork, Trust } from "../roles/node/ports.ts";
 import { raftPath, workerPath } from "./node_parts.ts";
 import type { NodeParts } from "./node_parts.ts";
 import { startAgent } from "./node_agent.ts";
-import { LEVELED } from "./levels.ts";
+import { FEATURES } from "./features.ts";
 
-/**
- * Time limit for a Docker credential helper to return a registry login. Tasks on any node may be
- * waiting for that login.
- */
-const HELPER_TIMEOUT_MS = 20_000;
 /** Time limit for the managers to confirm their leader. The asking node's session then ends. */
 const CONFIRM_LEAD_MS = 10_000;
 
 /** Connects this machine's node to its adapters. */
 export function createNode(parts: NodeParts, onFatal: (error: unknown) => void): FleetNode {
-  const { options, build, engine, answers, images, logger, local } = parts;
+  const { options, build, engine, answers, features, logger, local } = parts;
   const files = new SealableFiles(stateFiles(options.dataDir, options));
   const raft = new RaftEndpoint({ clock: realClock, random: realRandom, logger });
   const logPath = raftPath(options.dataDir);
@@ -106,28 +98,18 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
         managers: () => manager.members().map(({ nodeId, addr }) => ({ nodeId, addr })),
         caDigest: trust.caDigest,
         caIssuer: (caPem) => issuerOf(certificates.rootNames(caPem)),
-        performVolume: (method, args) => manager.control.performHere(method, args),
-        repos: {
-          tools: parts.repos,
-          perform: (method, args) => manager.control.performHere(method, args),
-        },
-        domains: {
-          tools: domainTools,
-          perform: (method, args) => manager.control.performHere(method, args),
-        },
-        images: {
-          files: images.files,
-          nodeId: manager.nodeId,
-          openPublic: (image, login, signal) => openPublic(engine, image, login, signal),
-          perform: (method, args) => manager.control.performHere(method, args),
-          credentialsOf: (helper, registry) =>
-            runHelper(helper, ["get"], registry, { timeoutMs: HELPER_TIMEOUT_MS }),
-        },
+      }, {
+        nodeId: manager.nodeId,
+        perform: (method, args) => manager.control.performHere(method, args),
+        lead: features().lead,
       }),
+    registerFeatures: (table, manager) => features().managerCalls(table, manager),
+    findPerson: async (proof) => await features().ports.findPerson?.(proof),
+    registryLogin: async (image, signal) => await features().ports.registryLogin?.(image, signal),
     startAgent: (host) => startAgent(host, parts, databases),
     checkEngine: () => checkEngine(engine),
     onFatal,
-    features: LEVELED,
+    features: FEATURES,
   });
 }
 

@@ -12,14 +12,12 @@ import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { WorkerTaskStore } from "../adapters/sqlite/worker_task_store.ts";
 import { Agent } from "../roles/agent/agent.ts";
 import { AttachedContainers } from "../roles/agent/attached_containers.ts";
-import { WebProxy } from "../features/domains/node/web_proxy.ts";
 import { SessionTransport } from "../roles/node/session_transport.ts";
-import { proxyFolders, proxyHost } from "../features/domains/wiring/tools.ts";
 import { overlayNetworks } from "./overlay_networks.ts";
 import { ANNOUNCE_TIMEOUT_MS, workerPath } from "./node_parts.ts";
 import type { NodeParts } from "./node_parts.ts";
 import { levelsOf } from "../model/levels.ts";
-import { LEVELED } from "./levels.ts";
+import { FEATURES } from "./features.ts";
 
 /** Timeout for asking the engine which containers would lose their network if this node left. */
 const ENGINE_TIMEOUT_MS = 5_000;
@@ -27,25 +25,19 @@ const ENGINE_TIMEOUT_MS = 5_000;
 /** Starts the part of this node that runs tasks. */
 export async function startAgent(
   host: AgentHost,
-  { options, engine, upgrader, answers, images, volumes, logger, local }: NodeParts,
+  { options, engine, upgrader, answers, features, logger, local }: NodeParts,
   databases: DataKeys,
 ): Promise<RunningAgent> {
   const path = workerPath(options.dataDir);
   const store = databases.opened(path, WorkerTaskStore.open(path, databases.keys()));
   const folder = `${dirname(options.socket)}/fleet-tasks-${host.nodeId}`;
+  const { ports } = features();
+  const { proxy, folders } = ports.beginProxy?.(folder) ?? {};
   const files: TaskFiles = new TaskFiles(folder, {
     secret: (id) => agent.worker.secret(id),
     config: (id) => agent.worker.config(id),
-  }, proxyFolders(() => proxy));
-  const proxy: WebProxy = new WebProxy({
-    host: proxyHost(engine, folder),
-    tasks: () => agent.worker.localTasks(),
-    clock: realClock,
-    logger,
-  });
-  local.proxy = proxy;
-  local.tasks = () => agent.worker.tasks().map(({ task }) => task);
-  const networks = overlayNetworks(host, options, engine, logger, () => local.proxy?.problems);
+  }, folders);
+  const networks = overlayNetworks(host, options, engine, logger, () => proxy?.problems);
   local.networks = networks.sync;
   local.figures.agent = networks.facts;
   local.support = networks.support;
@@ -59,12 +51,9 @@ export async function startAgent(
     files,
     overlays: networks.sync,
     overlaySupport: networks.recentSupport,
-    imageSupport: () => images.support(),
-    volumeSupport: () => volumes.support(),
-    levels: levelsOf(LEVELED),
-    imageSources: images,
+    levels: levelsOf(FEATURES),
+    ...ports,
   });
-  volumes.fetchImage = (image, auth, signal) => executor.fetchImage(image, auth, signal);
   if (local.tracer) tracedExecutor(executor, host.nodeId, local.tracer);
   const look = new SeenContainers(engine);
   const attached = new AttachedContainers({
@@ -93,11 +82,11 @@ export async function startAgent(
     dialEngine: () => engine.dial(),
     connections: { inbound: inboundConnections, remembered: networks.remembered },
     answers,
-    listVolumes: (signal) => volumes.names(signal),
-    leases: {
+    listVolumes: ports.listVolumes,
+    leases: ports.witnessDoor && {
       nodeId: host.nodeId,
       storage: leaseFiles,
-      door: volumes.witnessDoor(),
+      door: ports.witnessDoor(),
       uptimeMs: () => Deno.osUptime() * 1000,
     },
     onSession: (session) => {
@@ -108,6 +97,7 @@ export async function startAgent(
     },
     tls: { info: () => host.tlsInfo(), onChange: (listener) => host.onTlsChange(listener) },
   });
+  local.tasks = { worker: agent.worker, fetchImage: (...args) => executor.fetchImage(...args) };
   await agent.start();
   local.announceRestart = () => agent.announceRestart();
   let open = true;

@@ -1,8 +1,7 @@
 import type { AgentOptions, BuildInfo } from "../../cli/environment.ts";
 import { parseHostPort } from "../base/addresses.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
-import type { HttpAnswer } from "../base/http/answer.ts";
-import { isOnPath, machineFamily, missingOf } from "../base/installed.ts";
+import { machineFamily, missingOf } from "../base/installed.ts";
 import { installCommand, programsOfNode } from "../base/programs.ts";
 import type { Program } from "../base/programs.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
@@ -24,14 +23,11 @@ import type { LocalState } from "../api/backend.ts";
 import type { UiLinks } from "../api/routes/cluster/ui.ts";
 import { hiddenFrom } from "../core/network/hidden.ts";
 import { renewalTime } from "../core/pki/renewal_schedule.ts";
-import type { OverlaySupport } from "../model/node.ts";
-import { helperProgram, isHelperName } from "../model/registry_login.ts";
+import type { ImageSupport, OverlaySupport } from "../model/node.ts";
 import type { NetworkState } from "../roles/agent/network_sync.ts";
-import type { WebProxy } from "../features/domains/node/web_proxy.ts";
-import type { OwnAnswers } from "../roles/exchange/node.ts";
 
-import type { OwnImages } from "../features/images/wiring/images.ts";
-import type { OwnVolumes } from "../features/volumes/wiring/volumes.ts";
+import { jsonCall } from "../roles/exchange/node_calls.ts";
+import type { NodeCalls } from "../roles/exchange/node_calls.ts";
 
 type OverlayCheck = (signal: AbortSignal) => Promise<OverlaySupport>;
 
@@ -47,10 +43,8 @@ interface Parts {
    */
   readonly overlaySupport: () => OverlayCheck | undefined;
   readonly networks: () => NetworkState | undefined;
-  readonly proxy: () => WebProxy | undefined;
   readonly day: DayRecorder;
-  readonly images: OwnImages;
-  readonly volumes: OwnVolumes;
+  readonly imageSupport: (() => ImageSupport) | undefined;
   /**
    * Returns the factory for login links to this node's dashboard; undefined if the node serves no
    * dashboard.
@@ -62,48 +56,18 @@ interface Parts {
  * Answers requests about this node. They come from managers and from the node's own socket, for
  * example for `fleet doctor` and `fleet upgrade`.
  */
-export function nodeAnswers(parts: Parts): OwnAnswers {
+export function kernelCalls(parts: Parts): NodeCalls {
+  const { options, build, engine, upgrader, localState, overlaySupport, networks, day } = parts;
+  const address = () => localState().nodeAddr;
   return {
-    async answer(path, signal) {
-      const [what = "", query = ""] = path.split("?", 2);
-      const about = parts.images.answer(what, new URLSearchParams(query), signal) ??
-        parts.volumes.answer(what, new URLSearchParams(query), signal);
-      if (about) return about;
-      const value = await answerOf(parts, what, new URLSearchParams(query), signal);
-      return json(value);
-    },
-  };
-}
-
-async function answerOf(
-  {
-    options,
-    build,
-    engine,
-    upgrader,
-    localState,
-    overlaySupport,
-    networks,
-    proxy,
-    images,
-    uiLinks,
-    day,
-  }: Parts,
-  what: string,
-  query: URLSearchParams,
-  signal: AbortSignal,
-): Promise<unknown> {
-  const { nodeAddr } = localState();
-  switch (what) {
-    case "about":
-      return {
-        Version: build.version,
-        Commit: build.commit,
-        TimeMs: Date.now(),
-        Trial: upgrader.state().trial,
-        RolledBack: upgrader.state().rolledBack,
-      };
-    case "health": {
+    about: jsonCall(() => ({
+      Version: build.version,
+      Commit: build.commit,
+      TimeMs: Date.now(),
+      Trial: upgrader.state().trial,
+      RolledBack: upgrader.state().rolledBack,
+    })),
+    health: jsonCall(async (_, signal) => {
       const support = await overlaySupport()?.(signal)
         .catch((error): OverlaySupport => ({ Problem: messageOf(error) }));
       return {
@@ -112,7 +76,7 @@ async function answerOf(
         Engine: await engineHealth(engine, signal),
         Overlay: support?.Problem ?? "",
         Hidden: hiddenFrom(networks()?.subnets ?? {}, support ?? {}),
-        Images: images.support().Problem ?? "",
+        Images: parts.imageSupport?.().Problem ?? "",
         Programs: lackingPrograms(localState()),
         NamesBlocked: await areNamesBlocked(engine, signal),
         SetIdForbidden: isSetIdForbidden(),
@@ -120,37 +84,26 @@ async function answerOf(
         KernelVersion: kernelVersion(),
         Networks: networksOf(networks()),
         Disks: [disk(options.dataDir)],
-        Mtu: nodeAddr === "" ? 0 : mtuOf(nodeAddr),
-        LostAddress: isUnspecified(nodeAddr) || hasAddress(nodeAddr) ? "" : nodeAddr,
+        Mtu: address() === "" ? 0 : mtuOf(address()),
+        LostAddress: isUnspecified(address()) || hasAddress(address()) ? "" : address(),
         ...certificateLife(`${options.dataDir}/node.crt`),
         Trial: upgrader.state().trial,
         RolledBack: upgrader.state().rolledBack,
       };
-    }
-    case "credential-helper": {
-      const name = query.get("name") ?? "";
-      return { Installed: isHelperName(name) && isOnPath(helperProgram(name)) };
-    }
-    case "proxy-requests":
-      return await proxy()?.requests() ?? {};
-    case "proxy-check":
-      return { Problem: await proxyProblem(proxy(), query.get("config") ?? "", signal) ?? "" };
-    case "day":
-      return day.of(query.get("service") ?? undefined);
-    case "dashboard":
-      return { URL: dashboardLink(uiLinks(), query) };
-    case "reach": {
+    }),
+    day: jsonCall((query) => day.of(query.get("service") ?? undefined)),
+    dashboard: jsonCall((query) => ({ URL: dashboardLink(parts.uiLinks(), query) })),
+    reach: jsonCall(async (query) => {
       const { host, port } = parseHostPort(query.get("address") ?? "", 2377);
       return await reach(host, port);
-    }
-    case "echo":
-      return { Port: echo(nodeAddr, Number(query.get("port") ?? 0)).port };
-    case "probe": {
+    }),
+    echo: jsonCall((query) => ({ Port: echo(address(), Number(query.get("port") ?? 0)).port })),
+    probe: jsonCall(async (query) => {
       const { host, port } = parseHostPort(query.get("address") ?? "", 4789);
-      const mtu = Math.min(mtuOf(nodeAddr), Number(query.get("mtu")) || 1500);
-      return await probe(nodeAddr, host, port, mtu);
-    }
-    case "upgrade": {
+      const mtu = Math.min(mtuOf(address()), Number(query.get("mtu")) || 1500);
+      return await probe(address(), host, port, mtu);
+    }),
+    upgrade: jsonCall(async (query) => {
       const request = {
         source: query.get("source") ?? "",
         version: query.get("version") || undefined,
@@ -165,9 +118,8 @@ async function answerOf(
         ? await upgrader.check(request)
         : await upgrader.upgrade(request);
       return { From: from, To: to, Warning: warning };
-    }
-  }
-  throw new FleetError("forbidden", `"${what}" is not a request that a node answers`);
+    }),
+  };
 }
 
 /**
@@ -186,15 +138,6 @@ function dashboardLink(links: UiLinks | undefined, query: URLSearchParams): stri
   }
   if (role !== "operator" && role !== "read-only") return links.url;
   return links.create(role, text("user"), continued);
-}
-
-/**
- * Returns the reason why the proxy rejects `config`, or undefined if `config` is valid.
- * @throws FleetError not-found if no proxy runs on this node
- */
-async function proxyProblem(proxy: WebProxy | undefined, config: string, signal: AbortSignal) {
-  if (!proxy) throw new FleetError("not-found", "no proxy runs on this node");
-  return await proxy.check(config, signal);
 }
 
 const isUnspecified = (address: string) => ["", "0.0.0.0", "::"].includes(address);
@@ -275,15 +218,4 @@ function certificateLife(path: string) {
   } catch {
     return { CertificateUntilMs: 0 };
   }
-}
-
-function json(value: unknown): HttpAnswer {
-  const bytes = new TextEncoder().encode(JSON.stringify(value));
-  return {
-    status: 200,
-    contentType: "application/json",
-    body: (async function* () {
-      yield await Promise.resolve(bytes);
-    })(),
-  };
 }

@@ -5,24 +5,20 @@ import type { Figures } from "./figures.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import type { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { OwnAnswers } from "../roles/exchange/node.ts";
-import type { WebProxy } from "../features/domains/node/web_proxy.ts";
 import type { NetworkSync } from "../roles/agent/network_sync.ts";
-import type { OwnImages } from "../features/images/wiring/images.ts";
-import type { OwnRepos } from "../features/repos/wiring/tools.ts";
-import type { OwnVolumes } from "../features/volumes/wiring/volumes.ts";
 import type { OverlaySupport } from "../model/node.ts";
-import type { Task } from "../model/task.ts";
+import type { RunningTasks } from "../features/node_part.ts";
+import type { OpenFeatures } from "./open_features.ts";
 
 /**
  * Components that the node shares with the rest of the agent process. The optional fields are set
  * when the node starts running tasks in a cluster.
  */
 export interface Local {
-  tasks?: () => Task[];
+  tasks?: RunningTasks;
   readonly tracer: Tracer | undefined;
   readonly figures: Figures;
   networks?: NetworkSync;
-  proxy?: WebProxy;
   support?: (signal: AbortSignal) => Promise<OverlaySupport>;
   announceRestart?: () => Promise<void>;
 }
@@ -34,9 +30,8 @@ export interface NodeParts {
   readonly engine: Engine;
   readonly upgrader: Upgrader;
   readonly answers: OwnAnswers;
-  readonly images: OwnImages;
-  readonly volumes: OwnVolumes;
-  readonly repos: OwnRepos;
+  /** Features open after the node is made, and before it starts. */
+  readonly features: () => OpenFeatures;
   readonly logger: Logger;
   readonly local: Local;
 }

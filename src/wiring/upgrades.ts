@@ -6,9 +6,9 @@ import { ownCommand } from "./own_command.ts";
 import type { Needs } from "../adapters/upgrade/going_back.ts";
 import { levelsInUse, levelsOf } from "../model/levels.ts";
 import { taskLevels } from "../model/task_levels.ts";
-import { LEVELED } from "./levels.ts";
 import type { Local } from "./node_parts.ts";
 import { isTerminal } from "../model/task_state.ts";
+import { FEATURES } from "./features.ts";
 
 /**
  * How long a new executable may take to open a session with the managers, before the upgrade counts
@@ -41,11 +41,12 @@ export async function levelsNeeded(node: FleetNode, local: Local): Promise<Needs
   const { state, manager } = node.localState();
   if (state === "inactive") return { levels: {}, by: "tasks" };
   // A locked or failed node cannot read its data, which may have any of this version's levels.
-  if (state === "locked" || state === "error") return { levels: levelsOf(LEVELED), by: "data" };
+  if (state === "locked" || state === "error") return { levels: levelsOf(FEATURES), by: "data" };
   if (manager) {
-    return { levels: (await node.read((view) => levelsInUse(view, LEVELED))).value, by: "data" };
+    return { levels: (await node.read(levelsInUse)).value, by: "data" };
   }
-  const wanted = (local.tasks?.() ?? []).filter(({ DesiredState }) => !isTerminal(DesiredState));
+  const wanted = (local.tasks?.worker.tasks() ?? []).map(({ task }) => task)
+    .filter(({ DesiredState }) => !isTerminal(DesiredState));
   return { levels: taskLevels(wanted), by: "tasks" };
 }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { dirname, relative, resolve } from "node:path";
 import { fromRoot, moduleImports, sourceFiles } from "./source_files.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 interface Rule {
   readonly folder: string;
@@ -28,6 +29,7 @@ async function rules(): Promise<Rule[]> {
 }
 
 const inside = (path: string, folder: string) => path === folder || path.startsWith(`${folder}/`);
+const featureOf = (path: string) => path.split("/")[2] ?? "";
 
 Deno.test("every import follows the table of src/README.md", async () => {
   const table = await rules();
@@ -36,7 +38,8 @@ Deno.test("every import follows the table of src/README.md", async () => {
   let checked = 0;
   for (const file of await sourceFiles(["src", "cli", "main.ts", "ui", "scripts"])) {
     if (file.endsWith("_test.ts")) continue;
-    const rule = table.find((candidate) => inside(file, candidate.folder));
+    const own = (folder: string) => folder.replace("NAME", featureOf(file));
+    const rule = table.find(({ folder }) => inside(file, own(folder)));
     if (!rule) {
       wrong.push(`${file}: its folder is not in the table`);
       continue;
@@ -46,7 +49,9 @@ Deno.test("every import follows the table of src/README.md", async () => {
       checked++;
       if (specifier.startsWith(".")) {
         const target = relative(fromRoot("."), resolve(fromRoot(dirname(file)), specifier));
-        const allowed = [rule.folder, ...rule.imports].some((folder) => inside(target, folder));
+        const allowed = [rule.folder, ...rule.imports].some((folder) =>
+          inside(target, own(folder).replace("*", featureOf(target)))
+        );
         if (!allowed) wrong.push(`${file}: imports ${target}`);
       } else if (rule.packages !== "any") {
         const name = specifier.replace(/^npm:/, "").replace(/^(@[^/]+\/[^/]+|[^/]+).*$/, "$1");
@@ -57,4 +62,22 @@ Deno.test("every import follows the table of src/README.md", async () => {
   assert.ok(checked > 50, `only ${checked} imports were seen`);
   assert.deepEqual(wrong, []);
   assert.deepEqual([...unused], [], "rows without a file");
+});
+
+/** Types cannot show this: `declare module` makes a feature's names known everywhere. */
+Deno.test("only a feature reads its tables and calls its methods", async () => {
+  const wrong: string[] = [];
+  for (const file of await sourceFiles(["src"])) {
+    if (file.endsWith("_test.ts")) continue;
+    const text = await Deno.readTextFile(fromRoot(file));
+    const uses =
+      /\b(?:(?:view|tx|store)\.\w+\(|lookUp\(\w+, |table === |(?:call|perform)\()\s*"([\w.-]+)"/g;
+    for (const [, used = ""] of text.matchAll(uses)) {
+      const owner = FEATURES.find(({ tables, methods = {} }) => used in tables || used in methods);
+      // The rules on data are the kernel's.
+      if (!owner || used === "volume" || inside(file, `src/features/${owner.name}`)) continue;
+      wrong.push(`${file}: uses "${used}" of ${owner.name}`);
+    }
+  }
+  assert.deepEqual(wrong, []);
 });

@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import type { SchemaFields } from "../../src/model/json.ts";
-import { SCHEMAS, TABLES } from "../../src/model/objects.ts";
-import { LEVELED } from "../../src/wiring/levels.ts";
+import { schemasOf, tablesIn } from "../../src/model/objects.ts";
 import { fromRoot } from "./source_files.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
+import { withKernel } from "../../src/model/levels.ts";
 
 type Schema = SchemaFields & { type?: string; literal?: unknown; options?: readonly unknown[] };
 
@@ -23,13 +24,17 @@ function shape(schema: Schema, path: string): string[] {
 }
 
 Deno.test("each table belongs to the kernel or to one feature", () => {
-  assert.deepEqual(LEVELED.flatMap(({ tables }) => tables).sort(), TABLES.toSorted());
+  assert.deepEqual(
+    withKernel(FEATURES).flatMap(({ tables }) => tablesIn(tables)),
+    tablesIn(schemasOf(FEATURES)),
+  );
 });
 
-for (const { name, level, tables } of LEVELED.filter(({ tables }) => tables.length > 0)) {
+for (const { name, level, tables } of withKernel(FEATURES)) {
+  if (tablesIn(tables).length === 0) continue;
   Deno.test(`the stored schemas of ${name} change only with its level`, async () => {
     const file = `${name === "kernel" ? "src/model" : `src/features/${name}`}/levels.txt`;
-    const lines = tables.flatMap((table) => shape(SCHEMAS[table] as Schema, table)).sort();
+    const lines = tablesIn(tables).flatMap((table) => shape(tables[table] as Schema, table)).sort();
     const digest = createHash("sha256").update(lines.join("\n")).digest("hex").slice(0, 16);
     const recorded = (await Deno.readTextFile(fromRoot(file))).split("\n")
       .find((line) => line.startsWith(`${level} `));

@@ -20,9 +20,13 @@ const SYNCHRONOUS = [
 ];
 /**
  * Files that may contain asynchronous code. The codec needs this exception because it pauses
- * between the chunks of a large snapshot, so that heartbeats can still be sent.
+ * between the chunks of a large snapshot, so that heartbeats can still be sent. The filter of sites
+ * waits for HAProxy's verdicts.
  */
-const MAY_BE_ASYNC = new Set(["src/core/store/codec.ts"]);
+const MAY_BE_ASYNC = new Set([
+  "src/core/store/codec.ts",
+  "src/features/domains/core/site_filter.ts",
+]);
 /** Maximum number of lines per file. A longer file should be split by subject. */
 const MAX_LINES = 600;
 
@@ -44,20 +48,26 @@ async function matching(
 
 const production = (files: readonly string[]) => files.filter((file) => !file.endsWith("_test.ts"));
 
+/** The files in these layers of the kernel, and in these folders of each feature. */
+const filesOf = async (layers: string, folders: string) =>
+  production(await sourceFiles(["src"])).filter((file) =>
+    new RegExp(`^src/(${layers}|features/\\w+/(${folders}))/`).test(file)
+  );
+
 Deno.test("the core has no effects", async () => {
-  const files = production(await sourceFiles(["src/core", "src/model"]));
+  const files = await filesOf("core|model", "core|model");
   assert.ok(files.length > 20);
   assert.deepEqual(await matching(files, EFFECTS), []);
 });
 
 Deno.test("the deciding cores are synchronous", async () => {
-  const files = production(await sourceFiles(SYNCHRONOUS.map((name) => `src/core/${name}`)))
+  const files = (await filesOf(`core/(${SYNCHRONOUS.join("|")})`, "core"))
     .filter((file) => !MAY_BE_ASYNC.has(file));
   assert.deepEqual(await matching(files, [[/\basync\b|\bawait\b|\bPromise\b/, "a promise"]]), []);
 });
 
 Deno.test("roles take time and randomness as arguments", async () => {
-  const files = production(await sourceFiles(["src/roles"]));
+  const files = await filesOf("roles", "leader|node");
   const clock = EFFECTS.filter(([, what]) =>
     ["Deno", "the clock", "randomness", "the console"].includes(what)
   );

@@ -14,6 +14,7 @@ import { Manager } from "../../src/roles/manager/manager.ts";
 import type { ManagerOptions, RaftInbox } from "../../src/roles/manager/manager.ts";
 import { memoryRaftLog } from "../support/memory_raft_log.ts";
 import { TestCluster } from "../support/test_cluster.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 const TICK_MS = 100;
 /**
@@ -151,6 +152,7 @@ export class RaftManagers {
           caDigest: () => "",
           caIssuer: () => ({ Subject: "ca", PublicKey: "key" }),
         }),
+      features: FEATURES,
       onBlocked: () => {},
       onFailure: reportError,
       onRemoved: () => {},

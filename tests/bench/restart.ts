@@ -1,11 +1,12 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { dataKeys, stateFiles } from "../../src/adapters/host/data_directory.ts";
 import { RaftLogStore } from "../../src/adapters/sqlite/raft_log_store.ts";
-import { decodeChanges, decodeSnapshot, encodeSnapshot } from "../../src/core/store/codec.ts";
 import { MemoryStore } from "../../src/core/store/memory_store.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { makeTask } from "../support/make_task.ts";
 import { median, printTable } from "./figures.ts";
+import { decodeChanges, decodeSnapshot, encodeSnapshot } from "../support/codec.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 const OBJECTS = 100_000;
 const ROUNDS = 5;
@@ -102,7 +103,7 @@ async function fill(dataDir: string): Promise<void> {
           Status: { State: "complete", Timestamp: CREATED, Message: "finished" },
         }),
     );
-    const data = await encodeSnapshot({ index, tables }, () => Promise.resolve());
+    const data = await encodeSnapshot({ index, tables });
     const { conf } = log.snapshot()!.meta;
     await log.saveSnapshot({ meta: { index, term: log.term(index)!, conf }, data }, index + 1);
   } finally {
@@ -112,7 +113,7 @@ async function fill(dataDir: string): Promise<void> {
 
 /** Rebuilds the store by replaying a stopped manager's log. */
 function replay(log: RaftLogStore): MemoryStore {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const snapshot = log.snapshot();
   if (snapshot) store.restore(snapshot.meta.index, decodeSnapshot(snapshot.data).tables);
   const from = (snapshot?.meta.index ?? 0) + 1;

@@ -11,6 +11,7 @@ import { MemoryStore } from "../../src/core/store/memory_store.ts";
 import type { Node } from "../../src/model/node.ts";
 import type { Task } from "../../src/model/task.ts";
 import type { Change } from "../../src/model/view.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 const SIZES = [[1_000, 1_000], [1_000, 10_000], [1_000, 100_000], [10_000, 100_000]] as const;
 const ROUNDS = 3;
@@ -61,7 +62,7 @@ function taskOf(i: number, spec: Task["Spec"]): Task {
 
 /** Builds a store with the given numbers of nodes and pending tasks. The tasks share a service. */
 export function storeOf(nodes: number, tasks: number, spec: Task["Spec"]): MemoryStore {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   let index = 0;
   const fill = (changes: Change[]) => {
     for (let i = 0; i < changes.length; i += CHUNK) {

@@ -4,10 +4,10 @@ import { silentLogger } from "../../src/base/log.ts";
 import { NameIndex } from "../../src/core/network/names/names.ts";
 import { TestCluster } from "../../src/core/raft/test_cluster.ts";
 import { Scheduler } from "../../src/core/scheduler/scheduler.ts";
-import { decodeChanges, encodeChanges } from "../../src/core/store/codec.ts";
 import type { Change } from "../../src/model/view.ts";
 import { api } from "../scenario/cluster_api.ts";
 import { storeOf } from "./schedule.ts";
+import { decodeChanges, encodeChanges } from "../support/codec.ts";
 
 /**
  * The expected time of each code path, as a multiple of the time of {@link fixedWork} in the same

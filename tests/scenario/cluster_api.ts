@@ -12,9 +12,10 @@ import { findPerson } from "../../src/features/accounts/core/users.ts";
 import { fakePasswords } from "../support/fake_access.ts";
 import { perform } from "../../src/core/control/perform.ts";
 import { MemoryStore } from "../../src/core/store/memory_store.ts";
-import { decodeChanges, encodeChanges } from "../../src/core/store/codec.ts";
 import { Transaction } from "../../src/core/store/transaction.ts";
 import type { Person, Proof } from "../../src/model/person.ts";
+import { decodeChanges, encodeChanges } from "../support/codec.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 const NOT_HERE = () => Promise.reject(new Error("not part of this"));
 
@@ -47,7 +48,7 @@ export function api(
   } = {},
 ) {
   const asked: string[] = [];
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   let ids = 0;
   const newId = () => `id${String(++ids).padStart(23, "0")}`;
   const write = <T>(change: (tx: Transaction) => T): T => {

@@ -4,6 +4,7 @@ import { openBackup } from "../../src/adapters/crypto/backup_file.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { backupFacts, readBackup } from "../../src/roles/node/backup.ts";
 import { api } from "./cluster_api.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 /**
  * The passphrase of each backup, by format version. In format 1, the minimum length of a passphrase
@@ -14,7 +15,7 @@ const PASSPHRASES = { 1: "8 chars." };
 for (const [format, passphrase] of Object.entries(PASSPHRASES)) {
   Deno.test(`a backup of format ${format} can be opened completely`, async () => {
     const file = new URL(`testdata/format_${format}.backup`, import.meta.url);
-    const backup = readBackup(await openBackup(await Deno.readFile(file), passphrase));
+    const backup = readBackup(await openBackup(await Deno.readFile(file), passphrase), FEATURES);
     const { Nodes, Services, Secrets, Configs, Networks, ClusterID } = backupFacts(backup);
     assert.deepEqual(
       { Nodes, Services, Secrets, Configs, Networks, ClusterID },

@@ -6,10 +6,10 @@ import assert from "node:assert/strict";
 import { answerConnection } from "../../src/base/http/answer.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { resultLines } from "../../src/base/http/result_lines.ts";
-import { decodeChanges, encodeChanges } from "../../src/core/store/codec.ts";
 import type { ExchangeRequest } from "../../src/model/exchange.ts";
 import type { BackupRequest } from "../../src/features/volumes/leader/backup_requests.ts";
 import { api } from "./cluster_api.ts";
+import { decodeChanges, encodeChanges } from "../support/codec.ts";
 
 const WORDS = { password: "the only password", key: "storage-key" };
 

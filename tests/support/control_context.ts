@@ -1,6 +1,7 @@
 import type { ControlContext } from "../../src/core/control/context.ts";
 import { MemoryStore } from "../../src/core/store/memory_store.ts";
 import { Transaction } from "../../src/core/store/transaction.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 /** The fixed time that control methods see as "now" in tests. */
 export const CONTROL_NOW = Date.UTC(2026, 0, 1);
@@ -12,7 +13,7 @@ export const CONTROL_NOW = Date.UTC(2026, 0, 1);
 export function controlContext(): ControlContext {
   let ids = 0;
   return {
-    tx: new Transaction(new MemoryStore(), CONTROL_NOW),
+    tx: new Transaction(new MemoryStore(FEATURES), CONTROL_NOW),
     nowMs: CONTROL_NOW,
     newId: () => `id${++ids}`,
     randomBytes: (n) => new Uint8Array(n),

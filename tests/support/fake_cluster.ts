@@ -6,6 +6,7 @@ import type { TaskState } from "../../src/model/task_state.ts";
 import type { Task } from "../../src/model/task.ts";
 import type { Change } from "../../src/model/view.ts";
 import { FleetError } from "../../src/base/errors.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 const TIME = "2026-01-01T00:00:00.000Z";
 
@@ -21,7 +22,7 @@ const meta = (ID: string) => ({
  * agents.
  */
 export class FakeCluster {
-  readonly store = new MemoryStore();
+  readonly store = new MemoryStore(FEATURES);
   /** All control methods that were called, in order. */
   readonly calls: { method: string; args: unknown; actor: string | undefined }[] = [];
   #index = 0;

@@ -1,9 +1,9 @@
 import { MemoryStorage } from "../../src/core/raft/memory_storage.ts";
 import type { ConfState, Entry, HardState, Snapshot } from "../../src/core/raft/types.ts";
-import { encodeSnapshot } from "../../src/core/store/codec.ts";
 import type { ManagerOptions } from "../../src/roles/manager/manager.ts";
 import type { MemoryRecord } from "../../src/roles/manager/member_memory.ts";
 import type { TestCluster } from "./test_cluster.ts";
+import { encodeSnapshot } from "./codec.ts";
 
 class Log extends MemoryStorage {
   #memory: MemoryRecord | undefined;
@@ -34,7 +34,7 @@ export async function memoryRaftLog(
   if (cluster && conf) {
     const captured = cluster.store.capture();
     const { index } = captured;
-    const data = await encodeSnapshot(captured, () => Promise.resolve());
+    const data = await encodeSnapshot(captured);
     log.persist({
       entries: [],
       hardState: { term: 1, vote: "", commit: index },

@@ -14,6 +14,7 @@ import { FleetNode } from "../../src/roles/node/fleet_node.ts";
 import type { AgentHost, FleetNodeOptions } from "../../src/roles/node/node_options.ts";
 import type { NodeNetwork, Trust } from "../../src/roles/node/ports.ts";
 import { ManualClock } from "./manual_clock.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 const DAY_MS = 86_400_000;
 /** The address of another cluster's manager. This manager lets any node join. */
@@ -173,6 +174,7 @@ export class OneMachine {
         connected: () => false,
         close: () => {},
       }),
+      features: FEATURES,
       registerTransport: () => {},
       startLeaderWork: () => ({}) as never,
       startAgent: (host) => {

@@ -14,6 +14,7 @@ import { registerManagerRoutes } from "../../src/roles/node/manager_routes.ts";
 import type { ManagerRoutesOptions } from "../../src/roles/node/manager_routes.ts";
 import { memoryRaftLog } from "./memory_raft_log.ts";
 import { TestCluster } from "./test_cluster.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 const TICK_MS = 50;
 
@@ -132,6 +133,7 @@ export class RealManagers implements AsyncDisposable {
       joinedIndex: joined?.joinedIndex ?? 0,
       tickMs: TICK_MS,
       startLeaderWork: () => ({}) as never,
+      features: FEATURES,
       onBlocked: () => {},
       onFailure: (error) => {
         throw error;

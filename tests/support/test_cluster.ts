@@ -7,7 +7,6 @@ import { orchestrate } from "../../src/core/orchestrator/orchestrate.ts";
 import type { Outcome } from "../../src/core/orchestrator/outcome.ts";
 import { reap } from "../../src/core/orchestrator/reaper.ts";
 import { Scheduler } from "../../src/core/scheduler/scheduler.ts";
-import { decodeChanges, encodeChanges } from "../../src/core/store/codec.ts";
 import { MemoryStore } from "../../src/core/store/memory_store.ts";
 import { Transaction } from "../../src/core/store/transaction.ts";
 import { exitSentence } from "../../src/core/task/controller.ts";
@@ -19,6 +18,8 @@ import type { Service } from "../../src/model/service.ts";
 import { compareStates } from "../../src/model/task_state.ts";
 import type { Task, TaskStatus } from "../../src/model/task.ts";
 import type { Change } from "../../src/model/view.ts";
+import { decodeChanges, encodeChanges } from "./codec.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 export const EPOCH_MS = Date.UTC(2026, 0, 1);
 /**
@@ -34,7 +35,7 @@ const MAX_CHANGES = 200;
  * change goes through a transaction, and is encoded as it would be in the raft log.
  */
 export class TestCluster {
-  readonly store = new MemoryStore();
+  readonly store = new MemoryStore(FEATURES);
   readonly scheduler = new Scheduler();
   nowMs = EPOCH_MS;
   #nextId = 1;

@@ -9,13 +9,14 @@ import type { Task } from "../../src/model/task.ts";
 import { isFolder } from "../../src/model/task_data.ts";
 import type { Change } from "../../src/model/view.ts";
 import { makeTask } from "./make_task.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 export const NOW = Date.UTC(2026, 0, 1, 14, 2);
 export const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: timeText(NOW) };
 
 /** A small cluster in which the scheduler places the tasks. */
 export class VolumeWorld {
-  readonly store = new MemoryStore();
+  readonly store = new MemoryStore(FEATURES);
   nowMs = NOW;
   #index = 0;
   #ids = 0;

@@ -1,7 +1,7 @@
 import { Counter, Gauge } from "prom-client";
 import type { Registry } from "prom-client";
 import { nodeName } from "../../model/node.ts";
-import { TABLES } from "../../model/objects.ts";
+import { schemasOf, tablesIn } from "../../model/objects.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { Applied, View } from "../../model/view.ts";
@@ -96,7 +96,9 @@ export function registerClusterFigures(
     single.voters.set(found.voters);
     single.reachable.set(found.reachable);
     single.sessions.set(found.sessions);
-    for (const table of TABLES) objects.set({ table }, view.count(table));
+    for (const table of tablesIn(schemasOf(view.features))) {
+      objects.set({ table }, view.count(table));
+    }
     if (!found.leading || !clusterOf(view)) return;
     setTasks(view, { tasks, wanted, running });
     setBackups(view);

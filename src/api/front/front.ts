@@ -44,7 +44,7 @@ export interface FrontOptions {
    */
   readonly openRemote?: (head: RequestHead) => Promise<Duplex | undefined>;
   /** Opens a connection to this node's image registry. @throws FleetError unavailable */
-  readonly dialRegistry?: () => Promise<Duplex>;
+  readonly dialRegistry?: (() => Promise<Duplex>) | undefined;
 }
 
 /**

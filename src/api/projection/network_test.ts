@@ -3,9 +3,10 @@ import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import type { Node } from "../../model/node.ts";
 import { networkDetails } from "./network.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 Deno.test("network details name the nodes with a part of the network, and with verbose its services and tasks", () => {
-  const tx = new Transaction(new MemoryStore(), 0);
+  const tx = new Transaction(new MemoryStore(FEATURES), 0);
   for (const ID of ["n1", "n2"]) {
     const node = {
       ID,
@@ -63,7 +64,7 @@ Deno.test("network details name the nodes with a part of the network, and with v
 });
 
 Deno.test("the mesh's network lists the services that publish ports, with the ports", () => {
-  const tx = new Transaction(new MemoryStore(), 0);
+  const tx = new Transaction(new MemoryStore(FEATURES), 0);
   tx.create("network", { ID: "mesh", Spec: { Name: "ingress", Ingress: true } });
   tx.create("service", {
     ID: "s",

@@ -3,11 +3,12 @@ import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import { infoWithWarnings } from "../routes/cluster/system.ts";
 import { clusterWarnings } from "./warnings.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 
 function storeWith(write: (tx: Transaction) => void): MemoryStore {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   apply(store, write);
   return store;
 }
@@ -46,7 +47,7 @@ function fill(tx: Transaction, net: string, from: number, count: number): void {
 }
 
 Deno.test("an even number of managers causes a warning, an odd number does not", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const of = (voters: number) => clusterWarnings().sentences(store, voters, voters, NOW);
   assert.deepEqual([0, 1, 3, 5].flatMap(of), []);
   assert.deepEqual([2, 4].flatMap(of), [

@@ -7,12 +7,13 @@ import type { PortConfig } from "../../model/service_spec.ts";
 import type { Task } from "../../model/task.ts";
 import type { Change } from "../../model/view.ts";
 import { Allocator } from "./allocator.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 
 /** A store with an allocator that follows its changes. */
 class World {
-  readonly store = new MemoryStore();
+  readonly store = new MemoryStore(FEATURES);
   allocator = new Allocator();
   #next = 1;
 

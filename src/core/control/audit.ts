@@ -2,7 +2,7 @@ import { FleetError } from "../../base/errors.ts";
 import type { Audit } from "../../model/audit.ts";
 import { timeText } from "../../model/meta.ts";
 import { nodeName } from "../../model/node.ts";
-import { SCHEMAS } from "../../model/objects.ts";
+import { schemasOf } from "../../model/objects.ts";
 import type { Objects, TableName } from "../../model/objects.ts";
 import { taskName } from "../../model/task.ts";
 import { clusterOf } from "../../model/view.ts";
@@ -11,6 +11,7 @@ import type { ControlContext } from "./context.ts";
 import type { ControlArgs, ControlMethod } from "./methods.ts";
 import { perform } from "./perform.ts";
 import type { ControlResult } from "./methods.ts";
+import { controlFeatures } from "./feature.ts";
 
 /** The caller of a method (`actor`), and the manager node that received the call (`via`). */
 export interface Asker {
@@ -104,16 +105,17 @@ function subjectOf(view: View, method: string, args: unknown): Subject {
     spec?: { Name?: string };
   };
   const type = method.split(".", 1)[0]!;
-  if (type === "volume" || type === "certificate") {
+  const [named] = controlFeatures(view).flatMap(({ audited }) => audited?.[type] ?? []);
+  if (named === "name") {
     return given.name === undefined ? {} : { id: given.name, name: given.name };
   }
-  if (type === "cluster" || type === "policy" || type === "web") {
+  if (type === "cluster" || type === "policy" || named === "cluster") {
     const cluster = clusterOf(view);
     return cluster ? { id: cluster.ID, name: "cluster", version: cluster.Version.Index } : {};
   }
   const table = type === "rebalance" ? "service" : type === "terminal" ? "task" : type;
   const id = given.id ?? given.networkId ?? given.taskId ?? given.serviceId;
-  if (id === undefined || !Object.hasOwn(SCHEMAS, table)) {
+  if (id === undefined || !Object.hasOwn(schemasOf(view.features), table)) {
     return given.spec?.Name ? { name: given.spec.Name } : id === undefined ? {} : { id };
   }
   const object = view.get(table as TableName, id);

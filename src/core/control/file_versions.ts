@@ -10,6 +10,7 @@ import { checkData } from "./file_objects.ts";
 import { findVersion } from "./lookup.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
 import { storeNewSpec } from "./new_spec.ts";
+import { controlFeatures } from "./feature.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 
@@ -85,7 +86,8 @@ export function rotateFileObject(
  */
 function checkStack(view: View, what: string, before: Labels, after: Labels): void {
   const [owner, next] = [before?.[STACK_LABEL], after?.[STACK_LABEL]];
-  if (!owner || !next || owner === next || view.count("user") === 0) return;
+  if (!owner || !next || owner === next) return;
+  if (!controlFeatures(view).some((feature) => feature.separatesStacks?.(view))) return;
   throw new FleetError(
     "conflict",
     `${what} belongs to the stack ${owner}: choose another name for that of ${next}, or remove this one first`,

@@ -1,7 +1,7 @@
 /** Keeps the managers' versions and the cluster's data compatible. */
 import { FleetError } from "../../base/errors.ts";
-import { lacking, levelsInUse, managerBelow, nodeLevel } from "../../model/levels.ts";
-import type { Leveled, Levels } from "../../model/levels.ts";
+import { lacking, levelsInUse, managerBelow, nodeLevel, withKernel } from "../../model/levels.ts";
+import type { Levels } from "../../model/levels.ts";
 import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
 import { clusterOf } from "../../model/view.ts";
@@ -45,11 +45,13 @@ export function checkJoiningManager(view: View, levels: Levels = {}): void {
 }
 
 /** Records the levels in use in the transaction that upgrades or demotes the last older manager. */
-export function recordLevels(tx: Transaction, features: readonly Leveled[]): void {
+export function recordLevels(tx: Transaction): void {
   if (!tx.changes().some(({ table }) => table === "node")) return;
   const cluster = clusterOf(tx);
   const recorded = (name: string): number => cluster?.Levels?.[name] ?? 0;
-  if (!cluster || features.every(({ name, level }) => recorded(name) >= level)) return;
-  const Levels = levelsInUse(tx, features);
+  if (!cluster || withKernel(tx.features).every(({ name, level }) => recorded(name) >= level)) {
+    return;
+  }
+  const Levels = levelsInUse(tx);
   if (lacking(Levels, recorded)) tx.update("cluster", { ...cluster, Levels });
 }

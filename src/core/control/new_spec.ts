@@ -7,7 +7,7 @@ import type { Service, UpdateOrder } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { isSameSpec, makesSameTasks } from "../../model/significant_spec.ts";
 import type { ControlContext } from "./context.ts";
-import { makeRoom, settleDomains } from "../../features/domains/core/domains.ts";
+import { makeRoom, settleFeatures } from "./feature.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 import { withCheckedDomains } from "../../model/checked_labels.ts";
 
@@ -32,7 +32,7 @@ export function storeNewSpec(
   order?: UpdateOrder,
 ): readonly string[] {
   const { UpdateStatus: _, Trace: __, Domains: ___, ...rest } = service;
-  const { stored, warnings } = settleDomains(
+  const { stored, warnings } = settleFeatures(
     { tx, newId },
     withCheckedDomains(spec, service),
     service.ID,
@@ -125,7 +125,7 @@ export function rollBackService(
       ...service.Endpoint,
       ...endpointWithPorts(tx, service.PreviousSpec, service),
     },
-    ...settleDomains({ tx, newId }, withCheckedDomains(service.PreviousSpec, service), service.ID)
+    ...settleFeatures({ tx, newId }, withCheckedDomains(service.PreviousSpec, service), service.ID)
       .stored,
     // Skip this for a job: a job has no rollout, so it would stay in `rollback_started` forever.
     ...(isJobMode(modeOf(service.PreviousSpec)) ? {} : {

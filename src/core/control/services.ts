@@ -15,7 +15,7 @@ import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { generateName } from "./generated_name.ts";
 import { find, findVersion } from "./lookup.ts";
-import { makeRoom, settleDomains } from "../../features/domains/core/domains.ts";
+import { makeRoom, settleFeatures } from "./feature.ts";
 import { ensureIngress } from "./networks.ts";
 import { leavesRollout, rollBackService, storeNewSpec } from "./new_spec.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
@@ -44,7 +44,7 @@ export function createService(
   check(tx, spec, id);
   if (isTimedOrScaled(spec)) checkManagersKnow(tx, "schedules", SCHEDULES);
   const checked = checkedLabels(tx, spec);
-  const domains = settleDomains({ tx, newId }, withCheckedDomains(spec, checked), id);
+  const settled = settleFeatures({ tx, newId }, withCheckedDomains(spec, checked), id);
   if (ingressPorts(spec).length > 0) ensureIngress(tx, newId);
   tx.create("service", {
     ID: id,
@@ -54,7 +54,7 @@ export function createService(
       ? { JobStatus: { JobIteration: { Index: 0 }, ...firstExecution(spec, nowMs) } }
       : {}),
     Endpoint: endpointWithPorts(tx, spec),
-    ...domains.stored,
+    ...settled.stored,
     ...checked,
     ...(trace === undefined ? {} : { Trace: trace }),
   });
@@ -63,7 +63,7 @@ export function createService(
     warnings: [
       ...warningsOf(tx, { Spec: spec, ...checked }),
       ...checkSchedule(spec, nowMs),
-      ...domains.warnings,
+      ...settled.warnings,
     ],
   };
 }

@@ -1,13 +1,14 @@
 /** Changes to a volume's record that several control methods share. */
-import { canonicalObject } from "../../model/objects.ts";
 import { isFolder } from "../../model/task_data.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import type { Volume, VolumePlace } from "../../model/volume.ts";
+import type { VolumePlace } from "../../model/volume.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { hasCopyOf, placeOn, slotsAtHome } from "../data/home.ts";
 import { dataOf, nextTaskOf } from "../data/task_data.ts";
 import { withPlace } from "../data/uses.ts";
+import { canonical } from "../../model/json.ts";
+import { Volume } from "../../model/volume.ts";
 
 /** Stores a volume's record if it has changed, and removes a record with nothing left in it. */
 export function saveVolume(tx: Transaction, changed: Volume): void {
@@ -20,7 +21,7 @@ export function saveVolume(tx: Transaction, changed: Volume): void {
   else if (textOf(stored) !== textOf(volume)) tx.update("volume", volume);
 }
 
-const textOf = (volume: Volume) => JSON.stringify(canonicalObject("volume", volume));
+const textOf = (volume: Volume) => JSON.stringify(canonical(Volume, volume));
 
 /** Drops the copies on removed nodes, and their data unless a task still needs it. */
 function withoutRemovedNodes(view: View, before: Volume): Volume {

@@ -6,8 +6,9 @@ import { isOnNode } from "../../model/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { addNetworks, networkOf, serviceOf, taskEndpoint } from "./network_assignments.ts";
-import { addWeb } from "../../features/domains/core/web_assignments.ts";
 import { withLabelsForNode } from "./task_labels.ts";
+import type { StoredFeature, TableName } from "../../model/objects.ts";
+import { tablesIn } from "../../model/objects.ts";
 
 type Kind = Assignment["kind"];
 
@@ -16,6 +17,18 @@ export interface Part {
   readonly kind: "task" | "service" | "network";
   readonly id: string;
 }
+
+export interface DispatcherFeature extends StoredFeature {
+  /** Adds what the proxy's tasks need on a node. Runs again when the feature's tables change. */
+  assign?(set: Map<string, Assignment>, view: View, tasks: readonly Task[]): void;
+}
+
+const assigning = (features: readonly DispatcherFeature[]): DispatcherFeature[] =>
+  features.filter(({ assign }) => assign);
+
+/** The tables from which features compute assignments. */
+export const assignedTables = (view: View): TableName[] =>
+  assigning(view.features).flatMap(({ tables }) => tablesIn(tables));
 
 /** The assignments of one node: its tasks, and what they need, such as secrets and networks. */
 export function assignmentsOf(view: View, nodeId: string): Map<string, Assignment> {
@@ -31,7 +44,7 @@ export function assignmentsOf(view: View, nodeId: string): Map<string, Assignmen
     for (const { ConfigID } of container?.Configs ?? []) addFile(set, view, "config", ConfigID);
   }
   addNetworks(set, view, nodeId, tasks);
-  addWeb(set, view, tasks);
+  for (const feature of assigning(view.features)) feature.assign!(set, view, tasks);
   return set;
 }
 

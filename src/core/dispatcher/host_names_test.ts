@@ -3,11 +3,12 @@ import { matches, parseConstraints } from "../../model/constraint.ts";
 import type { Node } from "../../model/node.ts";
 import type { ControlContext } from "../control/context.ts";
 import { removeNode, updateNode } from "../control/nodes.ts";
-import { decodeChanges, encodeChanges } from "../store/codec.ts";
 import { MemoryStore } from "../store/memory_store.ts";
 import { Transaction } from "../store/transaction.ts";
 import { dropOtherManagers } from "../../roles/manager/force_new_cluster.ts";
 import { Sessions } from "./sessions.ts";
+import { decodeChanges, encodeChanges } from "../../../tests/support/codec.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const NOW = { wallMs: Date.UTC(2026, 0, 1), monotonicMs: 0 };
 
@@ -16,7 +17,7 @@ const NOW = { wallMs: Date.UTC(2026, 0, 1), monotonicMs: 0 };
  * opens its first session.
  */
 class Cluster {
-  readonly store = new MemoryStore();
+  readonly store = new MemoryStore(FEATURES);
   readonly #sessions = new Sessions();
 
   constructor() {

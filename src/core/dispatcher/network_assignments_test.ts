@@ -9,6 +9,7 @@ import { nftRuleset } from "../network/nftables/ruleset.ts";
 import { MemoryStore } from "../store/memory_store.ts";
 import { Transaction } from "../store/transaction.ts";
 import { addNetworks } from "./network_assignments.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const FACTS = {
   nodeId: "n1",
@@ -29,7 +30,7 @@ function assigned(
   more: Partial<Task> = {},
   theirs = "172.16.0.2",
 ) {
-  const tx = new Transaction(new MemoryStore(), 0);
+  const tx = new Transaction(new MemoryStore(FEATURES), 0);
   tx.create("cluster", { ID: "c", Spec: { Name: "default" }, ...cluster } as Cluster);
   for (const [ID, Addr] of [["n1", "192.168.1.1"], ["n2", theirs]] as const) {
     const node = {
@@ -132,7 +133,7 @@ Deno.test("a node's networks: a stopped container is no endpoint, but keeps the 
     NetworksAttachments: [{ NetworkID: "net", Addresses: ["10.0.0.20/24"] }],
   } as unknown as Task;
   const told = (task: Task) => {
-    const tx = new Transaction(new MemoryStore(), 0);
+    const tx = new Transaction(new MemoryStore(FEATURES), 0);
     tx.create("cluster", { ID: "c", Spec: { Name: "default" } } as Cluster);
     tx.create("network", {
       ID: "net",

@@ -13,7 +13,13 @@ import type { Task } from "../../model/task.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Applied, View } from "../../model/view.ts";
-import { changesAssignments, hasSameNeeds, sameValue, standsAlone } from "./assignments.ts";
+import {
+  assignedTables,
+  changesAssignments,
+  hasSameNeeds,
+  sameValue,
+  standsAlone,
+} from "./assignments.ts";
 import type { Part } from "./assignments.ts";
 
 /** Learns that one part of a node's assignments may be out of date, or without `part`, any. */
@@ -54,8 +60,8 @@ class Reach {
         return this.#addNode(change);
       case "cluster":
         return this.#addCluster(change);
-      case "certificate":
-        return this.#addProxy();
+      default:
+        if (assignedTables(this.#view).includes(change.table)) this.#addProxy();
     }
   }
 

@@ -4,6 +4,7 @@ import type { TaskState } from "../../model/task_state.ts";
 import type { View } from "../../model/view.ts";
 import { MemoryStore } from "../store/memory_store.ts";
 import { applyStatusUpdates } from "./status_updates.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 
@@ -69,7 +70,7 @@ Deno.test("a long message is cut", () => {
 });
 
 Deno.test("a container belongs to the task that named it first, also by its short id", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const [victim, own] = ["1".repeat(64), "2".repeat(64)];
   const running = (ID: string, NodeID: string, ContainerID?: string) =>
     taskIn("running", {
@@ -104,7 +105,7 @@ Deno.test("a container belongs to the task that named it first, also by its shor
 });
 
 Deno.test("two tasks in one message cannot claim the same container", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const tasks = ["t1", "t2"].map((ID) => taskIn("starting", { ID }));
   store.apply(1, tasks.map((object) => ({ op: "create", table: "task", object })));
   const ContainerStatus = { ContainerID: "5".repeat(64) };

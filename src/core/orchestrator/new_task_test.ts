@@ -3,6 +3,7 @@ import { timeText } from "../../model/meta.ts";
 import type { Service } from "../../model/service.ts";
 import { MemoryStore } from "../store/memory_store.ts";
 import { newTask } from "./new_task.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const NOW = Date.UTC(2026, 0, 2);
 const TRACE = `00-${"a".repeat(32)}-00000000000000aa-01`;
@@ -16,7 +17,12 @@ const service = (ageMs: number, traced = true): Service => ({
   ...(traced ? { Trace: TRACE } : {}),
 });
 const make = (of: Service, more = {}) =>
-  newTask({ view: new MemoryStore(), nowMs: NOW, newId: () => "t1" }, of, { slot: 1 }, more);
+  newTask(
+    { view: new MemoryStore(FEATURES), nowMs: NOW, newId: () => "t1" },
+    of,
+    { slot: 1 },
+    more,
+  );
 
 Deno.test("a task belongs to the trace of the request that it was created for", () => {
   assert.equal(make(service(1_000)).Trace, TRACE);
@@ -30,7 +36,7 @@ Deno.test("restarts, and tasks created long after the request, belong to no trac
 });
 
 Deno.test("a replacement for a task belongs to a request's trace only if the spec has changed", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const before = make({ ...service(1_000), SpecVersion: { Index: 4 } });
   store.get = (() => before) as unknown as typeof store.get;
   const successor = (Index: number) =>

@@ -1,12 +1,17 @@
 import { unreachable } from "../../base/assert.ts";
-import { isJobMode, modeOf } from "../../model/service.ts";
+import { modeOf } from "../../model/service.ts";
 import { Draft } from "./draft.ts";
 import { reconcileGlobal } from "./global.ts";
 import { reconcileGlobalJob, reconcileReplicatedJob } from "./jobs.ts";
 import type { Outcome, Situation } from "./outcome.ts";
 import { reconcileReplicated } from "./replicated.ts";
-import { keepSchedule } from "../../features/schedules/core/schedule.ts";
-import { judgeRestart } from "../../features/schedules/core/scheduled_restart.ts";
+import type { StoredFeature } from "../../model/objects.ts";
+
+/** What a feature does in each pass over a service, before and after its tasks are decided. */
+export interface OrchestratorFeature extends StoredFeature {
+  beforeTasks?(draft: Draft): void;
+  afterTasks?(draft: Draft): void;
+}
 
 /**
  * Returns the changes that one service needs now. If the service was deleted, the changes remove
@@ -17,7 +22,8 @@ export function orchestrate(situation: Situation, serviceId: string): Outcome {
   const service = situation.view.get("service", serviceId);
   if (!service) return removeAll(situation, serviceId);
   const draft = new Draft(situation, serviceId);
-  keepSchedule(draft);
+  const features: readonly OrchestratorFeature[] = situation.view.features;
+  for (const feature of features) feature.beforeTasks?.(draft);
   const mode = modeOf(service.Spec);
   switch (mode) {
     case "replicated":
@@ -35,7 +41,7 @@ export function orchestrate(situation: Situation, serviceId: string): Outcome {
     default:
       unreachable(mode, "service mode");
   }
-  if (!isJobMode(mode)) judgeRestart(draft);
+  for (const feature of features) feature.afterTasks?.(draft);
   return draft.outcome();
 }
 

@@ -7,8 +7,7 @@ import { clusterOf } from "../../model/view.ts";
 import type { Change } from "../../model/view.ts";
 import { outcomeOf } from "./outcome.ts";
 import type { Outcome, Situation } from "./outcome.ts";
-import { iterationOf } from "./runs.ts";
-import { lastBeforeRestart } from "../../features/schedules/core/scheduled_restart.ts";
+import { iterationOf, lastBeforeRestart } from "./runs.ts";
 import { isGone, isLive, isWanted, slotsOf } from "./slots.ts";
 import { countsAsFailure } from "./update.ts";
 

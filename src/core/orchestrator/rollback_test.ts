@@ -5,6 +5,7 @@ import type { Change } from "../../model/view.ts";
 import { MemoryStore } from "../store/memory_store.ts";
 import { orchestrate } from "./orchestrate.ts";
 import type { Situation } from "./outcome.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: timeText(NOW) };
@@ -51,7 +52,7 @@ Deno.test("an automatic rollback keeps the published port that was assigned auto
       },
     },
   ] as unknown as Change[];
-  const view = new MemoryStore();
+  const view = new MemoryStore(FEATURES);
   view.apply(1, changes);
   let ids = 0;
   const outcome = orchestrate(

@@ -2,6 +2,7 @@ import { timeText } from "../../model/meta.ts";
 import type { ScheduledRun, Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import type { Draft } from "./draft.ts";
+import { isJobMode, modeOf } from "../../model/service.ts";
 
 /**
  * Limits the entries for skipped or missed runs in a job's history. A history that keeps up to
@@ -98,4 +99,33 @@ export function errorOf(tasks: readonly Task[]): string {
   const failed = tasks.filter(({ Status }) => Status.State !== "complete" && Status.Err)
     .sort((a, b) => (a.Status.Timestamp ?? "") < (b.Status.Timestamp ?? "") ? 1 : -1)[0];
   return failed?.Status.Err ?? "a task did not complete";
+}
+
+/**
+ * True if the current spec version was created by a scheduled restart that is still in progress. A
+ * failure of such a restart does not trigger a rollback, because switching to another spec would
+ * not help.
+ */
+export function isScheduledRestart({ Schedule, SpecVersion }: Service): boolean {
+  return Schedule?.Runs.some(({ State, Index }) =>
+    State === "running" && Index !== undefined && Index === SpecVersion?.Index
+  ) ?? false;
+}
+
+/** The spec version of the scheduled restart in progress, if any. */
+export function openRestart({ Schedule, Spec }: Service): number | undefined {
+  if (isJobMode(modeOf(Spec))) return undefined;
+  return Schedule?.Runs.findLast(({ State }) => State === "running")?.Index;
+}
+
+/**
+ * If a scheduled restart is in progress, returns the last task that the slot had before the
+ * restart. The reaper must not delete this task, because the task's final state is needed to decide
+ * when the restart is complete.
+ */
+export function lastBeforeRestart(service: Service, tasks: readonly Task[]): Task | undefined {
+  const since = openRestart(service);
+  return since === undefined
+    ? undefined
+    : tasks.find(({ SpecVersion }) => (SpecVersion?.Index ?? 0) < since);
 }

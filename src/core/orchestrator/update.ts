@@ -17,7 +17,7 @@ import { isOfVersion, stateSinceMs } from "./restart.ts";
 import { advance, attemptedAtMs, isAhead, isUnderWay, stageOf } from "./rollout.ts";
 import type { Pace, Stage, StageRules } from "./rollout.ts";
 import type { SlotState } from "./supervise.ts";
-import { isScheduledRestart } from "../../features/schedules/core/scheduled_restart.ts";
+import { isScheduledRestart } from "./runs.ts";
 
 type Config = Required<UpdateConfig>;
 

@@ -3,6 +3,7 @@ import { timeText } from "../../model/meta.ts";
 import type { Change } from "../../model/view.ts";
 import { MemoryStore } from "../store/memory_store.ts";
 import { planRebalance } from "./rebalance.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: "" };
@@ -40,7 +41,7 @@ function storeOf(nodes: Record<string, { zone: string; tasks: number }>): Memory
       changes.push({ op: "create", table: "task", object });
     }
   }
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   store.apply(1, changes);
   return store;
 }

@@ -12,6 +12,7 @@ import { isBetter, NodeHeap } from "./node_heap.ts";
 import type { Candidate } from "./node_heap.ts";
 import { NodeInfo } from "./node_info.ts";
 import { schedule, Scheduler } from "./scheduler.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: "" };
@@ -44,7 +45,7 @@ function task(ID: string, Spec: TaskSpec = {}, more: Partial<Task> = {}): Change
 }
 
 function storeOf(...changes: Change[]): MemoryStore {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   store.apply(1, changes);
   return store;
 }
@@ -368,7 +369,7 @@ function service(ID: string, Name: string, more: Partial<Service> = {}, label = 
 
 Deno.test("depends_on delays tasks until their dependencies are ready, with the reason", () => {
   const scheduler = new Scheduler();
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   let index = 0;
   store.onApply((changes) => void scheduler.apply(changes));
   const look = (...changes: Change[]) => {

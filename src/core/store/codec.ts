@@ -1,8 +1,12 @@
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError } from "../../base/errors.ts";
-import { canonicalObject, TABLES } from "../../model/objects.ts";
-import type { Objects, TableName } from "../../model/objects.ts";
-import type { Change } from "../../model/view.ts";
+import { schemasOf, tablesIn } from "../../model/objects.ts";
+import type { Objects, Schemas, TableName } from "../../model/objects.ts";
+import type { Change, View } from "../../model/view.ts";
+import { canonical } from "../../model/json.ts";
+import { checkReadable } from "../../model/levels.ts";
+
+type Features = View["features"];
 
 /** Version of the encoding. It is the first byte of every log entry and every snapshot. */
 const FORMAT = 1;
@@ -19,13 +23,14 @@ const MAX_ENTRY_BYTES = 1.5 * 1024 * 1024;
  * Encodes changes for the log, with fields in schema order and map keys sorted.
  * @throws FleetError invalid when too large
  */
-export function encodeChanges(changes: readonly Change[]): Uint8Array {
+export function encodeChanges(changes: readonly Change[], features: Features): Uint8Array {
+  const schemas = schemasOf(features);
   const json = JSON.stringify(
     changes.map((change) =>
       change.op === "remove" ? { op: "remove", table: change.table, id: change.id } : {
         op: change.op,
         table: change.table,
-        object: canonicalObject(change.table, change.object),
+        object: canonical(schemas[change.table]!, change.object),
       }
     ),
   );
@@ -39,15 +44,21 @@ export function encodeChanges(changes: readonly Change[]): Uint8Array {
   return bytes;
 }
 
-/** @throws FleetError corrupt for a format or a table that this program does not know */
-export function decodeChanges(bytes: Uint8Array): Change[] {
+/** @throws FleetError corrupt for a format, table or level that this program does not know */
+export function decodeChanges(bytes: Uint8Array, features: Features): Change[] {
+  const schemas = schemasOf(features);
   const changes = JSON.parse(unframed(bytes, "log entry")) as Change[];
-  for (const { table } of changes) checkTable(table, "log entry");
+  for (const change of changes) {
+    checkTable(schemas, change.table, "log entry");
+    if (change.table === "cluster" && change.op !== "remove") {
+      checkReadable(change.object, features);
+    }
+  }
   return changes;
 }
 
-function checkTable(table: TableName, what: string): void {
-  if (TABLES.includes(table)) return;
+function checkTable(schemas: Schemas, table: TableName, what: string): void {
+  if (Object.hasOwn(schemas, table)) return;
   throw new FleetError(
     "corrupt",
     `${what} has a table "${table}" that this fleet does not know; run the version that wrote it`,
@@ -60,14 +71,16 @@ const SNAPSHOT_CHUNK = 250;
 /** Encodes captured tables. It awaits `pause` between chunks, so that heartbeats can be sent. */
 export async function encodeSnapshot(
   captured: { index: number; tables: { [T in TableName]: readonly Objects[T][] } },
-  pause: () => Promise<void>,
+  features: Features,
+  pause: () => Promise<void> = () => Promise.resolve(),
 ): Promise<Uint8Array> {
+  const schemas = schemasOf(features);
   const parts: Uint8Array[] = [framed(JSON.stringify({ index: captured.index }) + "\n")];
-  for (const table of TABLES) {
+  for (const table of tablesIn(schemas)) {
     const objects = [...captured.tables[table]].sort((a, b) => a.ID < b.ID ? -1 : 1);
     for (let i = 0; i < objects.length; i += SNAPSHOT_CHUNK) {
       const lines = objects.slice(i, i + SNAPSHOT_CHUNK)
-        .map((object) => `${table} ${JSON.stringify(canonicalObject(table, object))}\n`);
+        .map((object) => `${table} ${JSON.stringify(canonical(schemas[table]!, object))}\n`);
       parts.push(encoder.encode(lines.join("")));
       await pause();
     }
@@ -75,11 +88,13 @@ export async function encodeSnapshot(
   return concatBytes(parts);
 }
 
-/** @throws FleetError corrupt for a format or a table that this program does not know */
+/** @throws FleetError corrupt for a format, table or level that this program does not know */
 export function decodeSnapshot(
   bytes: Uint8Array,
+  features: Features,
 ): { index: number; tables: { [T in TableName]: Objects[T][] } } {
-  const tables = Object.fromEntries(TABLES.map((table) => [table, []])) as unknown as {
+  const schemas = schemasOf(features);
+  const tables = Object.fromEntries(tablesIn(schemas).map((table) => [table, []])) as unknown as {
     [T in TableName]: Objects[T][];
   };
   let head: { index: number } | undefined;
@@ -92,10 +107,11 @@ export function decodeSnapshot(
     }
     const space = line.indexOf(" ");
     const table = line.slice(0, space) as TableName;
-    checkTable(table, "snapshot");
+    checkTable(schemas, table, "snapshot");
     (tables[table] as unknown[]).push(JSON.parse(line.slice(space + 1)));
   }
   if (!head) throw new FleetError("corrupt", "a snapshot without a head");
+  checkReadable(tables.cluster[0], features);
   return { index: head.index, tables };
 }
 

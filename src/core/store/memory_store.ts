@@ -1,7 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Node } from "../../model/node.ts";
 import type { Objects, TableName } from "../../model/objects.ts";
-import { TABLES } from "../../model/objects.ts";
+import { schemasOf, tablesIn } from "../../model/objects.ts";
 import { indexKeys } from "../../model/relations.ts";
 import { containerKey } from "../../model/task.ts";
 import { compareStates } from "../../model/task_state.ts";
@@ -16,27 +16,10 @@ type Tables = { [T in TableName]: Map<string, Row<Objects[T]>> };
 
 type Listener = (changes: readonly Applied[], index: number) => void;
 
-/** One bit for each table, so that a number stands for a set of tables. */
-const BITS: ReadonlyMap<TableName, number> = new Map(TABLES.map((table, at) => [table, 1 << at]));
-/** Set for every entry, also for one that changes no table. */
-const ANY_ENTRY = 1 << TABLES.length;
-
-/** Tables whose objects have a name that is unique in the cluster. */
-const NAMED: ReadonlySet<TableName> = new Set([
-  "service",
-  "network",
-  "secret",
-  "config",
-  "cluster",
-  "repo",
-  "certificate",
-  "user",
-]);
-
-/** The object's unique name in lower case; undefined for tables whose names may repeat. */
+/** An object's `Spec.Name` in lower case. It is unique in its table, except among nodes. */
 export function uniqueName(table: TableName, object: Stored): string | undefined {
-  if (!NAMED.has(table)) return undefined;
-  return (object as Objects["service"]).Spec.Name?.toLowerCase();
+  if (table === "node") return undefined;
+  return (object as { Spec?: { Name?: string } }).Spec?.Name?.toLowerCase();
 }
 
 export const isWaiting = ({ Status }: Task) => compareStates(Status.State, "assigned") < 0;
@@ -57,10 +40,12 @@ export function namesOfNode({ Spec, Description }: Node): string[] {
  * entries, in log order.
  */
 export class MemoryStore implements View {
+  readonly features: View["features"];
+  readonly tableNames: readonly TableName[];
   #index = 0;
-  readonly #tables: Tables;
+  readonly #tables = {} as Tables;
   /** For each table, the id of the object with each unique name. */
-  readonly #names = new Map(TABLES.map((table) => [table, new Map<string, string>()]));
+  readonly #names = new Map<TableName, Map<string, string>>();
   readonly #nodesByName = new RowIndex<Node>();
   readonly #tasksByService = new RowIndex<Task>();
   readonly #tasksByNode = new RowIndex<Task>();
@@ -68,13 +53,18 @@ export class MemoryStore implements View {
   readonly #attachedTasks = new Set<Row<Task>>();
   /** The task of each container. If several tasks name the same container, the first task wins. */
   readonly #tasksByContainer = new Map<string, Row<Task>>();
-  readonly #byKey = new Map(TABLES.map((table) => [table, new RowIndex<Stored>()]));
+  readonly #byKey = new Map<TableName, RowIndex<Stored>>();
   readonly #shared = new SharedParts();
-  /** Each listener with the bits of the tables that it follows. */
-  readonly #listeners = new Set<{ readonly listener: Listener; readonly bits: number }>();
+  readonly #listeners = new Set<Listener>();
 
-  constructor() {
-    this.#tables = Object.fromEntries(TABLES.map((table) => [table, new Map()])) as Tables;
+  constructor(features: View["features"]) {
+    this.features = features;
+    this.tableNames = tablesIn(schemasOf(features));
+    for (const table of this.tableNames) {
+      this.#tables[table] = new Map();
+      this.#names.set(table, new Map());
+      this.#byKey.set(table, new RowIndex());
+    }
   }
 
   get index(): number {
@@ -141,11 +131,7 @@ export class MemoryStore implements View {
   }
 
   #tell(changes: readonly Applied[]): void {
-    let changed = ANY_ENTRY;
-    for (const { table } of changes) changed |= BITS.get(table)!;
-    for (const { listener, bits } of this.#listeners) {
-      if ((bits & changed) !== 0) listener(changes, this.#index);
-    }
+    for (const listener of this.#listeners) listener(changes, this.#index);
   }
 
   /** Records that an entry without changes was applied. */
@@ -235,8 +221,9 @@ export class MemoryStore implements View {
    * unsubscribes the listener.
    */
   onApply(listener: Listener, tables?: readonly TableName[]): () => void {
-    const bits = tables?.reduce((sum, table) => sum | BITS.get(table)!, 0) ?? ANY_ENTRY;
-    const listening = { listener, bits };
+    const listening: Listener = (changes, index) => {
+      if (!tables || changes.some(({ table }) => tables.includes(table))) listener(changes, index);
+    };
     this.#listeners.add(listening);
     return () => this.#listeners.delete(listening);
   }
@@ -244,7 +231,7 @@ export class MemoryStore implements View {
   /** All current objects by table. Cheap, because the objects are shared, not copied. */
   capture(): { index: number; tables: { [T in TableName]: Objects[T][] } } {
     const tables = Object.fromEntries(
-      TABLES.map((table) => [table, [...this.all(table)]]),
+      this.tableNames.map((table) => [table, [...this.all(table)]]),
     ) as { [T in TableName]: Objects[T][] };
     return { index: this.#index, tables };
   }
@@ -256,7 +243,7 @@ export class MemoryStore implements View {
    */
   restore(index: number, tables: { [T in TableName]: readonly Objects[T][] }): void {
     const applied: Applied[] = [];
-    for (const table of TABLES) {
+    for (const table of this.tableNames) {
       const before = new Map([...this.all(table)].map((object) => [object.ID, object]));
       const kept = new Set(tables[table].map(({ ID }) => ID));
       for (const object of before.values()) {

@@ -5,6 +5,7 @@ import { networksOfTask } from "../../model/relations.ts";
 import { containerKey } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { isAttached, isWaiting, MemoryStore } from "./memory_store.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const IDS = ["t1", "t2", "t3"];
 const KEYS = ["a", "b"];
@@ -41,7 +42,7 @@ function assertIndexes(store: MemoryStore): void {
 
 Deno.test("after any history, each index finds what a search of all tasks finds", () => {
   fc.assert(fc.property(fc.array(anyStep, { minLength: 20 }), (steps) => {
-    const store = new MemoryStore();
+    const store = new MemoryStore(FEATURES);
     for (const { act, id, State, container, fields } of steps) {
       const [index, exists] = [store.index + 1, store.get("task", id) !== undefined];
       const Status = { State, ContainerStatus: { ContainerID: id + container } };
@@ -55,7 +56,7 @@ Deno.test("after any history, each index finds what a search of all tasks finds"
 });
 
 Deno.test("a container stays with the first task that names it", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const Status = { State: "running", ContainerStatus: { ContainerID: "c" } } as const;
   for (const op of ["create", "update"] as const) {
     const tasks = IDS.map((id) => makeTask(id, { Status }));

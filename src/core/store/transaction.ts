@@ -64,6 +64,10 @@ export class Transaction implements View {
     return this.#base.index;
   }
 
+  get features(): View["features"] {
+    return this.#base.features;
+  }
+
   get nowMs(): number {
     return this.#nowMs;
   }

@@ -2,9 +2,15 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import type { Secret } from "../../model/secret.ts";
 import type { Task } from "../../model/task.ts";
-import { decodeChanges, decodeSnapshot, encodeChanges, encodeSnapshot } from "./codec.ts";
 import { MemoryStore } from "./memory_store.ts";
 import { Transaction } from "./transaction.ts";
+import {
+  decodeChanges,
+  decodeSnapshot,
+  encodeChanges,
+  encodeSnapshot,
+} from "../../../tests/support/codec.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 
@@ -29,7 +35,7 @@ const task = (id: string, serviceId: string, nodeId?: string) => ({
 });
 
 Deno.test("an object's version is the index of the last entry that changed it", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   commit(store, (tx) => tx.create("secret", secret("a", "one")));
   commit(store, (tx) => tx.create("secret", secret("b", "two")));
   assert.equal(store.get("secret", "a")?.Version.Index, 1);
@@ -39,7 +45,7 @@ Deno.test("an object's version is the index of the last entry that changed it", 
 });
 
 Deno.test("a writer that read an older version is refused", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   commit(store, (tx) => tx.create("secret", secret("a", "one")));
   const seen = store.get("secret", "a")!;
   commit(store, (tx) => tx.update("secret", seen));
@@ -49,7 +55,7 @@ Deno.test("a writer that read an older version is refused", () => {
 });
 
 Deno.test("names are unique regardless of case, and free again after removal", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   commit(store, (tx) => tx.create("secret", secret("a", "Web")));
   const tx = new Transaction(store, NOW);
   assert.throws(() => tx.create("secret", secret("b", "wEB")), { kind: "conflict" });
@@ -60,7 +66,7 @@ Deno.test("names are unique regardless of case, and free again after removal", (
 });
 
 Deno.test("nodes are found by both of their names, also those that a transaction renames", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const node = (id: string, hostname: string, name?: string) => ({
     ID: id,
     Spec: name === undefined ? {} : { Name: name },
@@ -93,7 +99,7 @@ Deno.test("nodes are found by both of their names, also those that a transaction
 });
 
 Deno.test("waiting and attached tasks are found as they change, also in a transaction", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   commit(store, (tx) => {
     for (const id of ["a", "b", "c"]) tx.create("task", task(id, "s"));
   });
@@ -116,7 +122,7 @@ Deno.test("waiting and attached tasks are found as they change, also in a transa
 });
 
 Deno.test("within a transaction, a name can pass from one object to another and back", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const tx = new Transaction(store, NOW);
   const holder = () => tx.byName("secret", "one")?.ID;
   tx.create("secret", secret("a", "One"));
@@ -135,7 +141,7 @@ Deno.test("within a transaction, a name can pass from one object to another and 
 });
 
 Deno.test("every read in a transaction sees its own changes", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   commit(store, (tx) => {
     tx.create("task", task("t1", "s"));
     tx.create("task", task("t2", "s"));
@@ -152,7 +158,7 @@ Deno.test("every read in a transaction sees its own changes", () => {
 });
 
 Deno.test("an object can be removed and created again in one transaction, also a nested one", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   commit(store, (tx) => tx.create("secret", secret("a", "one")));
   const name = () => store.get("secret", "a")?.Spec.Name;
   commit(store, (tx) => {
@@ -170,7 +176,7 @@ Deno.test("an object can be removed and created again in one transaction, also a
 });
 
 Deno.test("a moved task disappears from the index of its old node", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   commit(store, (tx) => tx.create("task", task("t", "s", "n1")));
   commit(store, (tx) => tx.update("task", { ...tx.get("task", "t")!, NodeID: "n2" }));
   assert.equal([...store.tasksOfNode("n1")].length, 0);
@@ -181,7 +187,7 @@ Deno.test("equal changes encode to equal bytes in any field order", () => {
   const one = { ID: "a", Spec: { Name: "n", Labels: { b: "2", a: "1" } } };
   const two = { Spec: { Labels: { a: "1", b: "2" }, Name: "n" }, ID: "a" };
   const encode = (object: typeof one) => {
-    const tx = new Transaction(new MemoryStore(), NOW);
+    const tx = new Transaction(new MemoryStore(FEATURES), NOW);
     tx.create("secret", object);
     return encodeChanges(tx.changes());
   };
@@ -189,7 +195,7 @@ Deno.test("equal changes encode to equal bytes in any field order", () => {
 });
 
 Deno.test("an entry above the size limit is refused before it reaches the log", () => {
-  const tx = new Transaction(new MemoryStore(), NOW);
+  const tx = new Transaction(new MemoryStore(FEATURES), NOW);
   for (let i = 0; i < 5; i++) {
     tx.create("config", { ID: `c${i}`, Spec: { Name: `c${i}`, Data: "A".repeat(400_000) } });
   }
@@ -215,7 +221,7 @@ Deno.test("a snapshot restores the same state on another replica", async () => {
         label: fc.string(),
       })),
       async (steps) => {
-        const store = new MemoryStore();
+        const store = new MemoryStore(FEATURES);
         for (const { op, id, label } of steps) {
           const tx = new Transaction(store, NOW);
           const current: Secret | undefined = tx.get("secret", id);
@@ -225,11 +231,11 @@ Deno.test("a snapshot restores the same state on another replica", async () => {
           } else if (op === "remove" && current) tx.remove("secret", id);
           if (tx.size > 0) store.apply(store.index + 1, decodeChanges(encodeChanges(tx.changes())));
         }
-        const bytes = await encodeSnapshot(store.capture(), () => Promise.resolve());
-        const copy = new MemoryStore();
+        const bytes = await encodeSnapshot(store.capture());
+        const copy = new MemoryStore(FEATURES);
         const { index, tables } = decodeSnapshot(bytes);
         copy.restore(index, tables);
-        assert.deepEqual(await encodeSnapshot(copy.capture(), () => Promise.resolve()), bytes);
+        assert.deepEqual(await encodeSnapshot(copy.capture()), bytes);
       },
     ),
     { numRuns: 50 },
@@ -242,7 +248,7 @@ Deno.test("after a restored snapshot, watchers see only the differences", () => 
     run(tx);
     store.apply(store.index + 1, decodeChanges(encodeChanges(tx.changes())));
   };
-  const [late, leader] = [new MemoryStore(), new MemoryStore()];
+  const [late, leader] = [new MemoryStore(FEATURES), new MemoryStore(FEATURES)];
   for (const store of [late, leader]) {
     for (const id of ["same", "changed", "gone"]) {
       change(store, (tx) => tx.create("secret", secret(id, id)));
@@ -264,7 +270,7 @@ Deno.test("after a restored snapshot, watchers see only the differences", () => 
 });
 
 Deno.test("a listener for some tables hears only of entries and snapshots that change them", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const heard: string[] = [];
   const stop = store.onApply((changes) => heard.push(changes.map(({ table }) => table).join()), [
     "task",
@@ -304,7 +310,7 @@ Deno.test("nested transactions read and record what the same changes do to the s
     named: ["a", "b", "c"].map((name) => view.byName("secret", name)?.ID),
   });
   fc.assert(fc.property(fc.array(fc.array(step)), (writers) => {
-    const [batched, single] = [new MemoryStore(), new MemoryStore()];
+    const [batched, single] = [new MemoryStore(FEATURES), new MemoryStore(FEATURES)];
     for (const store of [batched, single]) {
       commit(store, (tx) => tx.create("secret", secret("1", "a")));
     }

@@ -1,7 +1,22 @@
 import type { Feature } from "../feature.ts";
+import { User } from "./model/user.ts";
+import { methods } from "./core/methods.ts";
+import { Accounts, registerAccountRoute } from "./node/accounts.ts";
+import { realClock } from "../../adapters/host/real_clock.ts";
 
-export const accounts: Feature = {
+export const accounts: Feature<Accounts> = {
   name: "accounts",
   level: 2,
-  tables: ["user"],
+  tables: { user: User },
+  methods,
+  separatesStacks: (view) => view.count("user") > 0,
+  open({ node }) {
+    const own = new Accounts(() => node.running, realClock, node.files);
+    node.watch((changes) => {
+      if (changes.some(({ table }) => table === "user")) own.begin();
+    });
+    return own;
+  },
+  ports: (own) => ({ findPerson: (proof) => own.find(proof) }),
+  managerCalls: (table, manager) => registerAccountRoute(table, manager, realClock),
 };

@@ -1,7 +1,23 @@
 import type { Feature } from "../feature.ts";
+import { Certificate } from "./model/certificate.ts";
+import { methods } from "./core/methods.ts";
+import { makeRoom, settleDomains } from "./core/domains.ts";
+import { addWeb } from "./core/web_assignments.ts";
+import { OwnProxy } from "./wiring/proxy.ts";
+import { domainTools } from "./wiring/tools.ts";
+import { startDomains } from "./leader/leader_domains.ts";
 
-export const domains: Feature = {
+export const domains: Feature<OwnProxy> = {
   name: "domains",
   level: 2,
-  tables: ["certificate"],
+  tables: { certificate: Certificate },
+  methods,
+  audited: { certificate: "name", web: "cluster" },
+  makeRoom,
+  settle: settleDomains,
+  assign: addWeb,
+  open: (host) => new OwnProxy(host),
+  ports: (own) => ({ beginProxy: (taskFolder) => own.begin(taskFolder) }),
+  nodeCalls: (own) => own.calls(),
+  lead: (leader) => startDomains(leader.group, { ...leader, tools: domainTools }),
 };

@@ -1,7 +1,23 @@
 import type { Feature } from "../feature.ts";
+import { Image } from "./model/image.ts";
+import { methods } from "./core/methods.ts";
+import { OwnImages } from "./wiring/images.ts";
+import { dialLoopback } from "./adapters/loopback.ts";
+import { registerImageRoute } from "./leader/route.ts";
 
-export const images: Feature = {
+export const images: Feature<OwnImages> = {
   name: "images",
   level: 1,
-  tables: ["image"],
+  tables: { image: Image },
+  methods,
+  open: (host) => new OwnImages(host),
+  ports: (own) => ({
+    imageSources: own,
+    imageSupport: () => own.support(),
+    registryLogin: (image, signal) => own.cluster.login(image, signal),
+    dialRegistry: dialLoopback,
+  }),
+  nodeCalls: (own) => own.calls(),
+  managerCalls: (table, manager, own) => registerImageRoute(table, () => own.leaderOn(manager())),
+  lead: (leader, own) => own.lead(leader),
 };

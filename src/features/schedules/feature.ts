@@ -1,7 +1,15 @@
 import type { Feature } from "../feature.ts";
+import { keepSchedule } from "./core/schedule.ts";
+import { judgeRestart } from "./core/scheduled_restart.ts";
+import { endOldRuns } from "./core/restored_runs.ts";
+import { leadScaling } from "./leader/load_scaler.ts";
 
 export const schedules: Feature = {
   name: "schedules",
   level: 1,
-  tables: [],
+  tables: {},
+  beforeTasks: keepSchedule,
+  afterTasks: judgeRestart,
+  afterRestore: endOldRuns,
+  lead: leadScaling,
 };

@@ -1,7 +1,23 @@
 import type { Feature } from "../feature.ts";
+import { Volume } from "../../model/volume.ts";
+import { methods } from "./core/methods.ts";
+import { doubtVolumes } from "./core/control/volume_backups.ts";
+import { OwnVolumes } from "./wiring/volumes.ts";
+import { leadVolumes } from "./leader/leader_volumes.ts";
 
-export const volumes: Feature = {
+export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
   level: 2,
-  tables: ["volume"],
+  tables: { volume: Volume },
+  methods,
+  audited: { volume: "name" },
+  afterRestore: doubtVolumes,
+  open: (host) => new OwnVolumes(host),
+  ports: (own) => ({
+    volumeSupport: () => own.support(),
+    listVolumes: (signal) => own.names(signal),
+    witnessDoor: () => own.witnessDoor(),
+  }),
+  nodeCalls: (own) => own.calls(),
+  lead: leadVolumes,
 };

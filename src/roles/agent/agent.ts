@@ -86,7 +86,7 @@ export interface AgentOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly networks?: AgentNetworks;
-  readonly proxy?: AgentProxy;
+  readonly proxy?: AgentProxy | undefined;
   /**
    * Watches standalone containers that are attached to networks of the cluster, until the signal
    * aborts.
@@ -105,9 +105,9 @@ export interface AgentOptions {
   /** Answers managers' requests about this node itself. */
   readonly answers?: OwnAnswers;
   /** If absent, the leader asks this node for its volumes every minute. */
-  readonly listVolumes?: ListVolumes;
+  readonly listVolumes?: ListVolumes | undefined;
   /** If absent, the node takes no lease and is no witness. */
-  readonly leases?: LeasePorts;
+  readonly leases?: LeasePorts | undefined;
   readonly onSession: (session: Extract<FromDispatcher, { type: "session" }>) => void;
   /** This node's certificate; its details are included in the node's description. */
   readonly tls?: OwnCertificate;

@@ -9,6 +9,7 @@ import type { FromDispatcher } from "../../model/session.ts";
 import { volumesFingerprint } from "../../model/volume.ts";
 import { startClusterWork } from "./cluster_work.ts";
 import type { Writer } from "./writer.ts";
+import { leadVolumes } from "../../features/volumes/leader/leader_volumes.ts";
 
 Deno.test("a heartbeat whose fingerprint differs from the stored volumes makes the leader ask the node", async () => {
   const clock = new ManualClock();
@@ -28,7 +29,10 @@ Deno.test("a heartbeat whose fingerprint differs from the stored volumes makes t
     managers: () => [],
     caDigest: () => "",
     caIssuer: () => ({ Subject: "ca", PublicKey: "key" }),
-    performVolume: () => assert.fail("the node lists no volumes"),
+  }, {
+    nodeId: "leader",
+    lead: leadVolumes,
+    perform: () => assert.fail("the node lists no volumes"),
   });
   const { agent, manager } = link(clock, random, "a", () => true);
   let questions = 0;

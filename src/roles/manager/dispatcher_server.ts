@@ -23,7 +23,6 @@ import type { Applied, Change, View } from "../../model/view.ts";
 import { networksOfTask } from "../../model/relations.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import { LeaderExchanges } from "../exchange/leader.ts";
-import type { LeaderImages } from "../../features/images/leader/leader_images.ts";
 import { AgentSession, commonSettings } from "./agent_session.ts";
 import type { SessionOptions } from "./agent_session.ts";
 import { Drains } from "./drains.ts";
@@ -34,6 +33,7 @@ import { isLostRace } from "./control_loop.ts";
 import { inParts } from "./in_parts.ts";
 import { WriteTurns } from "./write_turns.ts";
 import type { Writer } from "./writer.ts";
+import { assignedTables } from "../../core/dispatcher/assignments.ts";
 
 /** Maximum number of changes in one transaction; the same as in SwarmKit. */
 const MAX_CHANGES = 200;
@@ -59,6 +59,9 @@ const REST_PER_LOOK = 4;
  */
 const MAX_REST_MS = 250;
 
+type Heartbeat = Extract<FromAgent, { type: "heartbeat" }>;
+export type HeartbeatListener = (nodeId: string, heartbeat: Heartbeat) => void;
+
 export interface DispatcherOptions extends SessionOptions {
   readonly writer: Writer;
   readonly random: Random;
@@ -79,9 +82,7 @@ export interface DispatcherOptions extends SessionOptions {
  * While this manager is the leader, serves the agents' sessions and exchanges data with the nodes.
  */
 export class DispatcherServer implements LeaderWork {
-  images: LeaderImages | undefined;
-  /** Receives the fingerprint of a node's volumes whenever the node sends one. */
-  onVolumes: (nodeId: string, fingerprint: number) => void = () => {};
+  readonly #heartbeatListeners: HeartbeatListener[] = [];
   readonly #exchanges: LeaderExchanges;
   readonly #options: DispatcherOptions;
   readonly #sessions = new Sessions();
@@ -114,7 +115,7 @@ export class DispatcherServer implements LeaderWork {
     group.go("session deadlines", (signal) => this.#watchDeadlines(signal));
     const unsubscribe = this.#options.store.onApply(
       (changes) => this.#onApply(changes),
-      ["cluster", "certificate", "network", "service", "task", "node"],
+      ["cluster", "network", "service", "task", "node", ...assignedTables(this.#options.store)],
     );
     group.signal.addEventListener("abort", () => {
       unsubscribe();
@@ -158,7 +159,7 @@ export class DispatcherServer implements LeaderWork {
     try {
       for await (const raw of stream) {
         const message = decodeFromAgent(raw);
-        if (message.type === "heartbeat") this.#heartbeat(session, message.volumes);
+        if (message.type === "heartbeat") this.#heartbeat(session, message);
         else await this.#receive(session, message, addr);
       }
     } catch (error) {
@@ -187,11 +188,15 @@ export class DispatcherServer implements LeaderWork {
     return advertised ? parseHostPort(advertised, 0).host : seen;
   }
 
-  #heartbeat({ nodeId, id }: AgentSession, volumes: number | undefined): void {
+  onHeartbeat(listener: HeartbeatListener): void {
+    this.#heartbeatListeners.push(listener);
+  }
+
+  #heartbeat({ nodeId, id }: AgentSession, heartbeat: Heartbeat): void {
     if (!this.#sessions.heartbeat(this.#options.store, nodeId, id, this.#now())) {
       throw new FleetError("invalid", "session invalid");
     }
-    if (volumes !== undefined) this.onVolumes(nodeId, volumes);
+    for (const listener of this.#heartbeatListeners) listener(nodeId, heartbeat);
   }
 
   async #receive(session: AgentSession, message: FromAgent, addr: string): Promise<void> {
@@ -249,7 +254,7 @@ export class DispatcherServer implements LeaderWork {
         if (message.updates.length === 0) {
           // The acknowledgement renews the node's lease, so a deposed leader must not send it.
           await this.#options.confirmLead?.();
-          this.#heartbeat(session, undefined);
+          this.#heartbeat(session, { type: "heartbeat" });
         }
         await inParts(
           message.updates,

@@ -16,19 +16,20 @@ const ALL = Number.MAX_SAFE_INTEGER;
  */
 export async function forceNewCluster(
   log: RaftLog,
-  { nodeId, nowMs, begin }: {
+  { nodeId, nowMs, begin, features }: {
+    readonly features: Transaction["features"];
     readonly nodeId: string;
     readonly nowMs: number;
     readonly begin: (tx: Transaction) => void;
   },
 ): Promise<void> {
-  const store = new MemoryStore();
+  const store = new MemoryStore(features);
   const snapshot = log.snapshot();
-  if (snapshot) store.restore(snapshot.meta.index, decodeSnapshot(snapshot.data).tables);
+  if (snapshot) store.restore(snapshot.meta.index, decodeSnapshot(snapshot.data, features).tables);
   const from = (snapshot?.meta.index ?? 0) + 1;
   for (const entry of log.entries(from, log.lastIndex() + 1, ALL)) {
     if (entry.type === "normal" && entry.data.length > 0) {
-      store.apply(entry.index, decodeChanges(entry.data));
+      store.apply(entry.index, decodeChanges(entry.data, features));
     } else store.advance(entry.index);
   }
   const index = log.lastIndex() + 1;
@@ -36,7 +37,7 @@ export async function forceNewCluster(
   const tx = new Transaction(store, nowMs);
   begin(tx);
   store.apply(index, tx.changes());
-  const data = await encodeSnapshot(store.capture(), () => Promise.resolve());
+  const data = await encodeSnapshot(store.capture(), features);
   log.append({
     entries: [],
     hardState: { term, vote: "", commit: index },

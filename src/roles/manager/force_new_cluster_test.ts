@@ -1,11 +1,12 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { MemoryStorage } from "../../core/raft/memory_storage.ts";
-import { decodeSnapshot, encodeChanges, encodeSnapshot } from "../../core/store/codec.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import { TestCluster } from "../../../tests/support/test_cluster.ts";
 import { dropOtherManagers, forceNewCluster } from "./force_new_cluster.ts";
 import type { RaftLog } from "./raft_runner.ts";
+import { decodeSnapshot, encodeChanges, encodeSnapshot } from "../../../tests/support/codec.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const MANAGER = {
   Role: "manager",
@@ -19,7 +20,7 @@ Deno.test("a forced new cluster has one member and keeps every entry, committed 
   const captured = cluster.store.capture();
   const storage = new MemoryStorage();
   const conf = { voters: ["m1", "m2", "m3"], learners: [] };
-  const data = await encodeSnapshot(captured, () => Promise.resolve());
+  const data = await encodeSnapshot(captured);
   storage.applySnapshot({ meta: { index: captured.index, term: 3, conf }, data });
   const node = (id: string) => {
     const tx = new Transaction(cluster.store, 0);
@@ -42,7 +43,7 @@ Deno.test("a forced new cluster has one member and keeps every entry, committed 
   }) as unknown as RaftLog;
 
   const begin = (tx: Transaction) => dropOtherManagers(tx, "m1");
-  await forceNewCluster(log, { nodeId: "m1", nowMs: 0, begin });
+  await forceNewCluster(log, { features: FEATURES, nodeId: "m1", nowMs: 0, begin });
 
   strictEqual(written.length, 1, "all at once, or a crash leaves a half");
   const { snapshot, hardState, entries } = written[0]!;
@@ -52,7 +53,7 @@ Deno.test("a forced new cluster has one member and keeps every entry, committed 
   // term.
   deepStrictEqual(hardState, { term: 6, vote: "", commit: index });
   deepStrictEqual(snapshot!.meta, { index, term: 6, conf: { voters: ["m1"], learners: [] } });
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   store.restore(index, decodeSnapshot(snapshot!.data).tables);
   deepStrictEqual([...store.all("node")].map(({ ID }) => ID).sort(), ["m1", "m2", "w1", "w2"]);
   strictEqual(store.get("node", "m1")!.Role, "manager");

@@ -1,7 +1,6 @@
 import type { ExchangeMessage } from "../../model/exchange.ts";
 import type { RpcContext, RpcStream } from "../../model/rpc.ts";
 import type { BulkStream } from "../bulk_streams.ts";
-import type { LeaderImages } from "../../features/images/leader/leader_images.ts";
 
 /** The work that only the leader does. Each term of leadership gets a new object. */
 export interface LeaderWork {
@@ -9,8 +8,6 @@ export interface LeaderWork {
   readonly sessions: number;
   /** Ids of nodes whose agent has no session, but which are not down yet. */
   readonly silentNodes: readonly string[];
-  /** The leader's side of image storage; absent in simulations. */
-  readonly images?: LeaderImages | undefined;
   /** Serves one agent's session until it ends. */
   serveSession(stream: RpcStream, context: RpcContext): Promise<void>;
   /**

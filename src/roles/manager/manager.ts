@@ -41,7 +41,6 @@ import { StoreMachine } from "./store_machine.ts";
 import { WriteContext } from "./write_context.ts";
 import type { ContextExtras } from "./write_context.ts";
 import { Writer } from "./writer.ts";
-import type { Leveled } from "../../model/levels.ts";
 
 export type RaftInbox = link.RaftInbox<Message>;
 export type ManagerTransport = link.RaftTransport<Message>;
@@ -65,7 +64,7 @@ export interface ManagerOptions {
   /** Index of the entry that added this member; 0 for the founder. */
   readonly joinedIndex: number;
   readonly tickMs: number;
-  readonly features?: readonly Leveled[] | undefined;
+  readonly features: View["features"];
   /**
    * Starts the work that only the leader does, such as the control loops. If any loop fails, all
    * loops are stopped. The loop that promotes and demotes nodes (`runRoleManager`) is started
@@ -100,7 +99,7 @@ const MEMORY_PERIOD_MS = 5_000;
  * the whole cluster, such as control loops.
  */
 export class Manager {
-  readonly store = new MemoryStore();
+  readonly store: MemoryStore;
   readonly writer: Writer;
   readonly runner: RaftRunner;
   readonly control: ControlCalls;
@@ -120,6 +119,7 @@ export class Manager {
 
   constructor(options: ManagerOptions) {
     this.#options = options;
+    this.store = new MemoryStore(options.features);
     this.#membership = new Membership({
       ...options,
       view: this.store,
@@ -134,7 +134,6 @@ export class Manager {
     const machine = new StoreMachine(
       this.store,
       () => new Promise((resolve) => void options.clock.after(SNAPSHOT_PAUSE_MS, resolve)),
-      options.features,
     );
     const { log, joinedIndex } = options;
     this.#memory = new MemberMemory(log, { joinedIndex, name: newId(options.random) });
@@ -198,15 +197,8 @@ export class Manager {
         onFailure: (error) => options.onFailure(error),
       },
     });
-    const { clock, tracer, defer, features } = options;
-    this.writer = new Writer({
-      store: this.store,
-      proposer: this.runner,
-      clock,
-      tracer,
-      defer,
-      features,
-    });
+    const { clock, tracer, defer } = options;
+    this.writer = new Writer({ store: this.store, proposer: this.runner, clock, tracer, defer });
     this.#leaderCalls = new LeaderCalls({
       dialer: options.dialer,
       clock: options.clock,
@@ -237,7 +229,7 @@ export class Manager {
 
   /** Prepares the empty log of a cluster's first manager, so that it can elect itself. */
   static async found(log: RaftLog, nodeId: string): Promise<void> {
-    const data = await encodeSnapshot(new MemoryStore().capture(), () => Promise.resolve());
+    const data = await encodeSnapshot(new MemoryStore([]).capture(), []);
     log.append({
       entries: [],
       hardState: { term: 1, vote: "", commit: 1 },

@@ -8,6 +8,7 @@ import type { Message } from "../../core/raft/message.ts";
 import type { RpcCaller } from "../../model/rpc.ts";
 import { Manager } from "./manager.ts";
 import type { ManagerOptions, RaftInbox } from "./manager.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 /**
  * Managers `m1` to `mN` in one process and on one clock. Messages from and to managers in `away`
@@ -67,6 +68,7 @@ class Managers {
       joinedIndex: 0,
       tickMs: 100,
       startLeaderWork: () => ({}) as never,
+      features: FEATURES,
       onBlocked: () => {},
       onFailure: (error) => assert.fail(String(error)),
       onRemoved: () => {},

@@ -6,7 +6,7 @@ import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import type { Task } from "../../model/task.ts";
 import { SUPERSEDED_LABEL } from "../../model/file_versions.ts";
-import { TABLES } from "../../model/objects.ts";
+import { schemasOf, tablesIn } from "../../model/objects.ts";
 import type { Applied } from "../../model/view.ts";
 import { networkKeysReconciler } from "./network_keys.ts";
 import { rebalanceReconciler } from "./rebalancer.ts";
@@ -20,9 +20,10 @@ import {
   schedulerReconciler,
   supersededReconciler,
 } from "./reconcilers.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 Deno.test("one warning is logged when four fifths of a network's addresses are in use", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const said: unknown[] = [];
   const logger = {
     log: (level: string, message: string, fields: unknown) => said.push([level, message, fields]),
@@ -89,7 +90,7 @@ Deno.test("one warning is logged when four fifths of a network's addresses are i
 });
 
 Deno.test("the reaper checks a service when a task is created, must stop or has stopped, not when it starts", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const reconciler = reaperReconciler(new SeededRandom(1));
   const woken: string[] = [];
   store.onApply((changes) => {
@@ -119,7 +120,7 @@ Deno.test("the reaper checks a service when a task is created, must stop or has 
 });
 
 Deno.test("an old version is kept for a while after its last use, in case a client has just listed it", () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const reconciler = supersededReconciler();
   const woken: string[] = [];
   store.onApply((changes) => {
@@ -172,7 +173,7 @@ Deno.test("an old version is kept for a while after its last use, in case a clie
 
 Deno.test("no reconciler has keys for a change of a table that it does not name", () => {
   const random = new SeededRandom(1);
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const reconcilers = [
     allocatorReconciler(silentLogger),
     attachmentReconciler(),
@@ -186,8 +187,9 @@ Deno.test("no reconciler has keys for a change of a table that it does not name"
   ];
   // A reconciler that so much as looks at the object is interested in its table.
   const object = new Proxy({}, { get: (_, key) => fail(`${String(key)} was read`) });
-  for (const { name, tables = TABLES, keysOf } of reconcilers) {
-    for (const table of TABLES.filter((table) => !tables.includes(table))) {
+  const all = tablesIn(schemasOf(FEATURES));
+  for (const { name, tables = all, keysOf } of reconcilers) {
+    for (const table of all.filter((table) => !tables.includes(table))) {
       const change = { op: "update", table, object, previous: object } as Applied;
       deepStrictEqual([...keysOf(change, store)], [], `${name}: ${table}`);
     }
@@ -198,7 +200,7 @@ Deno.test("only an encrypted network wakes the loop that makes keys", () => {
   const { keysOf } = networkKeysReconciler(new SeededRandom(1));
   const woken = [{}, { encrypted: "" }].map((Options) => {
     const change = { op: "create", table: "network", object: { Spec: { Driver: { Options } } } };
-    return [...keysOf(change as Applied, new MemoryStore())].length;
+    return [...keysOf(change as Applied, new MemoryStore(FEATURES))].length;
   });
   deepStrictEqual(woken, [0, 1]);
 });

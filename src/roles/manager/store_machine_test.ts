@@ -2,14 +2,11 @@ import assert from "node:assert/strict";
 import type { Snapshot } from "../../core/raft/types.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { StoreMachine } from "./store_machine.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 Deno.test("data of a newer version is refused with one sentence, and none of it is applied", () => {
-  const store = new MemoryStore();
-  const machine = new StoreMachine(store, () => Promise.resolve(), [{
-    name: "kernel",
-    level: 2,
-    tables: [],
-  }]);
+  const store = new MemoryStore(FEATURES);
+  const machine = new StoreMachine(store, () => Promise.resolve());
   const framed = (text: string) => new TextEncoder().encode(`\x01${text}`);
   const known = { ID: "a", Version: { Index: 0 }, Spec: {} };
   const cases = [

@@ -6,7 +6,6 @@ import type { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import type { Change } from "../../model/view.ts";
 import { recordLevels } from "../../core/control/manager_versions.ts";
-import type { Leveled } from "../../model/levels.ts";
 
 /**
  * Replicates `data` as one log entry. Resolves with the entry's index once the entry is committed
@@ -64,7 +63,6 @@ export class Writer {
   readonly #tracer: Tracer | undefined;
   readonly #waiting: Waiting[] = [];
   readonly #defer: ((fn: () => void) => void) | undefined;
-  readonly #features: readonly Leveled[];
   #running = false;
   #lastWriters = 0;
   /**
@@ -78,7 +76,6 @@ export class Writer {
       store: MemoryStore;
       proposer: Proposer;
       clock: Clock;
-      features?: readonly Leveled[] | undefined;
       tracer?: Tracer | undefined;
       /** Runs `fn` once the event loop has read its sockets. */
       defer?: (fn: () => void) => void;
@@ -87,7 +84,6 @@ export class Writer {
     this.#store = options.store;
     this.#proposer = options.proposer;
     this.#clock = options.clock;
-    this.#features = options.features ?? [];
     this.#tracer = options.tracer;
     this.#defer = options.defer;
   }
@@ -164,7 +160,7 @@ export class Writer {
       let value: unknown;
       try {
         value = waiting.run(tx);
-        recordLevels(tx, this.#features);
+        recordLevels(tx);
       } catch (error) {
         // The error may be caused by an earlier writer's changes in this batch, which are not
         // committed yet. So leave the failed writer in the queue, and run it again in the next
@@ -225,7 +221,7 @@ export class Writer {
     done: readonly { waiting: Waiting }[],
   ): Uint8Array | "too large together" {
     try {
-      return encodeChanges(changes);
+      return encodeChanges(changes, this.#store.features);
     } catch (error) {
       if (done.length === 1 || kindOf(error) !== "invalid") throw error;
       this.#waiting.unshift(...done.map(({ waiting }) => waiting));

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
-import { decodeChanges } from "../../core/store/codec.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Writer } from "./writer.ts";
+import { decodeChanges } from "../../../tests/support/codec.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 /** A log that commits only when the test tells it to. */
 class ManualLog {
-  readonly store = new MemoryStore();
+  readonly store = new MemoryStore(FEATURES);
   readonly waiting: { data: Uint8Array; resolve(index: number): void; reject(e: unknown): void }[] =
     [];
   readonly writer = new Writer({
@@ -123,7 +124,7 @@ Deno.test("writers that are too large for one entry get an entry each", async ()
 });
 
 Deno.test("writers that arrive together wait for more, but only for a few turns; a single one does not wait", async () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const sizes: number[] = [];
   const turns: (() => void)[] = [];
   const writer = new Writer({

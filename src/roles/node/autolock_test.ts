@@ -5,10 +5,11 @@ import { formatUnlockKey } from "../../core/pki/unlock_key.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import type { Change } from "../../model/view.ts";
 import { followUnlockKey } from "./autolock.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 /** A manager that has just started. Its log has four entries, and only the first is applied. */
 function started() {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const clock = new ManualClock();
   const log = { last: 4, lastIndex: () => log.last };
   const sealedWith: (number | undefined)[] = [];

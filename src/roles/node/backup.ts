@@ -4,8 +4,6 @@ import type { BackupFacts } from "../../model/backup.ts";
 import { FleetError } from "../../base/errors.ts";
 import { certificateFields } from "../../core/control/admission.ts";
 import type { IssuedCertificate } from "../../core/control/admission.ts";
-import { endOldRuns } from "../../features/schedules/core/restored_runs.ts";
-import { doubtVolumes } from "../../features/volumes/core/control/volume_backups.ts";
 import { trustBundle } from "../../core/pki/roots.ts";
 import { decodeSnapshot, encodeSnapshot } from "../../core/store/codec.ts";
 import type { Objects, TableName } from "../../model/objects.ts";
@@ -18,6 +16,7 @@ import type { RaftLog } from "../manager/raft_runner.ts";
 import { restoredAddresses } from "./addresses.ts";
 import type { Identity } from "./identity.ts";
 import type { Interfaces, Trust } from "./ports.ts";
+import { controlFeatures } from "../../core/control/feature.ts";
 
 /** Format version of a backup's content. */
 const FORMAT = 1;
@@ -53,7 +52,7 @@ export async function backupContent(
   // This empty `read` waits until the store has every write that the cluster has acknowledged. If
   // no majority of the managers answers, the backup is made anyway, and may be outdated.
   await manager.read(() => undefined);
-  const snapshot = await encodeSnapshot(manager.store.capture(), () => Promise.resolve());
+  const snapshot = await encodeSnapshot(manager.store.capture(), manager.store.features);
   const head: BackupHead = {
     format: FORMAT,
     createdAt: new Date(facts.nowMs).toISOString(),
@@ -66,7 +65,7 @@ export async function backupContent(
 }
 
 /** @throws FleetError invalid for an unsupported format, corrupt for damaged content */
-export function readBackup(content: Uint8Array): Backup {
+export function readBackup(content: Uint8Array, features: Transaction["features"]): Backup {
   const end = content.indexOf(10);
   let head: BackupHead;
   try {
@@ -81,7 +80,7 @@ export function readBackup(content: Uint8Array): Backup {
     );
   }
   const snapshot = content.subarray(end + 1);
-  const { index, tables } = decodeSnapshot(snapshot);
+  const { index, tables } = decodeSnapshot(snapshot, features);
   if (tables.cluster.length !== 1) {
     throw new FleetError("corrupt", "the backup holds no cluster");
   }
@@ -193,6 +192,5 @@ export function beginRestored(
       ...(isOwn ? certificateFields(certificate, node) : { RenewCertificate: true }),
     });
   }
-  doubtVolumes(tx);
-  endOldRuns(tx);
+  for (const feature of controlFeatures(tx)) feature.afterRestore?.(tx);
 }

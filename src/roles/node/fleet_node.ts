@@ -11,16 +11,12 @@ import type { HttpAnswer } from "../../base/http/answer.ts";
 import { newId } from "../../base/ids.ts";
 import type { LogLevel } from "../../base/log.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "../../core/control/methods.ts";
-import { findImage } from "../../features/images/core/catalogue.ts";
 import type { BackupFacts } from "../../model/backup.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Applied, View } from "../../model/view.ts";
 import { openExchange } from "../exchange/open.ts";
 import { openThroughLeader } from "../exchange/routes.ts";
 import type { Manager } from "../manager/manager.ts";
-import { LeaderStreams } from "../../features/images/node/leader_stream.ts";
-import { NodeImages } from "../../features/images/node/node_images.ts";
-import { Accounts } from "../../features/accounts/node/accounts.ts";
 import { Attachments } from "./attachments.ts";
 import { IDENTITY, loadIdentity } from "./identity.ts";
 import { MemberLife } from "./member_life.ts";
@@ -36,34 +32,13 @@ import type { FoundPerson, Proof } from "../../model/person.ts";
 /** The API's backend: represents this machine, whether or not it has joined a cluster. */
 export class FleetNode implements Backend {
   readonly build: Backend["build"];
-  readonly attachments = new Attachments(() => this.#member());
-  readonly #accounts: Accounts;
-  readonly images: NodeImages;
+  readonly attachments = new Attachments(() => this.member());
   readonly #options: FleetNodeOptions;
   readonly #life: MemberLife;
 
   constructor(options: FleetNodeOptions) {
     this.#options = options;
-    this.#accounts = new Accounts(() => this.#life.running, options.clock, options.files);
-    const streams = new LeaderStreams(() => this.#member());
-    this.images = new NodeImages({
-      nodeId: () => this.#member().identity.nodeId,
-      leader: () => this.#member().manager?.leaderWork?.images,
-      open: (call, signal) => streams.open(call, signal),
-      remove: async (name, reference, signal) => {
-        const { value: image } = await this.read((view) => findImage(view, name, reference));
-        if (!image) {
-          throw new FleetError("not-found", `the cluster has no image ${name}:${reference}`);
-        }
-        const tag = image.Digest === reference ? {} : { tag: reference };
-        await this.call("image.remove", { id: image.ID, ...tag, force: false }, signal);
-      },
-      clock: options.clock,
-    });
     this.#life = new MemberLife(options);
-    this.#life.watch((changes) => {
-      if (changes.some(({ table }) => table === "user")) this.#accounts.begin();
-    });
     this.build = options.build;
   }
 
@@ -138,7 +113,10 @@ export class FleetNode implements Backend {
 
   async backupFacts(file: Uint8Array, passphrase: string): Promise<BackupFacts> {
     return backups.backupFacts(
-      backups.readBackup(await this.#options.archive.open(file, passphrase)),
+      backups.readBackup(
+        await this.#options.archive.open(file, passphrase),
+        this.#options.features,
+      ),
     );
   }
 
@@ -170,14 +148,14 @@ export class FleetNode implements Backend {
       // Look up the manager and the connections each time: they may have changed by the time an
       // exchange is resumed.
       open: async (message, opening) =>
-        await openThroughLeader(this.#manager(), this.#member().bulk, message, opening),
+        await openThroughLeader(this.#manager(), this.member().bulk, message, opening),
       clock,
       newId: () => newId(random),
     }, signal);
   }
 
   registryLogin(image: string, signal: AbortSignal): ReturnType<Backend["registryLogin"]> {
-    return this.images.login(image, signal);
+    return this.#options.registryLogin(image, signal);
   }
 
   async findPerson(proof: Proof): Promise<FoundPerson | undefined> {
@@ -185,7 +163,7 @@ export class FleetNode implements Backend {
     // started yet is inactive too. So also check that there is no identity file.
     const isOutside = this.localState().state === "inactive" &&
       this.#options.files.read(IDENTITY) === undefined;
-    return isOutside ? undefined : await this.#accounts.find(proof);
+    return isOutside ? undefined : await this.#options.findPerson(proof);
   }
 
   answerSelf(path: string, signal: AbortSignal): Promise<HttpAnswer> {
@@ -200,7 +178,17 @@ export class FleetNode implements Backend {
     this.#options.logger.log(level, message);
   }
 
-  #member(): Running {
+  /** Undefined while this node is outside a cluster, locked or starting. */
+  get running(): Running | undefined {
+    return this.#life.running;
+  }
+
+  get files(): FleetNodeOptions["files"] {
+    return this.#options.files;
+  }
+
+  /** @throws FleetError unavailable instead of returning undefined */
+  member(): Running {
     if (this.#life.running) return this.#life.running;
     throw new FleetError("unavailable", this.#options.lock.locked ? LOCKED : NOT_A_MANAGER);
   }

@@ -14,10 +14,8 @@ import type { IssueRequest } from "../manager/certificate_authority.ts";
 import type { Caller } from "../manager/control_calls.ts";
 import { decodeExpiredRequest, nodeOfExpired } from "../manager/expired_renewal.ts";
 import type { Manager } from "../manager/manager.ts";
-import { registerImageRoute } from "../../features/images/leader/route.ts";
 import { registerExchangeRoutes } from "../exchange/routes.ts";
 import { assertManager } from "./admission.ts";
-import { registerAccountRoute } from "../../features/accounts/node/accounts.ts";
 import { registerAttachmentRoutes } from "./attachments.ts";
 import { JoinDoor } from "./join_door.ts";
 import { registerRetirement } from "./key_retirement.ts";
@@ -26,6 +24,7 @@ import type { Trust } from "./ports.ts";
 export interface ManagerRoutesOptions {
   /** The running manager. While it is undefined, calls are refused with an explanation. */
   readonly manager: () => Manager | undefined;
+  readonly registerFeatures?: (table: RouteTable, manager: () => Manager) => void;
   readonly trust: Trust;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -91,7 +90,7 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
     const { method, args, ...caller } = (body ?? {}) as
       & Caller
       & { readonly method: string; readonly args: unknown };
-    if (!isControlMethod(method)) {
+    if (!isControlMethod(manager().store, method)) {
       throw new FleetError("unimplemented", `this manager does not know "${method}"; upgrade it`);
     }
     const given = args as ControlArgs<ControlMethod>;
@@ -111,8 +110,7 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
   registerRetirement(table, { manager, trust, nowMs: () => clock.now() });
   registerExchangeRoutes(table, manager);
   registerAttachmentRoutes(table, manager);
-  registerAccountRoute(table, manager, clock);
-  registerImageRoute(table, () => manager().leaderWork?.images);
+  options.registerFeatures?.(table, manager);
   registerLeaveRoute(table, manager);
 
   table.route("raft.members", rolesOf("raft.members"), (_body, context) => {

@@ -12,12 +12,15 @@ import { clusterOf } from "../../model/view.ts";
 import type { Manager } from "../manager/manager.ts";
 import { registerManagerRoutes } from "./manager_routes.ts";
 import type { ManagerRoutesOptions } from "./manager_routes.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 Deno.test("a manager registers exactly the routes in the table", () => {
   const routes = new Routes();
   const clock = new ManualClock();
   registerManagerRoutes(routes as RouteTable, {
     manager: () => undefined,
+    registerFeatures: (table, manager) =>
+      FEATURES.forEach((one) => one.managerCalls?.(table, manager, {})),
     trust: {} as ManagerRoutesOptions["trust"],
     clock,
     logger: silentLogger,

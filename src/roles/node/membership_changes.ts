@@ -36,8 +36,7 @@ import { becomeManager } from "./role_change.ts";
 import { halt } from "./running.ts";
 import { LOCKED } from "./sentences.ts";
 import { storedMembership } from "./stored_membership.ts";
-import { checkReadable, levelsOf } from "../../model/levels.ts";
-import { clusterOf } from "../../model/view.ts";
+import { levelsOf } from "../../model/levels.ts";
 
 /**
  * How long `init` and `join` wait for this node's agent to open its first session with a manager.
@@ -122,8 +121,7 @@ export async function restore(
 ): Promise<BackupFacts> {
   life.assertOutside();
   const { archive, trust, clock, checkEngine } = options;
-  const backup = backups.readBackup(await archive.open(file, request.passphrase));
-  checkReadable(backup.tables.cluster[0], options.features);
+  const backup = backups.readBackup(await archive.open(file, request.passphrase), options.features);
   const identity = backups.restoredIdentity(backup, request, options);
   await checkEngine();
   await life.fromOutside(() => {
@@ -201,10 +199,10 @@ async function rewriteLog(options: FleetNodeOptions, alone: Identity): Promise<I
       );
     }
     await forceNewCluster(log, {
+      features: options.features,
       nodeId: alone.nodeId,
       nowMs: options.clock.now(),
       begin: (tx) => {
-        checkReadable(clusterOf(tx), options.features);
         backups.beginAgain(tx, alone);
       },
     });

@@ -12,13 +12,13 @@ export function listenForNodes(
   options: FleetNodeOptions,
   running: Running,
 ): Promise<RpcListener> {
-  const { network, trust, clock, logger } = options;
+  const { network, trust } = options;
   return network.listen({
     address: running.identity.listenAddr,
     credentials: running.credentials,
     clusterId: running.identity.clusterId,
     register: (table) => {
-      registerManagerRoutes(table, { manager: () => running.manager, trust, clock, logger });
+      registerManagerRoutes(table, { ...options, manager: () => running.manager });
       options.registerTransport(table);
     },
     refuse: refuseOf(running, trust),

@@ -18,7 +18,7 @@ import type { RaftLog } from "../manager/raft_runner.ts";
 import type { Attachments } from "./attachments.ts";
 import type { Archive, Interfaces, KeyLock, NodeNetwork, StateFiles, Trust } from "./ports.ts";
 import type { RunningAgent } from "./running.ts";
-import type { Leveled } from "../../model/levels.ts";
+import type { View } from "../../model/view.ts";
 
 export interface AgentHost {
   readonly nodeId: string;
@@ -48,7 +48,7 @@ export interface AgentHost {
   onTlsChange(listener: () => void): () => void;
 }
 
-export interface FleetNodeOptions {
+export interface FleetNodeOptions extends Pick<Backend, "findPerson" | "registryLogin"> {
   readonly build: Backend["build"];
   readonly files: StateFiles;
   /** Encrypts the keys in `files` with the cluster's unlock key. */
@@ -84,6 +84,8 @@ export interface FleetNodeOptions {
   ) => ManagerTransport;
   /** Registers the routes on which the transport receives messages. */
   readonly registerTransport: (table: RouteTable) => void;
+  readonly features: View["features"];
+  readonly registerFeatures: (table: RouteTable, manager: () => Manager) => void;
   readonly startLeaderWork: (manager: Manager, group: Group) => LeaderWork;
   readonly startAgent: (host: AgentHost) => Promise<RunningAgent>;
   /**
@@ -96,6 +98,4 @@ export interface FleetNodeOptions {
    * end.
    */
   readonly onFatal: (error: unknown) => void;
-  /** The levels of this version. */
-  readonly features?: readonly Leveled[];
 }

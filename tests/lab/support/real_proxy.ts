@@ -1,11 +1,7 @@
 import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
 import type { EngineApi } from "../../../src/adapters/docker/engine.ts";
 import { Haproxy } from "../../../src/features/domains/adapters/haproxy.ts";
-import {
-  PROXY_CONFIG,
-  PROXY_FOLDER,
-  PROXY_SOCKETS,
-} from "../../../src/features/domains/model/proxy_folder.ts";
+import { PROXY_CONFIG, PROXY_FOLDER, PROXY_SOCKETS } from "../../../src/model/proxy_folder.ts";
 import type { WebSite } from "../../../src/model/session.ts";
 import { until } from "../../support/until.ts";
 

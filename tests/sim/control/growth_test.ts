@@ -7,6 +7,7 @@ import type { Task } from "../../../src/model/task.ts";
 import { AsyncTime } from "./async_time.ts";
 import { Managers } from "./managers.ts";
 import { SimNode } from "./node.ts";
+import { FEATURES } from "../../../src/wiring/features.ts";
 
 const TASKS_PER_NODE = 5;
 const SMALL = 25;
@@ -56,7 +57,7 @@ function* counted<T>(objects: Iterable<T>): Iterable<T> {
 async function readsPerNode(count: number): Promise<Map<string, number>> {
   const clock = new AsyncTime();
   const random = new SeededRandom(1);
-  const managers = new Managers(clock, random, 3, { newStore: () => new CountingStore() });
+  const managers = new Managers(clock, random, 3, { newStore: (FEATURES) => new CountingStore() });
   const nodes = Array.from(
     { length: count },
     (_, i) =>

@@ -11,7 +11,6 @@ import type {
   ControlResult,
 } from "../../../src/core/control/methods.ts";
 import { perform } from "../../../src/core/control/perform.ts";
-import { decodeChanges } from "../../../src/core/store/codec.ts";
 import { MemoryStore } from "../../../src/core/store/memory_store.ts";
 import type { Transaction } from "../../../src/core/store/transaction.ts";
 import type { Change } from "../../../src/model/view.ts";
@@ -19,6 +18,10 @@ import { startClusterWork } from "../../../src/roles/manager/cluster_work.ts";
 import type { DispatcherServer } from "../../../src/roles/manager/dispatcher_server.ts";
 import { Writer } from "../../../src/roles/manager/writer.ts";
 import type { Proposer } from "../../../src/roles/manager/writer.ts";
+import { decodeChanges } from "../../support/codec.ts";
+import { FEATURES } from "../../../src/wiring/features.ts";
+import { leadVolumes } from "../../../src/features/volumes/leader/leader_volumes.ts";
+import { leadScaling } from "../../../src/features/schedules/leader/load_scaler.ts";
 
 /** This simulation needs no certificates. */
 const NO_ROOTS = {} as ControlContext["roots"];
@@ -36,7 +39,7 @@ export class Managers {
   readonly #log: Change[][] = [];
   readonly #members: Member[];
   /** The state after all committed entries, for checks. */
-  readonly truth = new MemoryStore();
+  readonly truth = new MemoryStore(FEATURES);
   /** The error message, if one of the leader's control loops has ended unexpectedly. */
   failure: string | undefined;
   elections = 0;
@@ -56,7 +59,7 @@ export class Managers {
     count: number,
     options: { readonly newStore?: () => MemoryStore; readonly hasVolumes?: boolean } = {},
   ) {
-    this.newStore = options.newStore ?? (() => new MemoryStore());
+    this.newStore = options.newStore ?? (() => new MemoryStore(FEATURES));
     this.hasVolumes = options.hasVolumes ?? false;
     this.#clock = clock;
     this.#random = random;
@@ -212,12 +215,15 @@ class Member implements Proposer {
       managers: () => this.#all.addresses(),
       caDigest: () => "",
       caIssuer: () => ({ Subject: "ca", PublicKey: "key" }),
-      ...(this.#all.hasVolumes
-        ? {
-          performVolume: (method, args) => this.#all.call(method, args, writer),
-          machineAnswers: async (address) => this.#all.machineAnswers(address),
-        }
-        : {}),
+      ...(this.#all.hasVolumes &&
+        { machineAnswers: async (address: string) => this.#all.machineAnswers(address) }),
+    }, {
+      nodeId: this.id,
+      perform: (method, args) => this.#all.call(method, args, writer),
+      lead: (leader) => {
+        leadScaling(leader);
+        if (this.#all.hasVolumes) leadVolumes(leader);
+      },
     });
     group.wait().catch((error: unknown) => {
       // "unavailable" only means that this manager is no longer the leader; any other error is a

@@ -4,7 +4,6 @@ import { metaFields, timeMs } from "../../../model/meta.ts";
 import { ROLES } from "../../../model/roles.ts";
 import type { Role } from "../../../model/roles.ts";
 import type { Person } from "../../../model/person.ts";
-import { SignOn } from "../../../model/sign_on.ts";
 
 export const UserSpec = obj({
   Name: str,
@@ -90,6 +89,12 @@ export const User = obj({
   Sessions: list(UserSession),
 });
 export type User = Infer<typeof User>;
+
+declare module "../../../model/objects.ts" {
+  interface Objects {
+    user: User;
+  }
+}
 
 /** A user as the API shows it, without hashes. Times are RFC 3339. */
 export interface ShownUser {

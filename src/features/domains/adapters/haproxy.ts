@@ -7,7 +7,7 @@ import { requestsByService, serverCommands } from "../core/running.ts";
 import { SiteFilter } from "../core/site_filter.ts";
 import { Starts } from "../core/starts.ts";
 import type { WebAssignment } from "../../../model/session.ts";
-import { PROXY_FOLDER, PROXY_SOCKETS } from "../model/proxy_folder.ts";
+import { PROXY_FOLDER, PROXY_SOCKETS } from "../../../model/proxy_folder.ts";
 import type { ProxyTask, WebState } from "../core/state.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { runInContainer } from "../../../adapters/docker/run_in_container.ts";

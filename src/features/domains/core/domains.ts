@@ -5,7 +5,6 @@ import {
   isOnHost,
   publishesWeb,
 } from "../../../model/service_domains.ts";
-import type { Service } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { ControlContext } from "../../../core/control/context.ts";
@@ -14,14 +13,9 @@ import { checkPublishedPorts } from "../../../core/control/published_ports.ts";
 import { PROXY_NAME, proxySpec } from "./proxy_service.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { ownLabel } from "../../../model/own_labels.ts";
+import type { Settled } from "../../../core/control/feature.ts";
 
 type Context = Pick<ControlContext, "tx" | "newId">;
-
-export interface ServiceDomains {
-  /** Fields to store with the service; empty if the service has no domains. */
-  readonly stored: Pick<Service, "Domains">;
-  readonly warnings: readonly string[];
-}
 
 /**
  * Returns the domains that a new or updated service declares in its labels. Creates the proxy
@@ -34,7 +28,7 @@ export function settleDomains(
   { tx, newId }: Context,
   spec: ServiceSpec,
   id: string,
-): ServiceDomains {
+): Settled {
   const isOwn = ownLabel(spec.Labels, DOMAIN_LABEL) !== undefined;
   const { domains, remarks, taken } = freeDomains(tx, spec, id);
   if (isOwn && taken.length > 0) {

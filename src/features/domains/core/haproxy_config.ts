@@ -1,6 +1,6 @@
 import { compareText } from "../../../base/compare_text.ts";
 import { domainName } from "../../../model/domain.ts";
-import { PROXY_SOCKETS } from "../model/proxy_folder.ts";
+import { PROXY_SOCKETS } from "../../../model/proxy_folder.ts";
 import type { WebAssignment, WebSite } from "../../../model/session.ts";
 import { withAdditions } from "./additions.ts";
 import type { WebServer } from "./state.ts";

@@ -1,5 +1,5 @@
 import { NS_PER_MS } from "../../../base/duration.ts";
-import { PROXY_CONFIG, PROXY_FOLDER, PROXY_SOCKETS } from "../model/proxy_folder.ts";
+import { PROXY_CONFIG, PROXY_FOLDER, PROXY_SOCKETS } from "../../../model/proxy_folder.ts";
 import { WEB_PORTS } from "../../../model/service_domains.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 

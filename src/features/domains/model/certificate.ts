@@ -1,7 +1,7 @@
 import { int, obj, oneOf, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { metaFields } from "../../../model/meta.ts";
-import { WebSettings } from "../../../model/web_settings.ts";
+import type { WebSettings } from "../../../model/web_settings.ts";
 
 /**
  * Who signed a certificate:
@@ -32,6 +32,12 @@ export const Certificate = obj({
   RetryAt: opt(str),
 });
 export type Certificate = Infer<typeof Certificate>;
+
+declare module "../../../model/objects.ts" {
+  interface Objects {
+    certificate: Certificate;
+  }
+}
 
 /** Suffixes of names that exist only in private networks. No public authority signs such names. */
 const PRIVATE_ENDINGS =

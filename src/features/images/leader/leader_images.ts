@@ -32,7 +32,7 @@ import type { RpcContext, RpcStream } from "../../../model/rpc.ts";
 import { ImageCall } from "../model/calls.ts";
 import type { StoredFiles } from "../model/calls.ts";
 import { MissingImages } from "./missing_images.ts";
-import { OldImages } from "../node/old_images.ts";
+import { OldImages } from "./old_images.ts";
 import { PublicImages } from "./public_images.ts";
 import type { OpenedImage } from "./public_images.ts";
 import { ImageCopies } from "./copies.ts";

@@ -10,6 +10,7 @@ import type { Node } from "../../../model/node.ts";
 import type { Service } from "../../../model/service.ts";
 import type { ImageCall } from "../model/calls.ts";
 import { LeaderImages } from "./leader_images.ts";
+import { FEATURES } from "../../../wiring/features.ts";
 
 const digest = (letter: string) => `sha256:${letter.repeat(64)}`;
 const IMAGE = {
@@ -22,7 +23,7 @@ const IMAGE = {
  * image.
  */
 function world(Nodes: string[], refusal?: FleetError) {
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const change = (act: (tx: Transaction) => void) => {
     const tx = new Transaction(store, 0);
     act(tx);

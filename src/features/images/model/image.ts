@@ -34,6 +34,12 @@ export const Image = obj({
 });
 export type Image = Infer<typeof Image>;
 
+declare module "../../../model/objects.ts" {
+  interface Objects {
+    image: Image;
+  }
+}
+
 /** A node's description of an image that it has just stored. */
 export const PushedImage = obj({
   Name: str,

@@ -1,4 +1,3 @@
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { BlobStore } from "../adapters/blob_store.ts";
 import { ClassicStore } from "../adapters/classic_store.ts";
 import { openEngineImage } from "../adapters/engine_images.ts";
@@ -6,18 +5,34 @@ import { packInProcess } from "../adapters/pack_process.ts";
 import { serveLoopback } from "../adapters/loopback.ts";
 import type { LoopbackRegistry } from "../adapters/loopback.ts";
 import { disk } from "../../../adapters/health/machine.ts";
-import type { ClusterImages, LocalImages } from "../routes/registry/ports.ts";
+import type { LocalImages } from "../routes/registry/ports.ts";
 import { registryApp } from "../routes/registry/registry.ts";
 import { parseHostPort } from "../../../base/addresses.ts";
 import { FleetError } from "../../../base/errors.ts";
-import type { HttpAnswer } from "../../../base/http/answer.ts";
 import { resultLines } from "../../../base/http/result_lines.ts";
-import type { Logger } from "../../../base/log.ts";
-import type { NodeImages } from "../node/node_images.ts";
+import { NodeImages } from "../node/node_images.ts";
 import { ImageCleanup } from "./image_cleanup.ts";
 import { ownCommand } from "../../../wiring/own_command.ts";
 import { clusterImage, IMAGE_REGISTRY, isDigest } from "../../../model/cluster_image.ts";
+import type { Host } from "../../node_part.ts";
+import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import type { Manager } from "../../../roles/manager/manager.ts";
+import { jsonCall, longCall } from "../../../roles/exchange/node_calls.ts";
+import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
+import { LeaderImages } from "../leader/leader_images.ts";
+import { LeaderStreams } from "../node/leader_stream.ts";
+import { findImage } from "../core/catalogue.ts";
+import { openPublic } from "../adapters/public_registry.ts";
+import { runHelper } from "../../../adapters/host/run_helper.ts";
+import { realClock } from "../../../adapters/host/real_clock.ts";
+import { isOnPath } from "../../../base/installed.ts";
+import { helperProgram, isHelperName } from "../../../model/registry_login.ts";
 
+/**
+ * Time limit for a Docker credential helper to return a registry login. Tasks on any node may be
+ * waiting for that login.
+ */
+const HELPER_TIMEOUT_MS = 20_000;
 /** Time limit for getting a new copy of a damaged file. */
 const REPLACE_MS = 60 * 60_000;
 
@@ -27,15 +42,17 @@ const REPLACE_MS = 60 * 60_000;
  */
 export class OwnImages {
   readonly files: BlobStore;
+  readonly cluster: NodeImages;
   readonly #cleanup: ImageCleanup;
   readonly #classic: ClassicStore;
   readonly #local: LocalImages;
-  readonly #logger: Logger;
+  readonly #host: Host;
   readonly #closed = new AbortController();
   #registry: LoopbackRegistry | undefined;
-  #cluster: NodeImages | undefined;
+  #leader: LeaderImages | undefined;
 
-  constructor(dataDir: string, engine: EngineApi, logger: Logger) {
+  constructor(host: Host) {
+    const { options: { dataDir }, engine, logger, node } = host;
     this.files = new BlobStore(
       `${dataDir}/images`,
       (path) => disk(path).free,
@@ -49,15 +66,30 @@ export class OwnImages {
     this.#local = {
       open: (reference, signal) => openEngineImage(engine, this.#classic, reference, signal),
     };
-    this.#logger = logger;
+    this.#host = host;
+    const streams = new LeaderStreams(() => node.member());
+    this.cluster = new NodeImages({
+      nodeId: () => node.member().identity.nodeId,
+      leader: () => this.leaderOn(node.member().manager),
+      open: (call, signal) => streams.open(call, signal),
+      remove: async (name, reference, signal) => {
+        const { value: image } = await node.read((view) => findImage(view, name, reference));
+        if (!image) {
+          throw new FleetError("not-found", `the cluster has no image ${name}:${reference}`);
+        }
+        const tag = image.Digest === reference ? {} : { tag: reference };
+        await node.call("image.remove", { id: image.ID, ...tag, force: false }, signal);
+      },
+      clock: realClock,
+    });
   }
 
-  async start(cluster: NodeImages & ClusterImages): Promise<void> {
+  async start(): Promise<void> {
     await this.files.open();
-    this.#cluster = cluster;
+    const { cluster } = this;
     const app = registryApp({ files: this.files, cluster, local: this.#local });
     const { port } = parseHostPort(IMAGE_REGISTRY, 0);
-    this.#registry = await serveLoopback(port, (request) => app.fetch(request), this.#logger);
+    this.#registry = await serveLoopback(port, (request) => app.fetch(request), this.#host.logger);
     this.#cleanup.start(cluster);
   }
 
@@ -74,7 +106,7 @@ export class OwnImages {
    * registry needs no login.
    */
   async login(image: string, signal: AbortSignal): ReturnType<NodeImages["login"]> {
-    return clusterImage(image) ? undefined : await this.#cluster?.login(image, signal);
+    return clusterImage(image) ? undefined : await this.cluster.login(image, signal);
   }
 
   pulled(name: string): void {
@@ -90,7 +122,7 @@ export class OwnImages {
    * Returns whether this node can get the image from the cluster.
    */
   async share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean> {
-    return await this.#cluster?.share(image, auth, signal) ?? false;
+    return await this.cluster.share(image, auth, signal);
   }
 
   /**
@@ -102,31 +134,46 @@ export class OwnImages {
     return problem === undefined ? {} : { Problem: problem };
   }
 
-  /**
-   * Returns the answer to a request from the leader, or undefined if the request is not about
-   * images.
-   */
-  answer(path: string, query: URLSearchParams, signal: AbortSignal): HttpAnswer | undefined {
-    switch (path) {
-      case "image-file": {
+  lead(leader: Leader): void {
+    const { engine } = this.#host;
+    const images = new LeaderImages({
+      ...leader,
+      files: this.files,
+      openPublic: (image, login, signal) => openPublic(engine, image, login, signal),
+      credentialsOf: (helper, registry) =>
+        runHelper(helper, ["get"], registry, { timeoutMs: HELPER_TIMEOUT_MS }),
+    });
+    this.#leader = images;
+    images.start(leader.group);
+  }
+
+  /** The leader's side of the image store; undefined unless `manager` leads. */
+  leaderOn(manager: Manager | undefined): LeaderImages | undefined {
+    return manager?.leaderWork && this.#leader;
+  }
+
+  calls(): NodeCalls {
+    return {
+      "credential-helper": jsonCall((query) => {
+        const name = query.get("name") ?? "";
+        return { Installed: isHelperName(name) && isOnPath(helperProgram(name)) };
+      }),
+      "image-file": (query) => {
         const offset = Number(query.get("offset") ?? 0);
         const body = this.files.read(query.get("digest") ?? "", offset);
         return { status: 200, contentType: "application/octet-stream", body };
-      }
-      case "image-upload": {
+      },
+      "image-upload": (query) => {
         const body = this.files.follow(query.get("upload") ?? "");
         return { status: 200, contentType: "application/octet-stream", body };
-      }
-      case "image-follow":
-        return resultLines(() => this.#follow(query.get("upload") ?? "", signal));
-      case "image-keep": {
+      },
+      "image-follow": longCall((query, signal) => this.#follow(query.get("upload") ?? "", signal)),
+      "image-keep": (query, signal) => {
         const digests = (query.get("files") ?? "").split(",").filter(isDigest);
         return resultLines(() => this.#keep(digests, signal));
-      }
-      case "image-sweep":
-        return resultLines(() => this.#cleanup.prune());
-    }
-    return undefined;
+      },
+      "image-sweep": longCall(() => this.#cleanup.prune()),
+    };
   }
 
   /**
@@ -134,7 +181,7 @@ export class OwnImages {
    * and stores a local copy.
    */
   async #follow(upload: string, signal: AbortSignal): Promise<void> {
-    await this.files.put(undefined, this.#cluster!.follow(upload, signal));
+    await this.files.put(undefined, this.cluster.follow(upload, signal));
   }
 
   /**
@@ -144,8 +191,8 @@ export class OwnImages {
    */
   async #replace(digest: string): Promise<void> {
     const message = "a file of an image was damaged on this disk, and is deleted";
-    this.#logger.log("warn", message, { digest });
-    const cluster = this.#cluster!;
+    this.#host.logger.log("warn", message, { digest });
+    const cluster = this.cluster;
     const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(REPLACE_MS)]);
     try {
       if (!(await cluster.held(signal)).includes(digest)) return;
@@ -160,7 +207,7 @@ export class OwnImages {
   async #keep(digests: readonly string[], signal: AbortSignal): Promise<void> {
     for (const digest of digests) {
       if (await this.files.size(digest) !== undefined) continue;
-      await this.files.put(digest, this.#cluster!.read(digest, 0, signal));
+      await this.files.put(digest, this.cluster.read(digest, 0, signal));
     }
     for (const digest of digests) {
       if (await this.files.size(digest) !== undefined) continue;

@@ -6,12 +6,13 @@ import { Group } from "../../../base/group.ts";
 import { silentLogger } from "../../../base/log.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "../../../core/control/methods.ts";
 import { perform } from "../../../core/control/perform.ts";
-import { decodeChanges, encodeChanges } from "../../../core/store/codec.ts";
 import { MemoryStore } from "../../../core/store/memory_store.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
 import type { RepoSpec } from "../model/repo.ts";
 import { startRepos } from "./leader_repos.ts";
 import type { RepoTools } from "./tools.ts";
+import { decodeChanges, encodeChanges } from "../../../../tests/support/codec.ts";
+import { FEATURES } from "../../../wiring/features.ts";
 
 const EVERY_MS = 120_000;
 
@@ -21,7 +22,7 @@ const EVERY_MS = 120_000;
  */
 async function world(spec: Partial<RepoSpec> = {}) {
   const clock = new ManualClock();
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   let ids = 0;
   const write = <T>(change: (tx: Transaction) => T): T => {
     const tx = new Transaction(store, clock.now());

@@ -77,6 +77,12 @@ export const Repo = obj({
 });
 export type Repo = Infer<typeof Repo>;
 
+declare module "../../../model/objects.ts" {
+  interface Objects {
+    repo: Repo;
+  }
+}
+
 export type RepoSecret = keyof typeof REPO_SECRETS;
 
 export const repoSecretName = (repo: string, kind: RepoSecret): string =>

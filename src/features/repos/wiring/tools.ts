@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import type { AgentOptions, CliEnvironment } from "../../../../cli/environment.ts";
+import type { CliEnvironment } from "../../../../cli/environment.ts";
 import type { ApiClient } from "../../../../cli/client.ts";
 import type { DeployHooks } from "../../../../cli/stack/deploy.ts";
 import type { VerbContext } from "../../../../cli/verb.ts";
@@ -14,8 +14,7 @@ import { shortCommit } from "../model/repo_state.ts";
 import type { RepoJob, RepoTools } from "../leader/tools.ts";
 import { fileReader } from "../../../wiring/file_reader.ts";
 import { REPO_LABEL } from "../../../model/repo_names.ts";
-
-type Api = (user: string) => (request: Request) => Promise<Response>;
+import type { Host } from "../../node_part.ts";
 
 /** When more deployments than this run in parallel, each deployment polls its tasks less often. */
 const USUAL_DEPLOYMENTS = 4;
@@ -27,15 +26,15 @@ const FAILURE = /: (failed|rolled back): |^ {4}task \S+: /;
  * agent's API as a user named after the repository. Another process reads the stack's files for it.
  */
 export class OwnRepos implements RepoTools {
-  /** The agent's API; undefined while the agent starts. */
-  api: Api | undefined;
+  readonly #api: Host["api"];
   readonly #folder: string;
   readonly #host: string;
   readonly #env: CliEnvironment;
   /** Number of running deployments. Most of them only wait for tasks. */
   #deploying = 0;
 
-  constructor({ dataDir, socket }: AgentOptions, env: CliEnvironment) {
+  constructor({ options: { dataDir, socket }, env, api }: Host) {
+    this.#api = api;
     this.#folder = `${resolve(dataDir)}/repos`;
     this.#host = `unix://${socket}`;
     this.#env = env;
@@ -175,7 +174,7 @@ export class OwnRepos implements RepoTools {
     { repo, commit, leading }: Pick<RepoJob, "repo" | "commit" | "leading">,
   ): Promise<ApiClient> {
     const { connect } = await import("../../../../cli/client.ts");
-    const api = this.api?.(`repo ${repo} at ${shortCommit(commit)}`);
+    const api = this.#api(`repo ${repo} at ${shortCommit(commit)}`);
     if (!api) throw new FleetError("unavailable", "the agent is still starting");
     return connect(this.#host, undefined, undefined, (url, { client, ...init }) => {
       if (leading.aborted) throw new FleetError("unavailable", "another manager leads now");

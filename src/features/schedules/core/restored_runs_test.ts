@@ -3,10 +3,11 @@ import { MemoryStore } from "../../../core/store/memory_store.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
 import { timeText } from "../../../model/meta.ts";
 import { endOldRuns } from "./restored_runs.ts";
+import { FEATURES } from "../../../wiring/features.ts";
 
 Deno.test("runs that were in progress when the state was saved do not start again much later", () => {
   const now = Date.UTC(2026, 0, 15);
-  const tx = new Transaction(new MemoryStore(), now);
+  const tx = new Transaction(new MemoryStore(FEATURES), now);
   const run = (hoursAgo: number, Index: number) => ({
     Due: timeText(now - hoursAgo * 3_600_000),
     State: "running" as const,

@@ -1,12 +1,16 @@
 import { restartPolicyOf } from "../../../model/defaults.ts";
 import { workingSchedule } from "../../../model/schedule.ts";
-import { isJobMode, isPaused, isRollingOut, modeOf, replicasOf } from "../../../model/service.ts";
+import { isPaused, isRollingOut, modeOf, replicasOf } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
 import type { ServiceMode } from "../../../model/service_spec.ts";
 import { isTerminal } from "../../../model/task_state.ts";
-import type { Task } from "../../../model/task.ts";
 import type { Draft } from "../../../core/orchestrator/draft.ts";
-import { endRun, errorOf } from "../../../core/orchestrator/runs.ts";
+import {
+  endRun,
+  errorOf,
+  lastBeforeRestart,
+  openRestart,
+} from "../../../core/orchestrator/runs.ts";
 import { isLive, nodeKey, slotKey, slotsOf } from "../../../core/orchestrator/slots.ts";
 import type { Slot } from "../../../core/orchestrator/slots.ts";
 
@@ -44,17 +48,6 @@ export function restartedOnSchedule(
 }
 
 /**
- * True if the current spec version was created by a scheduled restart that is still in progress. A
- * failure of such a restart does not trigger a rollback, because switching to another spec would
- * not help.
- */
-export function isScheduledRestart({ Schedule, SpecVersion }: Service): boolean {
-  return Schedule?.Runs.some(({ State, Index }) =>
-    State === "running" && Index !== undefined && Index === SpecVersion?.Index
-  ) ?? false;
-}
-
-/**
  * Records the result of a scheduled restart. For a long-running service, the run is complete once
  * the new tasks are running. For other services, the run ends when the new tasks have exited.
  */
@@ -79,24 +72,6 @@ export function judgeRestart(draft: Draft): void {
     const failed = newest.some(({ Status }) => Status.State !== "complete");
     endRun(draft, since, failed ? "failed" : "complete", failed ? errorOf(newest) : undefined);
   }
-}
-
-/** The spec version of the scheduled restart in progress, if any. */
-function openRestart({ Schedule, Spec }: Service): number | undefined {
-  if (isJobMode(modeOf(Spec))) return undefined;
-  return Schedule?.Runs.findLast(({ State }) => State === "running")?.Index;
-}
-
-/**
- * If a scheduled restart is in progress, returns the last task that the slot had before the
- * restart. The reaper must not delete this task, because the task's final state is needed to decide
- * when the restart is complete.
- */
-export function lastBeforeRestart(service: Service, tasks: readonly Task[]): Task | undefined {
-  const since = openRestart(service);
-  return since === undefined
-    ? undefined
-    : tasks.find(({ SpecVersion }) => (SpecVersion?.Index ?? 0) < since);
 }
 
 /**

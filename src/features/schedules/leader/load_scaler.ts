@@ -15,9 +15,10 @@ import { replicasOf } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
 import type { Task } from "../../../model/task.ts";
 import { isLostRace } from "../../../roles/manager/control_loop.ts";
-import type { RequestRates } from "./request_rates.ts";
+import { RequestRates } from "./request_rates.ts";
 import type { Writer } from "../../../roles/manager/writer.ts";
 import { waitsForOwnNode } from "../../volumes/model/data_waits.ts";
+import type { Leader } from "../../../roles/manager/cluster_work.ts";
 
 /** Time between two measurements; the CPU use is the average over this time. */
 const LOOK_MS = 10_000;
@@ -250,4 +251,10 @@ function countersOf(given: unknown): Counters {
     cpuNs: numberOf(cpu?.cpu_usage?.total_usage),
     memory: Math.max(0, numberOf(memory?.usage) - numberOf(cached)),
   };
+}
+
+export function leadScaling(leader: Leader): void {
+  const requests = new RequestRates(leader);
+  const scaler = new LoadScaler({ ...leader, requests, ask: leader.askTask });
+  leader.group.go("load scaler", (signal) => scaler.run(signal));
 }

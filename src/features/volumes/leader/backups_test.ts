@@ -6,7 +6,6 @@ import { FleetError } from "../../../base/errors.ts";
 import type { HttpAnswer } from "../../../base/http/answer.ts";
 import { silentLogger } from "../../../base/log.ts";
 import { perform } from "../../../core/control/perform.ts";
-import { decodeChanges, encodeChanges } from "../../../core/store/codec.ts";
 import { MemoryStore } from "../../../core/store/memory_store.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
 import type { Cluster } from "../../../model/cluster.ts";
@@ -17,13 +16,15 @@ import { VolumeBackups } from "./backups.ts";
 import type { BackupRequest } from "./backup_requests.ts";
 import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
+import { decodeChanges, encodeChanges } from "../../../../tests/support/codec.ts";
+import { FEATURES } from "../../../wiring/features.ts";
 
 const SAVED = { snapshot: "1234567890", bytes: 100, added: 10, pauseMs: 5 };
 
 /** Sets up a leader with a store, and a fake node whose responses the test supplies. */
 function world(Volumes: { Level?: number } = {}) {
   const clock = new ManualClock();
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   let ids = 0;
   const newId = () => `job${++ids}`;
   const write = <T>(change: (tx: Transaction) => T): T => {

@@ -8,10 +8,11 @@ import { Transaction } from "../../../core/store/transaction.ts";
 import type { Node } from "../../../model/node.ts";
 import { VolumeCopies } from "./copies.ts";
 import { VolumeWork } from "./work.ts";
+import { FEATURES } from "../../../wiring/features.ts";
 
 Deno.test("a failed copy is tried again soon, and then ever more rarely", async () => {
   const clock = new ManualClock();
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const tx = new Transaction(store, clock.now());
   for (const ID of ["node1", "node2"]) {
     const Description = { Hostname: ID, Volumes: {} };
@@ -39,7 +40,7 @@ Deno.test("a failed copy is tried again soon, and then ever more rarely", async 
 Deno.test("a node learns whether its copy of another replica's data can be replaced", async () => {
   const spare = async (State: "ready" | "down", From = "node1") => {
     const clock = new ManualClock();
-    const store = new MemoryStore();
+    const store = new MemoryStore(FEATURES);
     const tx = new Transaction(store, clock.now());
     const ids = ["node1", "node2", "node3"];
     for (const ID of ids) {

@@ -12,6 +12,7 @@ import { DATA_LEVEL } from "../../../model/volume.ts";
 import { VolumeMoves } from "./moves.ts";
 import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
+import { FEATURES } from "../../../wiring/features.ts";
 
 const OFFER = {
   port: 1,
@@ -27,7 +28,7 @@ function world(
   names: readonly string[] = ["data"],
 ) {
   const clock = new ManualClock();
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   /** Set `refusal.isOn` to make the managers reject all writes. */
   const refusal = { isOn: false };
   let ids = 0;

@@ -12,10 +12,11 @@ import { volumesFingerprint } from "../../../model/volume.ts";
 import { VolumeReports } from "./reports.ts";
 import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
+import { FEATURES } from "../../../wiring/features.ts";
 
 function setUp() {
   const clock = new ManualClock();
-  const store = new MemoryStore();
+  const store = new MemoryStore(FEATURES);
   const write = <T>(change: (tx: Transaction) => T): T => {
     const tx = new Transaction(store, clock.now());
     const result = change(tx);

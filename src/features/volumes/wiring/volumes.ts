@@ -3,8 +3,6 @@ import { installCommand, programsOf } from "../../../base/programs.ts";
 import { FleetError } from "../../../base/errors.ts";
 import type { HttpAnswer } from "../../../base/http/answer.ts";
 import { resultLines } from "../../../base/http/result_lines.ts";
-import type { Logger } from "../../../base/log.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { NodeVolumes } from "../adapters/node_volumes.ts";
 import type { Quiet } from "../adapters/node_volumes.ts";
 import type { Store } from "../adapters/received_data.ts";
@@ -14,6 +12,9 @@ import type { VolumeSupport } from "../../../model/node.ts";
 import { isDataName } from "../../../model/task_data.ts";
 import { DATA_LEVEL } from "../../../model/volume.ts";
 import { backupSupport, OwnBackups } from "./volume_backups.ts";
+import { longCall } from "../../../roles/exchange/node_calls.ts";
+import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
+import type { Host } from "../../node_part.ts";
 
 const PROGRESS_MS = 1_000;
 const LIST_TIMEOUT_MS = 15_000;
@@ -26,16 +27,12 @@ const Parts = list(obj({ name: str, continues: bool, isSpare: bool }));
 /** Handles the leader's requests about this node's volumes. */
 export class OwnVolumes {
   readonly #volumes: NodeVolumes;
-  /**
-   * Pulls an image for a task that is about to move to this node. The default does nothing; the
-   * code that runs this node's tasks installs the real function.
-   */
-  fetchImage: (image: string, auth: string | undefined, signal: AbortSignal) => Promise<void> =
-    () => Promise.resolve();
+  readonly #tasks: Host["tasks"];
   readonly #backups: OwnBackups;
   #expiry: ReturnType<typeof setInterval> | undefined;
 
-  constructor(engine: EngineApi, dataDir: string, logger: Logger) {
+  constructor({ engine, options: { dataDir }, logger, tasks }: Host) {
+    this.#tasks = tasks;
     this.#volumes = new NodeVolumes(engine, dataDir, logger);
     this.#backups = new OwnBackups(engine, this.#volumes, dataDir);
   }
@@ -76,111 +73,113 @@ export class OwnVolumes {
     return { Problem, ...support };
   }
 
-  /**
-   * Returns the answer to a request from the leader, or undefined if the request is not about
-   * volumes.
-   */
-  answer(path: string, query: URLSearchParams, signal: AbortSignal): HttpAnswer | undefined {
+  calls(): NodeCalls {
     const volumes = this.#volumes;
-    const text = (key: string) => query.get(key) ?? "";
-    const texts = (key: string) => decode(list(str), JSON.parse(query.get(key) ?? "[]"), key);
-    const name = () => dataName(text("name"));
-    const names = () => texts("names").map(dataName);
-    const quiet = () => oneOf(QUIETS, query.get("quiet"));
-    const source = () => ({
-      store: store(),
-      address: text("address"),
-      ticket: {
-        port: Number(text("port")),
-        ticket: text("ticket"),
-        certificate: text("certificate"),
-      },
-      first: text("first") === "true",
-    });
-    const store = () => oneOf(STORES, query.get("store"));
-    switch (path) {
-      case "volumes":
-        return resultLines(() => volumes.withData(signal));
-      case "data":
-        return resultLines(() => volumes.describe(texts("folders"), signal));
-      case "volume-sizes":
-        return resultLines(async () => {
-          const [Volumes, Aside] = await Promise.all([
-            volumes.sizes(signal, names()),
-            volumes.received.aside(signal),
-          ]);
-          return { Volumes, Aside };
-        });
-      case "volume-offer":
-        return resultLines(() => volumes.offer(name(), quiet(), signal));
-      case "volume-fetch":
-        return withProgress(signal, (onBytes, open) =>
+    return {
+      ...this.#backups.calls(),
+      "volumes": longCall((_, signal) => volumes.withData(signal)),
+      "data": longCall((query, signal) => volumes.describe(texts(query, "folders"), signal)),
+      "volume-sizes": longCall(async (query, signal) => {
+        const [Volumes, Aside] = await Promise.all([
+          volumes.sizes(signal, names(query)),
+          volumes.received.aside(signal),
+        ]);
+        return { Volumes, Aside };
+      }),
+      "volume-offer": longCall((query, signal) => volumes.offer(name(query), quiet(query), signal)),
+      "volume-fetch": (query, signal) =>
+        withProgress(signal, (onBytes, open) =>
           volumes.received.fetch(
             {
-              ...source(),
-              name: name(),
-              continues: text("continues") === "true",
-              isSpare: text("spare") === "true",
-              bytes: Number(text("bytes")),
-              holes: text("holes") !== "false",
-              compare: text("compare") === "true",
-              checksum: text("checksum") === "true",
+              ...source(query),
+              name: name(query),
+              continues: text(query, "continues") === "true",
+              isSpare: text(query, "spare") === "true",
+              bytes: Number(text(query, "bytes")),
+              holes: text(query, "holes") !== "false",
+              compare: text(query, "compare") === "true",
+              checksum: text(query, "checksum") === "true",
             },
             onBytes,
             open,
-          ).then(() => ({})));
-      case "data-offer":
-        return resultLines(() => volumes.offerAll(names(), quiet(), signal));
-      case "data-fetch":
-        return withProgress(signal, async (onBytes, open) => {
-          const parts = decode(Parts, JSON.parse(text("parts")), "parts");
+          ).then(() => ({}))),
+      "data-offer": longCall((query, signal) =>
+        volumes.offerAll(names(query), quiet(query), signal)
+      ),
+      "data-fetch": (query, signal) =>
+        withProgress(signal, async (onBytes, open) => {
+          const parts = decode(Parts, JSON.parse(text(query, "parts")), "parts");
           for (const { name } of parts) dataName(name);
-          const last = query.has("at") ? { at: text("at"), from: text("from") } : undefined;
+          const last = query.has("at")
+            ? { at: text(query, "at"), from: text(query, "from") }
+            : undefined;
           return {
-            Labels: await volumes.received.fetchAll({ ...source(), parts, last }, onBytes, open),
+            Labels: await volumes.received.fetchAll(
+              { ...source(query), parts, last },
+              onBytes,
+              open,
+            ),
           };
-        });
-      case "data-sent":
-        return resultLines(() =>
-          volumes.sent(names(), { move: text("move"), at: text("at") }, signal)
+        }),
+      "data-sent": longCall((query, signal) =>
+        volumes.sent(names(query), { move: text(query, "move"), at: text(query, "at") }, signal)
+      ),
+      "data-adopted": longCall((query, signal) =>
+        volumes.received.isAdopted(name(query), text(query, "at"), signal)
+      ),
+      "data-leave": longCall((query, signal) =>
+        volumes.leave(name(query), text(query, "move"), signal)
+      ),
+      "data-prune": longCall((query, signal) =>
+        volumes.received.removeAside(signal, texts(query, "ids"))
+      ),
+      "volume-image": longCall(async (query, signal) =>
+        await this.#tasks()?.fetchImage(
+          query.get("image") ?? "",
+          query.get("auth") ?? undefined,
+          signal,
+        )
+      ),
+      "volume-keep": longCall((query, signal) => volumes.received.keep(name(query), signal)),
+      "volume-adopt": longCall((query, signal) => {
+        const labels = JSON.parse(query.get("labels") ?? "{}") as Record<string, string>;
+        return volumes.received.adopt(
+          name(query),
+          store(query),
+          labels,
+          signal,
+          query.get("at") ?? undefined,
         );
-      case "data-adopted":
-        return resultLines(() => volumes.received.isAdopted(name(), text("at"), signal));
-      case "data-leave":
-        return resultLines(() => volumes.leave(name(), text("move"), signal));
-      case "data-prune":
-        return resultLines(() => volumes.received.removeAside(signal, texts("ids")));
-      case "volume-image":
-        return resultLines(() =>
-          this.fetchImage(query.get("image") ?? "", query.get("auth") ?? undefined, signal)
-        );
-      case "volume-keep":
-        return resultLines(() => volumes.received.keep(name(), signal));
-      case "volume-adopt":
-        return resultLines(() => {
-          const labels = JSON.parse(query.get("labels") ?? "{}") as Record<string, string>;
-          return volumes.received.adopt(
-            name(),
-            store(),
-            labels,
-            signal,
-            query.get("at") ?? undefined,
-          );
-        });
-      case "volume-flush":
-        return resultLines(() => volumes.flush(name(), signal));
-      case "volume-drop":
-        return resultLines(() =>
-          volumes.received.drop(name(), store(), signal, text("last") === "true")
-        );
-      case "volume-remove":
-        return resultLines(() => volumes.remove(name(), signal));
-      case "volume-clear":
-        return resultLines(() => volumes.received.removeAside(signal));
-    }
-    return this.#backups.answer(path, query, signal);
+      }),
+      "volume-flush": longCall((query, signal) => volumes.flush(name(query), signal)),
+      "volume-drop": longCall((query, signal) =>
+        volumes.received.drop(name(query), store(query), signal, text(query, "last") === "true")
+      ),
+      "volume-remove": longCall((query, signal) => volumes.remove(name(query), signal)),
+      "volume-clear": longCall((_, signal) => volumes.received.removeAside(signal)),
+    };
   }
 }
+
+type Query = URLSearchParams;
+
+const text = (query: Query, key: string): string => query.get(key) ?? "";
+const texts = (query: Query, key: string): readonly string[] =>
+  decode(list(str), JSON.parse(query.get(key) ?? "[]"), key);
+const name = (query: Query): string => dataName(text(query, "name"));
+const names = (query: Query): string[] => texts(query, "names").map(dataName);
+const quiet = (query: Query): Quiet => oneOf(QUIETS, query.get("quiet"));
+const store = (query: Query): Store => oneOf(STORES, query.get("store"));
+const source = (query: Query) => ({
+  store: store(query),
+  address: text(query, "address"),
+  ticket: {
+    port: Number(text(query, "port")),
+    ticket: text(query, "ticket"),
+    certificate: text(query, "certificate"),
+  },
+  first: text(query, "first") === "true",
+});
 
 /** Answers with the number of received bytes, every second and at the end. */
 function withProgress(

@@ -1,4 +1,4 @@
-import type { ContainerSpec } from "../../../model/container_spec.ts";
+import type { ContainerSpec } from "./container_spec.ts";
 
 /** The folder in the proxy's containers to which the agent writes the proxy's files. */
 export const PROXY_FOLDER = "/run/fleet";

@@ -1,0 +1,48 @@
+import type { StoredFeature } from "../../model/objects.ts";
+import type { Service } from "../../model/service.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
+import type { View } from "../../model/view.ts";
+import type { Transaction } from "../store/transaction.ts";
+import type { ControlContext } from "./context.ts";
+import type { ControlArgs, ControlMethod, ControlResult } from "./methods.ts";
+
+export type Handlers<Names extends ControlMethod = ControlMethod> = {
+  readonly [M in Names]: (context: ControlContext, args: ControlArgs<M>) => ControlResult<M>;
+};
+
+type Context = Pick<ControlContext, "tx" | "newId">;
+
+export interface Settled {
+  /** Fields to store with the service. */
+  readonly stored: Partial<Service>;
+  readonly warnings: readonly string[];
+}
+
+/** What a feature adds to the changes that people can request. */
+export interface ControlFeature extends StoredFeature {
+  readonly methods?: Partial<Handlers>;
+  /** For the first word of methods without an `id`: what the audit log names as their object. */
+  readonly audited?: Readonly<Record<string, "name" | "cluster">>;
+  /** Runs before the ports of a service's new spec are checked. */
+  makeRoom?(context: Pick<Context, "tx">, spec: ServiceSpec, id: string): void;
+  /** Runs before a service's new spec is stored. @throws FleetError to refuse the spec */
+  settle?(context: Context, spec: ServiceSpec, id: string): Settled;
+  /** Corrects what may have changed since the backup from which the cluster was restored. */
+  afterRestore?(tx: Transaction): void;
+  /** Whether some people may change only their own stacks. */
+  separatesStacks?(view: View): boolean;
+}
+
+export const controlFeatures = (view: View): readonly ControlFeature[] => view.features;
+
+export function makeRoom(context: Pick<Context, "tx">, spec: ServiceSpec, id: string): void {
+  for (const feature of controlFeatures(context.tx)) feature.makeRoom?.(context, spec, id);
+}
+
+export function settleFeatures(context: Context, spec: ServiceSpec, id: string): Settled {
+  const all = controlFeatures(context.tx).flatMap((one) => one.settle?.(context, spec, id) ?? []);
+  return {
+    stored: Object.assign({}, ...all.map(({ stored }) => stored)),
+    warnings: all.flatMap(({ warnings }) => warnings),
+  };
+}

@@ -1,0 +1,71 @@
+import type { Handlers } from "../../../core/control/feature.ts";
+import type { SIGNERS } from "../model/certificate.ts";
+import type { WebSettings } from "../../../model/web_settings.ts";
+import {
+  bringCertificate,
+  keepWebKeys,
+  planRenewal,
+  putCertificate,
+  recordFailure,
+  removeCertificate,
+  retryCertificate,
+  updateWeb,
+} from "./certificates.ts";
+
+interface Methods {
+  /** Changes the settings for the cluster's domains. */
+  "web.update": {
+    args: {
+      settings: Partial<
+        Pick<WebSettings, "Email" | "Authority" | "AuthorityRoot" | "DnsHook" | "Config">
+      >;
+    };
+    result: null;
+  };
+  "web.keep": {
+    args: {
+      account?: NonNullable<WebSettings["Accounts"]>[number];
+      root?: { readonly cert: string; readonly key: string };
+      /** The directory URL of a CA that no longer recognizes the cluster's account. */
+      lost?: string;
+    };
+    result: null;
+  };
+  /** Stores a certificate that the leader has ordered or signed. `name` is the host. */
+  "certificate.put": {
+    args: {
+      name: string;
+      signer: typeof SIGNERS[number];
+      chain: string;
+      key: string;
+      until: string;
+      renewAt?: string;
+    };
+    result: null;
+  };
+  /** Stores a user-supplied certificate. Only another user-supplied certificate can replace it. */
+  "certificate.bring": { args: { name: string; chain: string; key: string }; result: null };
+  "certificate.failed": {
+    /** If `counts` is true, the failure increases the retry backoff. */
+    args: { name: string; problem: string; retryAt: string; counts: boolean };
+    result: null;
+  };
+  "certificate.plan": { args: { name: string; renewAt: string }; result: null };
+  "certificate.retry": { args: { name: string }; result: null };
+  "certificate.remove": { args: { name: string }; result: null };
+}
+
+declare module "../../../core/control/methods.ts" {
+  interface ControlMethods extends Methods {}
+}
+
+export const methods: Handlers<keyof Methods> = {
+  "web.update": updateWeb,
+  "web.keep": keepWebKeys,
+  "certificate.put": putCertificate,
+  "certificate.bring": bringCertificate,
+  "certificate.failed": recordFailure,
+  "certificate.plan": planRenewal,
+  "certificate.retry": retryCertificate,
+  "certificate.remove": removeCertificate,
+};

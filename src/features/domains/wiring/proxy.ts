@@ -1,0 +1,74 @@
+import type { Engine } from "../../../adapters/docker/engine.ts";
+import type { TaskFolders } from "../../../adapters/docker/task_files.ts";
+import { Haproxy } from "../adapters/haproxy.ts";
+import { PROXY_FOLDER, readsProxyFolder } from "../../../model/proxy_folder.ts";
+import { WebProxy } from "../node/web_proxy.ts";
+import type { Host } from "../../node_part.ts";
+import { jsonCall } from "../../../roles/exchange/node_calls.ts";
+import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
+import { realClock } from "../../../adapters/host/real_clock.ts";
+import { FleetError } from "../../../base/errors.ts";
+
+const PREPARE_TIMEOUT_MS = 30_000;
+
+/**
+ * Folder for a proxy task's files. The name is short, because the path of a Unix socket is limited
+ * to 107 bytes.
+ */
+const FOLDER = "w";
+
+/**
+ * Creates the adapter that configures the proxy's containers. `taskFolder` contains one subfolder
+ * per task, named after the task's ID.
+ */
+function proxyHost(engine: Engine, taskFolder: string): Haproxy {
+  return new Haproxy({
+    engine,
+    folderOf: (taskId) => `${taskFolder}/${taskId}/${FOLDER}`,
+    hasIPv6: () => {
+      try {
+        return Deno.readTextFileSync("/proc/net/if_inet6") !== "";
+      } catch {
+        return false;
+      }
+    },
+  });
+}
+
+/** The proxy on this node. It is made anew each time that the node begins to run tasks. */
+export class OwnProxy {
+  readonly #host: Host;
+  #proxy: WebProxy | undefined;
+
+  constructor(host: Host) {
+    this.#host = host;
+  }
+
+  begin(taskFolder: string): { proxy: WebProxy; folders: TaskFolders } {
+    const { engine, logger, tasks } = this.#host;
+    const proxy = this.#proxy = new WebProxy({
+      host: proxyHost(engine, taskFolder),
+      tasks: () => tasks()?.worker.localTasks() ?? [],
+      clock: realClock,
+      logger,
+    });
+    const folders: TaskFolders = {
+      isFor: (task) => readsProxyFolder(task.Spec.ContainerSpec),
+      prepare: async (task, inside) => {
+        await proxy.prepare(task, AbortSignal.timeout(PREPARE_TIMEOUT_MS));
+        return { source: `${inside}/${FOLDER}`, target: PROXY_FOLDER, isWritable: true };
+      },
+    };
+    return { proxy, folders };
+  }
+
+  calls(): NodeCalls {
+    return {
+      "proxy-requests": jsonCall(async () => await this.#proxy?.requests() ?? {}),
+      "proxy-check": jsonCall(async (query, signal) => {
+        if (!this.#proxy) throw new FleetError("not-found", "no proxy runs on this node");
+        return { Problem: await this.#proxy.check(query.get("config") ?? "", signal) ?? "" };
+      }),
+    };
+  }
+}

@@ -1,0 +1,31 @@
+import type { Handlers } from "../../../core/control/feature.ts";
+import type { PushedImage } from "../model/image.ts";
+import type { RegistryLogin } from "../../../model/registry_login.ts";
+import { placeImage, putImage, removeImage } from "./control.ts";
+import { logIn, logOut } from "./registries.ts";
+
+interface Methods {
+  /** Records an image that a node has stored. */
+  "image.put": { args: { image: PushedImage; nodeId: string }; result: { id: string } };
+  /** Records whether a node has all files of an image. */
+  "image.place": { args: { id: string; nodeId: string; isThere: boolean }; result: null };
+  /**
+   * Removes a tag, or the whole image if `tag` is omitted. Removing the last tag also removes the
+   * image.
+   */
+  "image.remove": { args: { id: string; tag?: string; force: boolean }; result: null };
+  "registry.login": { args: { login: Omit<RegistryLogin, "CreatedAt"> }; result: null };
+  "registry.logout": { args: { server: string }; result: null };
+}
+
+declare module "../../../core/control/methods.ts" {
+  interface ControlMethods extends Methods {}
+}
+
+export const methods: Handlers<keyof Methods> = {
+  "image.put": putImage,
+  "image.place": placeImage,
+  "image.remove": removeImage,
+  "registry.login": logIn,
+  "registry.logout": logOut,
+};

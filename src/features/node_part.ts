@@ -1,0 +1,57 @@
+import type { AgentOptions, CliEnvironment } from "../../cli/environment.ts";
+import type { Engine } from "../adapters/docker/engine.ts";
+import type { DockerExecutor, DockerExecutorOptions } from "../adapters/docker/executor.ts";
+import type { TaskFolders } from "../adapters/docker/task_files.ts";
+import type { Backend } from "../api/backend.ts";
+import type { Duplex } from "../base/duplex.ts";
+import type { Logger } from "../base/log.ts";
+import type { RouteTable } from "../model/rpc.ts";
+import type { Agent, AgentProxy } from "../roles/agent/agent.ts";
+import type { WitnessDoor } from "../roles/agent/lease_ports.ts";
+import type { ListVolumes } from "../roles/agent/volume_news.ts";
+import type { NodeCalls } from "../roles/exchange/node_calls.ts";
+import type { Leader } from "../roles/manager/cluster_work.ts";
+import type { Manager } from "../roles/manager/manager.ts";
+import type { FleetNode } from "../roles/node/fleet_node.ts";
+
+export type RunningTasks = Pick<Agent, "worker"> & Pick<DockerExecutor, "fetchImage">;
+
+/** What the agent's process gives to a feature. */
+export interface Host {
+  readonly options: AgentOptions;
+  readonly env: CliEnvironment;
+  readonly engine: Engine;
+  readonly logger: Logger;
+  readonly node: FleetNode;
+  /** The agent's API with all rights. The audit log names `user`. */
+  readonly api: (user: string) => (request: Request) => Promise<Response>;
+  /** Undefined until the node is in a cluster. */
+  readonly tasks: () => RunningTasks | undefined;
+}
+
+/** The effects that the kernel leaves to features. At most one feature provides each. */
+export interface Ports
+  extends
+    Partial<Pick<Backend, "findPerson" | "registryLogin">>,
+    Pick<DockerExecutorOptions, "imageSources" | "imageSupport" | "volumeSupport"> {
+  readonly dialRegistry?: () => Promise<Duplex>;
+  readonly listVolumes?: ListVolumes;
+  readonly witnessDoor?: () => WitnessDoor;
+  readonly beginProxy?: (taskFolder: string) => {
+    readonly proxy: AgentProxy & { readonly problems: ReadonlyMap<string, string> };
+    readonly folders: TaskFolders;
+  };
+}
+
+/** What a feature does in the agent's process. `own` is what `open` has returned. */
+export interface NodeFeature<Own extends object> {
+  /** If the result has `start` and `close`, they run before the node starts and stops. */
+  open?(host: Host): Own;
+  ports?(own: Own): Ports;
+  /** What managers can ask of each node. */
+  nodeCalls?(own: Own): NodeCalls;
+  /** What nodes can ask of a manager. `core/pki/route_roles.ts` says who may ask. */
+  managerCalls?(table: RouteTable, manager: () => Manager, own: Own): void;
+  /** Starts the feature's loops each time that this node becomes the leader. */
+  lead?(leader: Leader, own: Own): void;
+}

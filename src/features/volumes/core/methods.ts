@@ -1,0 +1,185 @@
+import type { Handlers } from "../../../core/control/feature.ts";
+import type { Lapse, NodeLease } from "../../../model/lease.ts";
+import type {
+  CopyPlan,
+  MoveResult,
+  NodeData,
+  VolumeCopy,
+  VolumeMove,
+} from "../../../model/volume.ts";
+import type {
+  BackupPlan,
+  JobKind,
+  JobResult,
+  RestorePart,
+  VolumeJob,
+} from "../../../model/volume_backup.ts";
+import {
+  planBackups,
+  recordPrune,
+  removeRepository,
+  setRepository,
+} from "./control/volume_backups.ts";
+import { cancelJob, endJob, progressJob } from "./control/volume_job_ends.ts";
+import { startJob } from "./control/volume_jobs.ts";
+import { endTakeOver, planCopies, recordCopy, takeOver } from "./control/volume_copies.ts";
+import { endLoss, recordDoubt, recordLease, releaseWitness } from "./control/volume_leases.ts";
+import { cancelMove, endMove, moveVolume, progressMove } from "./control/volume_moves.ts";
+import { recordLooks, reportVolumes } from "./control/volume_reports.ts";
+import { forgetVolume, resetVolume } from "./control/volumes.ts";
+
+interface Methods {
+  /** Records which volumes and folders a node has. */
+  "volume.report": {
+    args: {
+      nodeId: string;
+      /** The volumes that are in use or not empty. Ignored if `exact` is set. */
+      volumes: readonly string[];
+      /** The answer of a node with `DATA_LEVEL`, about all its volumes and about `folders`. */
+      exact?: { data: readonly NodeData[]; folders: readonly string[] };
+      /** If true, the report only adds to what is known: data that it omits is not missing. */
+      keepsOthers?: boolean;
+      /** The store's index, and `UsedAt` of the node's places, when the node was asked. */
+      asked?: { index: number; usedAt: Readonly<Record<string, string>> };
+    };
+    result: null;
+  };
+  /** Records that nodes have reported their data for these tasks, after the store's `index`. */
+  "volume.looked": { args: { taskIds: readonly string[]; index: number }; result: null };
+  /** Records that a node no longer has a volume. */
+  "volume.forget": { args: { name: string; nodeId: string }; result: null };
+  /**
+   * Starts moving a volume's data. `from` is needed only if several nodes hold data for the volume.
+   */
+  "volume.move": {
+    args: { name: string; from?: string; to?: string };
+    result: { id: string; to: string };
+  };
+  "volume.cancel": { args: { name: string }; result: null };
+  /** Records the progress of a move. The result is false if the move was aborted. */
+  "volume.progress": {
+    args: {
+      id: string;
+      move: Partial<Pick<VolumeMove, "Phase" | "Bytes" | "Total">>;
+    };
+    result: boolean;
+  };
+  "volume.moved": {
+    args: { id: string; result: Partial<MoveResult> };
+    result: boolean;
+  };
+  /** Lets tasks that are waiting for a volume's data start without that data. */
+  "volume.reset": { args: { name: string }; result: null };
+  "volume.update": { args: { name: string; plan: Partial<CopyPlan> }; result: null };
+  /**
+   * Records a completed copy of a volume, or the reason why copying failed. `lost` is the id of a
+   * node that no longer has its copy. `others` has the other volumes of the same copy, with their
+   * sizes.
+   */
+  "volume.copied": {
+    args: {
+      name: string;
+      copy?: VolumeCopy;
+      problem?: string;
+      lost?: string;
+      others?: Readonly<Record<string, number>>;
+    };
+    result: null;
+  };
+  /**
+   * Switches the tasks that use a volume over to the copies on the node `nodeId`. With `isDue`, the
+   * call is refused unless the data is still lost for good. For a node that is down, `lapse` must
+   * prove that its tasks have stopped.
+   */
+  "volume.take-over": {
+    args: { name: string; nodeId: string; isDue?: boolean; lapse?: Lapse };
+    result: null;
+  };
+  /** Stores a node's lease, or removes it. */
+  "volume.lease": { args: { nodeId: string; lease?: NodeLease }; result: null };
+  "volume.witness-released": {
+    args: { nodeId: string; holderIds: readonly string[] };
+    result: null;
+  };
+  /** Records why no copy takes over from a node that is down. */
+  "volume.doubt": { args: { nodeId: string; doubt?: "agent" | "witnesses" }; result: null };
+  /** Records that the lost node no longer writes to the data that a copy on `nodeId` replaced. */
+  "volume.loss-ended": { args: { name: string; nodeId: string }; result: null };
+  /** Records that a node has put its copies in place, or why it cannot. */
+  "volume.taken-over": {
+    args: { names: readonly string[]; nodeId: string; problem?: string };
+    result: null;
+  };
+  /** Sets the repository for backups of volumes. */
+  "repository.set": {
+    args: { url: string; password: string; env: Readonly<Record<string, string>> };
+    result: null;
+  };
+  "repository.remove": { args: Record<string, never>; result: null };
+  /** Records that unneeded data was removed from the backup repository. */
+  "repository.pruned": { args: Record<string, never>; result: null };
+  "volume.plan-backups": {
+    args: { name: string; plan: Partial<Omit<BackupPlan, "Since">> };
+    result: null;
+  };
+  /**
+   * Starts a backup, restore or check job. A scheduled job that cannot start is recorded as failed.
+   */
+  "volume.start-job": {
+    args: {
+      name: string;
+      kind: JobKind;
+      nodeId?: string;
+      snapshot?: string;
+      scheduled?: boolean;
+      /** All that a restore brings back on `nodeId`. Without it, only `name` is restored. */
+      parts?: readonly RestorePart[];
+    };
+    result: { id: string };
+  };
+  /** Records the progress of a job. The result is false if the job was aborted. */
+  "volume.job-progress": {
+    args: {
+      name: string;
+      id: string;
+      job: Partial<Pick<VolumeJob, "Phase" | "Bytes" | "Total" | "Replacing" | "Problem">>;
+    };
+    result: boolean;
+  };
+  "volume.job-ended": {
+    args: { name: string; id: string; result: Partial<JobResult> };
+    result: null;
+  };
+  "volume.cancel-job": { args: { name: string }; result: null };
+}
+
+declare module "../../../core/control/methods.ts" {
+  interface ControlMethods extends Methods {}
+}
+
+export const methods: Handlers<keyof Methods> = {
+  "volume.report": reportVolumes,
+  "volume.looked": recordLooks,
+  "volume.forget": forgetVolume,
+  "volume.move": moveVolume,
+  "volume.cancel": cancelMove,
+  "volume.progress": progressMove,
+  "volume.moved": endMove,
+  "volume.reset": resetVolume,
+  "volume.update": planCopies,
+  "volume.copied": recordCopy,
+  "volume.take-over": takeOver,
+  "volume.taken-over": endTakeOver,
+  "volume.lease": recordLease,
+  "volume.witness-released": releaseWitness,
+  "volume.doubt": recordDoubt,
+  "volume.loss-ended": endLoss,
+  "repository.set": setRepository,
+  "repository.remove": removeRepository,
+  "repository.pruned": recordPrune,
+  "volume.plan-backups": planBackups,
+  "volume.start-job": startJob,
+  "volume.job-progress": progressJob,
+  "volume.job-ended": endJob,
+  "volume.cancel-job": cancelJob,
+};

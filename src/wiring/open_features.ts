@@ -1,0 +1,41 @@
+import type { Host, Ports } from "../features/node_part.ts";
+import type { NodeCalls } from "../roles/exchange/node_calls.ts";
+import type { Leader } from "../roles/manager/cluster_work.ts";
+import type { FleetNodeOptions } from "../roles/node/node_options.ts";
+import { FEATURES } from "./features.ts";
+
+interface Life {
+  start(): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** All features in the agent's process, as one. */
+export interface OpenFeatures extends Life {
+  readonly ports: Ports;
+  readonly nodeCalls: readonly NodeCalls[];
+  readonly managerCalls: FleetNodeOptions["registerFeatures"];
+  readonly lead: (leader: Leader) => void;
+}
+
+export function openFeatures(host: Host): OpenFeatures {
+  const all = FEATURES.map((feature) => {
+    const own: Partial<Life> = feature.open?.(host) ?? {};
+    return { feature, own };
+  });
+  return {
+    ports: Object.assign({}, ...all.map(({ feature, own }) => feature.ports?.(own))),
+    nodeCalls: all.map(({ feature, own }) => feature.nodeCalls?.(own) ?? {}),
+    managerCalls(table, manager) {
+      for (const { feature, own } of all) feature.managerCalls?.(table, manager, own);
+    },
+    lead(leader) {
+      for (const { feature, own } of all) feature.lead?.(leader, own);
+    },
+    async start() {
+      for (const { own } of all) await own.start?.();
+    },
+    async close() {
+      for (const { own } of all) await own.close?.();
+    },
+  };
+}
