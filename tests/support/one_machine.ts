@@ -15,6 +15,8 @@ import type { AgentHost, FleetNodeOptions } from "../../src/roles/node/node_opti
 import type { NodeNetwork, Trust } from "../../src/roles/node/ports.ts";
 import { ManualClock } from "./manual_clock.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
+import { accounts } from "../../src/features/accounts/feature.ts";
+import type { Host } from "../../src/features/node_part.ts";
 
 const DAY_MS = 86_400_000;
 /** The address of another cluster's manager. This manager lets any node join. */
@@ -175,6 +177,7 @@ export class OneMachine {
         close: () => {},
       }),
       features: FEATURES,
+      findPerson: (proof) => own.find(proof),
       registerTransport: () => {},
       startLeaderWork: () => ({}) as never,
       startAgent: (host) => {
@@ -192,7 +195,9 @@ export class OneMachine {
         throw error;
       },
     };
-    return new FleetNode(options as FleetNodeOptions);
+    const node = new FleetNode(options as FleetNodeOptions);
+    const own = accounts.open!({ node } as Host);
+    return node;
   }
 
   #network(): NodeNetwork {

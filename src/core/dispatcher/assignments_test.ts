@@ -27,6 +27,7 @@ function task(ID: string, state: TaskState, desired: TaskState, secrets: string[
 
 function setOf(...tasks: Task[]) {
   const view = {
+    features: [],
     tasksOfNode: () => tasks,
     all: () => [],
     withKey: () => [],

@@ -57,7 +57,7 @@ function* counted<T>(objects: Iterable<T>): Iterable<T> {
 async function readsPerNode(count: number): Promise<Map<string, number>> {
   const clock = new AsyncTime();
   const random = new SeededRandom(1);
-  const managers = new Managers(clock, random, 3, { newStore: (FEATURES) => new CountingStore() });
+  const managers = new Managers(clock, random, 3, { newStore: () => new CountingStore(FEATURES) });
   const nodes = Array.from(
     { length: count },
     (_, i) =>

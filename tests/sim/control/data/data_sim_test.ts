@@ -4,15 +4,18 @@ import { LEADER_METHODS, REASONS } from "./methods.ts";
 import { OLD_FAULTS, patchedText, patchesOf } from "./old_faults.ts";
 import { drawDataOptions, STEPS } from "./options.ts";
 import { simulateData } from "./run.ts";
+import { FEATURES } from "../../../../src/wiring/features.ts";
 
 const SEEDS = 30;
 
 Deno.test("data: each control method is simulated, or has a reason why not", () => {
   const source = new URL("../../../../src/core/control/methods.ts", import.meta.url);
   const all = [...Deno.readTextFileSync(source).matchAll(/^ {2}"([^"]+)":/gm)].map(([, m]) => m);
+  all.push(...FEATURES.flatMap(({ methods = {} }) => Object.keys(methods)));
+  const excused = Object.values(REASONS).flat().filter((method) => all.includes(method));
   const generated = new Set(Object.values(STEPS).flatMap(({ methods = [] }) => methods));
   assert.deepEqual(
-    [...generated, ...LEADER_METHODS, ...Object.values(REASONS).flat()].sort(),
+    [...generated, ...LEADER_METHODS, ...excused].sort(),
     all.sort(),
     "give the method a step in tests/sim/control/data, or list it in methods.ts there",
   );

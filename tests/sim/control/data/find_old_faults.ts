@@ -27,6 +27,10 @@ async function searchPatched(name: string, fault: OldFault): Promise<string> {
   try {
     const config = new URL("../../../../deno.json", import.meta.url);
     const { imports } = JSON.parse(await Deno.readTextFile(config));
+    // Unlike deno.json, a plain import map needs an entry for the files inside each package.
+    for (const [name, target] of Object.entries<string>(imports)) {
+      if (!name.endsWith("/")) imports[`${name}/`] = `${target.replace(":", ":/")}/`;
+    }
     for (const [i, patch] of patchesOf(fault).entries()) {
       imports[sourceOf(patch).href] = `file://${folder}/patched${i}.ts`;
       await Deno.writeTextFile(`${folder}/patched${i}.ts`, patchedText(patch));

@@ -18,7 +18,7 @@ export const LEADER_METHODS: readonly ControlMethod[] = [
 ];
 
 /** These methods cannot touch tasks or data. */
-export const REASONS: Readonly<Record<string, readonly ControlMethod[]>> = {
+export const REASONS: Readonly<Record<string, readonly string[]>> = {
   "changes only who may join or log in": [
     "token.create",
     "token.revoke",
