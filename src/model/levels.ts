@@ -37,11 +37,12 @@ export function lacking(
     .map(([name, level]) => `${name} ${level}`).sort().join(", ");
 }
 
-/** The managers that have described themselves, including nodes that are being promoted. */
+/** Whether the node is a manager, or is being promoted. */
+export const mayManage = ({ Role, Spec }: Node): boolean =>
+  Role === "manager" || Spec.Role === "manager";
+
 const managersOf = (view: View): Node[] =>
-  [...view.all("node")].filter(({ Role, Spec, Description }) =>
-    Description && (Role === "manager" || Spec.Role === "manager")
-  );
+  [...view.all("node")].filter((node) => node.Description && mayManage(node));
 
 export const managerBelow = (view: View, feature: string, level: number): Node | undefined =>
   managersOf(view).find((node) => nodeLevel(node, feature) < level);

@@ -1,11 +1,18 @@
 /** Keeps the managers' versions and the cluster's data compatible. */
 import { FleetError } from "../../base/errors.ts";
-import { lacking, levelsInUse, managerBelow, nodeLevel, withKernel } from "../../model/levels.ts";
+import {
+  lacking,
+  levelsInUse,
+  managerBelow,
+  mayManage,
+  nodeLevel,
+  withKernel,
+} from "../../model/levels.ts";
 import type { Levels } from "../../model/levels.ts";
 import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
 import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import type { Change, View } from "../../model/view.ts";
 import type { Transaction } from "../store/transaction.ts";
 
 /**
@@ -45,8 +52,14 @@ export function checkJoiningManager(view: View, levels: Levels = {}): void {
 }
 
 /** Records the levels in use in the transaction that upgrades or demotes the last older manager. */
-export function recordLevels(tx: Transaction): void {
-  if (!tx.changes().some(({ table }) => table === "node")) return;
+export function recordLevels(tx: Transaction, before: View): void {
+  const isAboutManager = (change: Change): boolean =>
+    change.table === "node" && (change.op === "remove" ||
+      [change.object, before.get("node", change.object.ID)].some((node) =>
+        node && mayManage(node)
+      ));
+  // Workers change often, and what follows reads all nodes.
+  if (!tx.changes().some(isAboutManager)) return;
   const cluster = clusterOf(tx);
   const recorded = (name: string): number => cluster?.Levels?.[name] ?? 0;
   if (!cluster || withKernel(tx.features).every(({ name, level }) => recorded(name) >= level)) {

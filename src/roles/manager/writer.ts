@@ -160,7 +160,7 @@ export class Writer {
       let value: unknown;
       try {
         value = waiting.run(tx);
-        recordLevels(tx);
+        recordLevels(tx, this.#store);
       } catch (error) {
         // The error may be caused by an earlier writer's changes in this batch, which are not
         // committed yet. So leave the failed writer in the queue, and run it again in the next

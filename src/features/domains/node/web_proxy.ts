@@ -9,7 +9,7 @@ import type { Assignments, WebAssignment } from "../../../model/session.ts";
 import type { Task } from "../../../model/task.ts";
 import type { LocalTask } from "../../../roles/agent/worker.ts";
 
-/** Configures the proxies; `src/adapters/web_proxy` implements it. */
+/** Configures the proxies; `../adapters/haproxy.ts` implements it. */
 export interface ProxyHost {
   /** @throws FleetError if the proxy does not accept all of `state` */
   apply(task: ProxyTask, state: WebState, signal: AbortSignal): Promise<void>;
