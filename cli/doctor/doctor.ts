@@ -1,25 +1,21 @@
 import { jsonText } from "../../src/base/printable.ts";
 import { FleetError, messageOf } from "../../src/base/errors.ts";
-import type { Policy } from "../../src/model/cluster.ts";
-import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
-import type { ApiInfo, ApiNode, ApiService, ApiTask } from "../api_types.ts";
+import type { ApiInfo, ApiNode } from "../api_types.ts";
 import { ConnectError } from "../client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb, VerbContext } from "../verb.ts";
-import { backups } from "./backups.ts";
-import { hostNames, nodeNameOf, nodeStates, quorum, services, versions } from "./cluster.ts";
-import type { Members } from "./cluster.ts";
+import { findingOf, listedFindings, versions } from "./cluster.ts";
 import { findingsText, ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 import { doctorIngress } from "./ingress.ts";
-import { domains } from "./domains.ts";
 import { examine } from "./health.ts";
 import type { Health } from "./health.ts";
 import { paths } from "./paths.ts";
-import { repos } from "./repos.ts";
-import { volumePolicy, volumes } from "./volumes.ts";
+import { quorumCheck } from "../../src/model/tolerance.ts";
+import type { ManagerCounts } from "../../src/model/tolerance.ts";
+import { hostname } from "../upgrade/nodes.ts";
 
 interface Flags {
   readonly format?: string;
@@ -94,8 +90,8 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     }
     return found;
   }
-  const info = await client.get<Members>("/fleet/info");
-  const members = quorum(info);
+  const info = await client.get<ManagerCounts>("/fleet/info");
+  const members = findingOf(quorumCheck(info));
   if (members.level === "error") {
     // Without a leader, this node cannot check the other nodes, and its list of nodes may be old.
     const others = (await client.get<ApiNode[]>("/nodes")).filter(({ ID }) => ID !== Swarm.NodeID);
@@ -104,24 +100,19 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
       members,
       ...await ask(env, here, () => client.get<Health>("/fleet/self/health")).findings,
       ...others.map((node) =>
-        warning(nodeNameOf(node), "not checked: the quorum is lost", "fleet recover --dry-run")
+        warning(hostname(node), "not checked: the quorum is lost", "fleet recover --dry-run")
       ),
     ];
   }
   const nodes = await settledNodes(context);
-  const [list, tasks, { Volumes = [] }] = await Promise.all([
-    client.get<ApiService[]>("/services", { query: { status: true } }),
-    client.get<ApiTask[]>("/tasks"),
-    client.get<{ Volumes?: ListedVolume[] }>("/fleet/volumes", { query: { brief: true } }),
-  ]);
-  found.push(members, ...nodeStates(nodes, Swarm.NodeID, Volumes), ...hostNames(nodes));
+  found.push(...await listedFindings(client));
   const asked = nodes.flatMap((node) => {
     const isReady = node.Status.State === "ready";
     if (!isReady && node.ID !== Swarm.NodeID) return [];
     const who = isReady ? `nodes/${node.ID}` : "self";
     return [{
       node,
-      ...ask(env, nodeNameOf(node), () => client.get<Health>(`/fleet/${who}/health`)),
+      ...ask(env, hostname(node), () => client.get<Health>(`/fleet/${who}/health`)),
     }];
   });
   const seen = new Map<string, string>();
@@ -129,17 +120,10 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   for (const { node, findings, health } of asked) {
     found.push(...await findings);
     const said = await health;
-    if (said?.Version) seen.set(nodeNameOf(node), said.Version);
+    if (said?.Version) seen.set(hostname(node), said.Version);
     if (said?.Mtu) mtus.set(node.ID, said.Mtu);
   }
-  found.push(...versions(seen), ...services(list, tasks, env.now()));
-  found.push(
-    ...volumes(Volumes, env.now()),
-    ...volumePolicy(await client.get<Policy>("/fleet/policy")),
-    ...await backups(client),
-    ...await repos(client),
-    ...await domains(client),
-  );
+  found.push(...versions(seen));
   const dataPort = Swarm.Cluster?.DataPathPort || DATA_PORT;
   found.push(...await paths(client, nodes, { dataPort, mtus }));
   return found;

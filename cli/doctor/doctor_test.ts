@@ -3,8 +3,6 @@ import { FakeAgent } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, SELF } from "../testing/fixture.ts";
 import { answerMore } from "../testing/more_fixture.ts";
-import type { ApiNode, ApiService, ApiTask } from "../api_types.ts";
-import { nodeStates, services } from "./cluster.ts";
 import { examine } from "./health.ts";
 import type { Health } from "./health.ts";
 import { findingsText } from "./findings.ts";
@@ -151,7 +149,7 @@ Deno.test("an invalid answer from one node affects only that node's findings", a
   assert.match(out, /ok +h2: engine 20.10 answers/);
 });
 
-Deno.test("a manager that is listed as down is still checked, and never advised to remove itself", async () => {
+Deno.test("a manager that is listed as down is still checked", async () => {
   await using agent = new FakeAgent((request) => {
     if (request.path === "/fleet/info") return { Managers: 1, ManagersReachable: 1 };
     if (request.path === "/fleet/self/health") return { ...WELL, LostAddress: "10.0.0.1" };
@@ -161,22 +159,7 @@ Deno.test("a manager that is listed as down is still checked, and never advised 
   });
   const { code, out } = await runFleet(["doctor"], { host: agent.host });
   assert.equal(code, 1);
-  assert.match(out, /error +h1: down\n/);
   assert.match(out, /-> fleet address NEW-ADDRESS on h1/);
-  assert.doesNotMatch(out, /node rm --force h1\n/);
-});
-
-Deno.test("when two nodes share a name, the fix removes the one that is down by its id", () => {
-  const node = (ID: string, State: string) =>
-    ({ ID, Spec: {}, Description: { Hostname: "h2" }, Status: { State } }) as ApiNode;
-  const [old, here] = nodeStates([node("a1", "down"), node("b1", "ready")], "c1");
-  assert.match(old!.fix!, /fleet node rm --force a1$/);
-  assert.equal(here!.level, "ok");
-});
-
-Deno.test("a lost manager is demoted before it is removed", () => {
-  const node = { ID: "a1", Spec: { Name: "h2", Role: "manager" }, Status: { State: "down" } };
-  assert.match(nodeStates([node as ApiNode], "c1")[0]!.fix!, /demote h2, then .* rm --force h2$/);
 });
 
 Deno.test("a node without an agent is not reported as healthy", async () => {
@@ -200,103 +183,17 @@ Deno.test("without a quorum only this node is checked", async () => {
   assert.doesNotMatch(out, /does not answer|systemctl restart/);
 });
 
-Deno.test("a scheduled service without tasks is fine, unless its last run failed or did not start", () => {
-  const due = "2026-11-20T03:00:00.000Z";
-  let more = {};
-  const said = (...runs: readonly object[]) => {
-    const service = {
-      ID: "s1",
-      Spec: { Name: "backup", Mode: { ReplicatedJob: { MaxConcurrent: 1 } }, ...more },
-      ServiceStatus: { RunningTasks: 0, DesiredTasks: 1 },
-      Schedule: { Expression: "0 3 * * *", Zone: "UTC", Runs: runs },
-    } as unknown as ApiService;
-    const [finding] = services([service], [], Date.parse("2026-11-20T05:00:00Z"));
-    return `${finding?.level}: ${finding?.text}`;
-  };
-  assert.equal(said(), "ok: its first run is not due yet");
-  assert.equal(said({ Due: due, State: "complete" }), "ok: its last run: complete");
-  assert.equal(
-    said({ Due: due, State: "failed", Err: "task: non-zero exit (1)" }),
-    "warning: its last run failed: task: non-zero exit (1) (2 hours ago)",
-  );
-  const why = "the previous run was still running";
-  const hung = [{ Due: due, State: "running" }, { Due: due, State: "skipped", Err: why }];
-  assert.equal(said(...hung), `warning: its last run was skipped: ${why} (2 hours ago)`);
-  more = { Labels: { "fleet.stopped.replicas": "0" }, Mode: { Replicated: { Replicas: 0 } } };
-  assert.equal(said(...hung), "ok: it is stopped, with its schedule");
-});
-
-Deno.test("a service that is restarted on a schedule must also run between these times", () => {
-  const service = {
-    ID: "s1",
-    Spec: { Name: "web", Mode: { Replicated: { Replicas: 3 } } },
-    ServiceStatus: { RunningTasks: 0, DesiredTasks: 3 },
-    Schedule: {
-      Expression: "0 3 * * *",
-      Zone: "UTC",
-      Runs: [{ Due: "2026-11-20T03:00:00.000Z", State: "complete" }],
-    },
-  } as unknown as ApiService;
-  const [finding] = services([service], [], Date.parse("2026-11-20T05:00:00Z"));
-  assert.equal(`${finding?.level}: ${finding?.text}`, "warning: 0 of 3 run");
-});
-
-Deno.test("a job only misses tasks that it still has to run", () => {
-  const said = (RunningTasks: number, CompletedTasks: number) => {
-    const service = {
-      ID: "s1",
-      Spec: { Name: "migrate", Mode: { ReplicatedJob: { MaxConcurrent: 2, TotalCompletions: 5 } } },
-      ServiceStatus: { RunningTasks, DesiredTasks: 2, CompletedTasks },
-    } as unknown as ApiService;
-    const [finding] = services([service], [], NOW);
-    return `${finding?.level}: ${finding?.text}`;
-  };
-  assert.equal(said(0, 5), "ok: its job is complete");
-  assert.equal(said(1, 4), "ok: 1 of 1 run");
-  assert.equal(said(0, 4), "warning: 0 of 1 run");
-  assert.equal(said(1, 1), "warning: 1 of 2 run");
-});
-
-Deno.test("a task that fitted no node is no problem once another has replaced it", () => {
-  const service = {
-    ID: "s1",
-    Spec: { Name: "web", Mode: { Replicated: { Replicas: 1 } } },
-    ServiceStatus: { RunningTasks: 1, DesiredTasks: 1 },
-  } as unknown as ApiService;
-  const said = (DesiredState: string) => {
-    const Status = { State: "pending", Err: "no suitable node", Timestamp: "2026-11-19T00:00:00Z" };
-    const task = { ID: "t1", ServiceID: "s1", DesiredState, Status } as unknown as ApiTask;
-    const [finding] = services([service], [task], NOW);
-    return `${finding?.level}: ${finding?.text}`;
-  };
-  assert.equal(said("running"), "error: 1 of its tasks fit no node: no suitable node");
-  assert.equal(said("shutdown"), "ok: 1 of 1 run");
-});
-
-Deno.test("a manager with the address 0.0.0.0 is reported with the way to a real address", () => {
-  const finding = (Addr: string) => {
-    const node = { ID: "a1", Spec: { Name: "h2" }, Status: { State: "ready" } };
-    return nodeStates([{ ...node, ManagerStatus: { Addr } } as ApiNode], "c1")[0]!;
-  };
-  for (const address of ["0.0.0.0:2377", "[::]:2377"]) {
-    assert.equal(finding(address).level, "error");
-    assert.match(finding(address).fix!, /^fleet node demote h2, .* fleet node promote h2$/);
-  }
-  assert.equal(finding("10.0.0.0:2377").level, "ok");
-});
-
 Deno.test("a firewall that blocks names, and a unit that forbids setgid bits, are errors", () => {
   assert.match(problems({ NamesBlocked: true }).join(), /^error: .*resolve names.* -> .*port 53/);
   assert.match(problems({ SetIdForbidden: true }).join(), /^error: .* -> remove RestrictSUIDSGID/);
 });
 
-Deno.test("a global service is not in order while its tasks wait for a restart", () => {
-  const service = {
-    ID: "s1",
-    Spec: { Name: "fleet-proxy", Mode: { Global: {} } },
-    ServiceStatus: { RunningTasks: 0, DesiredTasks: 0 },
-  } as unknown as ApiService;
-  const task = { ServiceID: "s1", NodeID: "n1", DesiredState: "ready", Status: { State: "ready" } };
-  const [finding] = services([service], [task as unknown as ApiTask], NOW);
-  assert.equal(`${finding?.level}: ${finding?.text}`, "warning: 0 of 1 run");
+Deno.test("what an older manager cannot tell is not called fine", async () => {
+  await using agent = new FakeAgent((request) => {
+    if (request.path === "/fleet/info") return { Managers: 1, ManagersReachable: 1 };
+    return request.path === "/fleet/problems" ? undefined : answerMore(request);
+  });
+  const { out } = await runFleet(["doctor"], { host: agent.host });
+  assert.match(out, /error +cluster: the state of nodes, services and data is not checked/);
+  assert.match(out, /ok +h2: engine/);
 });

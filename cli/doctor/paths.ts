@@ -2,9 +2,9 @@ import type { ApiNode } from "../api_types.ts";
 import type { ApiClient } from "../client.ts";
 import { formatHostPort } from "../../src/base/addresses.ts";
 import { messageOf } from "../../src/base/errors.ts";
-import { nodeNameOf } from "./cluster.ts";
 import type { Finding } from "./findings.ts";
 import { ok, trouble, warning } from "./findings.ts";
+import { hostname } from "../upgrade/nodes.ts";
 
 /**
  * In a cluster of up to this many nodes, UDP is tested between every pair of nodes. In a larger
@@ -43,9 +43,9 @@ export async function paths(
       query: { address },
     });
     return fine ? undefined : trouble(
-      nodeNameOf(from),
-      `cannot reach manager ${nodeNameOf(to)} at ${address}: ${why}`,
-      `allow TCP port ${address.split(":").at(-1)} from ${nodeNameOf(from)} to ${nodeNameOf(to)}`,
+      hostname(from),
+      `cannot reach manager ${hostname(to)} at ${address}: ${why}`,
+      `allow TCP port ${address.split(":").at(-1)} from ${hostname(from)} to ${hostname(to)}`,
     );
   });
   return [
@@ -77,7 +77,7 @@ async function dataPaths(
       query: { address: formatHostPort({ host: to.Status.Addr ?? "", port }), mtu },
     });
     const sure = port === dataPort;
-    return verdict(nodeNameOf(from), nodeNameOf(to), { dataPort, sure, mtu }, results);
+    return verdict(hostname(from), hostname(to), { dataPort, sure, mtu }, results);
   }, count);
   return summed(tried, "datagrams of full size pass unchanged between all nodes");
 }
@@ -150,7 +150,7 @@ async function eachPair(
     found.push(
       await tryOne(a, b).catch((error) =>
         warning(
-          nodeNameOf(a),
+          hostname(a),
           `did not run the test: ${messageOf(error)}`,
           "run fleet doctor again",
         )

@@ -9,7 +9,7 @@ import { filtersText, segment } from "../query.ts";
 import { fetchNames } from "../tasks.ts";
 import type { VerbContext } from "../verb.ts";
 import { getNode, putNode } from "./shared.ts";
-import { waitsForPerson } from "../../src/features/volumes/model/data_waits.ts";
+import { waitsForPerson } from "../../src/model/data_waits.ts";
 
 export interface WaitFlags {
   readonly wait?: boolean;

@@ -7,7 +7,7 @@ import type { ListShape } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { title } from "../render/text.ts";
 import { ownNodeId, toleranceSentence } from "../fleet_info.ts";
-import { hostNameNotes } from "./host_names.ts";
+import { hostNameNotes } from "../../src/model/host_name_notes.ts";
 import type { Verb } from "../verb.ts";
 
 const NODE_LIST: ListShape = {

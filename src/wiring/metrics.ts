@@ -14,6 +14,7 @@ import type { Logger } from "../base/log.ts";
 import type { Meter } from "../base/meter.ts";
 import type { Manager } from "../roles/manager/manager.ts";
 import type { Applied } from "../model/view.ts";
+import { FEATURES } from "./features.ts";
 
 /** Where the metrics get their values. */
 export interface MetricsSources {
@@ -44,7 +45,7 @@ export function createMetrics(
     serve({ manager, agent, watch }) {
       const refresh = [
         registerProcessFigures(registry, build),
-        registerClusterFigures(registry, () => factsOf(manager())),
+        registerClusterFigures(registry, () => factsOf(manager()), FEATURES),
         registerAgentFigures(registry, agent),
         registerDatabaseFigures(registry, databases),
       ];
@@ -81,7 +82,6 @@ export function createMetrics(
 function factsOf(manager: Manager | undefined): ManagerFacts | undefined {
   if (!manager) return undefined;
   const status = manager.runner.node.status();
-  const voters = manager.members().filter(({ voter }) => voter);
   return {
     view: manager.store,
     leading: manager.runner.leading,
@@ -89,8 +89,9 @@ function factsOf(manager: Manager | undefined): ManagerFacts | undefined {
     commit: status.commit,
     applied: manager.runner.applied,
     logEntries: Math.max(0, status.lastIndex - status.firstIndex + 1),
-    voters: voters.length,
-    reachable: voters.filter(({ reachable }) => reachable).length,
+    selfId: status.id,
+    managers: manager.members(),
+    silentNodes: manager.leaderWork?.silentNodes ?? [],
     hasLeader: manager.runner.leader !== "",
     sessions: manager.leaderWork?.sessions ?? 0,
   };

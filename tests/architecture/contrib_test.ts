@@ -10,6 +10,7 @@ import {
 } from "../../src/adapters/metrics/node_figures.ts";
 import { meteredRegistry } from "../../src/adapters/metrics/registry.ts";
 import { expressions, grafanaDashboard, metricsOf, scraped } from "../support/prometheus_names.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 Deno.test("the Grafana dashboard has valid fields, and panels that do not overlap", async () => {
   const { uid, title, schemaVersion, templating, panels } = await grafanaDashboard();
@@ -40,7 +41,7 @@ Deno.test("the Grafana dashboard has valid fields, and panels that do not overla
 
 Deno.test("every metric that a panel or an alert names is registered", async () => {
   const { registry } = meteredRegistry();
-  registerClusterFigures(registry, () => undefined);
+  registerClusterFigures(registry, () => undefined, FEATURES);
   registerAgentFigures(registry, () => undefined);
   registerProcessFigures(registry, { version: "0", commit: "0", denoVersion: "0" });
   registerDatabaseFigures(registry, {});

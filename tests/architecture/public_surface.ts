@@ -13,6 +13,7 @@ import { mayPass } from "../../src/api/ui/security.ts";
 import { api } from "../scenario/cluster_api.ts";
 import { clientSurface } from "./client_surface.ts";
 import { fromRoot, sourceFiles } from "./source_files.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 /**
  * A subject, such as a command, and its items, such as flags. An item contains no spaces. Each item
@@ -162,7 +163,7 @@ async function textOf(paths: readonly string[]): Promise<string> {
 /** Each metric with its type and labels. */
 function metrics(): Row[] {
   const { registry } = meteredRegistry();
-  cluster.registerClusterFigures(registry, () => undefined);
+  cluster.registerClusterFigures(registry, () => undefined, FEATURES);
   cluster.schedulerCounters(registry);
   node.registerAgentFigures(registry, () => undefined);
   node.registerProcessFigures(registry, { version: "0", commit: "0", denoVersion: "0" });

@@ -6,6 +6,7 @@ import { registerClusterFigures } from "../../src/adapters/metrics/cluster_figur
 import { registerProcessFigures } from "../../src/adapters/metrics/node_figures.ts";
 import { meteredRegistry } from "../../src/adapters/metrics/registry.ts";
 import { FakeCluster } from "../support/fake_cluster.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 const SERVICES = 1_000;
 const TASKS = 10_000;
@@ -24,11 +25,11 @@ async function measureScrape(services = SERVICES, tasks = TASKS) {
       commit: 1,
       applied: 1,
       logEntries: 1,
-      voters: 3,
-      reachable: 3,
+      selfId: "",
+      managers: [],
       hasLeader: true,
       sessions: 100,
-    })),
+    }), FEATURES),
   ];
   const times: number[] = [];
   let text = "";

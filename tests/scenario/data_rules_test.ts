@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { dueCopies } from "../../src/features/volumes/core/copies.ts";
 import { dueTakeOvers } from "../../src/core/data/take_overs.ts";
-import { dataAdvice } from "../../src/features/volumes/model/data_waits.ts";
+import { dataAdvice } from "../../src/model/data_waits.ts";
 import { timeText } from "../../src/model/meta.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { DataCluster } from "../support/data_cluster.ts";

@@ -1,10 +1,11 @@
 /** Tests the CLI's output while a joining manager has not yet caught up with the Raft log. */
 import assert from "node:assert/strict";
-import { quorum } from "../../cli/doctor/cluster.ts";
+import { findingOf } from "../../cli/doctor/cluster.ts";
 import { FakeAgent } from "../../cli/testing/fake_agent.ts";
 import { runFleet } from "../../cli/testing/fake_environment.ts";
 import { answerFixture } from "../../cli/testing/fixture.ts";
 import { api } from "./cluster_api.ts";
+import { quorumCheck } from "../../src/model/tolerance.ts";
 
 Deno.test("a manager that has not caught up does not count for the majority", async () => {
   const managers = [
@@ -18,7 +19,7 @@ Deno.test("a manager that has not caught up does not count for the majority", as
     },
   });
   const info = await (await app(new Request("http://fleet/fleet/info"))).json();
-  assert.equal(quorum(info).level, "warning");
+  assert.equal(findingOf(quorumCheck(info)).level, "warning");
   await using agent = new FakeAgent((request) =>
     request.path === "/fleet/info" ? info : answerFixture(request)
   );

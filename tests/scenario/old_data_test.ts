@@ -1,6 +1,6 @@
 /** Data that is lost twice, lost in part, or split: no task gets other data by surprise. */
 import assert from "node:assert/strict";
-import { dataAdvice } from "../../src/features/volumes/model/data_waits.ts";
+import { dataAdvice } from "../../src/model/data_waits.ts";
 import { timeText } from "../../src/model/meta.ts";
 import { DataCluster } from "../support/data_cluster.ts";
 

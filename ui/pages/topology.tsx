@@ -103,7 +103,7 @@ export function Topology() {
           />
         </label>
       </div>
-      <NeedsAttention store={store} />
+      <NeedsAttention />
       {store.tables.service.size === 0 && <FirstSteps />}
       {nodes.length === 0
         ? (

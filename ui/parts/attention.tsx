@@ -1,11 +1,11 @@
 import type { Role } from "../../src/model/roles.ts";
-import { get, isOperator, mayDeploy, mayMaintain } from "../api.ts";
-import { keyOfPlace, needsAttention } from "../attention.ts";
-import type { Problem } from "../attention.ts";
+import { get, getJson, isOperator, mayDeploy, mayMaintain } from "../api.ts";
+import { needsAttention } from "../attention.ts";
+import type { Cause } from "../attention.ts";
 import { inLocalTime, plain } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
 import { readLogLines } from "../log_frames.ts";
-import type { Store } from "../store.ts";
+import type { ProblemList } from "../../src/model/problem.ts";
 
 /** Maximum number of problems shown at once. */
 const MAX_PROBLEMS = 12;
@@ -13,6 +13,8 @@ const MAX_PROBLEMS = 12;
 const MAX_PLACES = 12;
 /** Maximum number of problems that include a task's last log lines. */
 const MAX_LOGS = 4;
+const MAX_WAYS = 3;
+const EVERY_MS = 2_000;
 const LAST_LINES = 5;
 /**
  * Maps each role to a function that returns true if the logged-in user has that role's rights on
@@ -26,18 +28,13 @@ const MAY: Readonly<Record<Role, (stack: string) => boolean>> = {
 };
 
 /** Shows the current problems and how to fix them. Renders nothing if there are no problems. */
-export function NeedsAttention({ store }: { store: Store }) {
-  const problems = needsAttention({
-    cluster: store.cluster,
-    nodes: store.list("node"),
-    services: store.list("service"),
-    volumes: store.list("volume"),
-    repos: store.list("repo"),
-    certificates: store.list("certificate"),
-    tasks: store.tasksByService,
-  }, Date.now());
+export function NeedsAttention() {
+  const load = (signal: AbortSignal) => getJson<ProblemList>("/api/fleet/problems", signal);
+  const list = useLoaded("", load, EVERY_MS);
+  if (list.kind === "failed") return <p class="soft">Problems are not checked: {list.message}</p>;
+  const problems = needsAttention(list.kind === "there" ? list.value.Problems : []);
   if (problems.length === 0) return null;
-  const withLog = problems.filter(({ logOf }) => logOf !== "").slice(0, MAX_LOGS);
+  const withLog = problems.filter((cause) => cause.problems[0]!.LogOf).slice(0, MAX_LOGS);
   return (
     <section class="problems" aria-label="What needs attention">
       <h2>Needs attention</h2>
@@ -53,24 +50,26 @@ export function NeedsAttention({ store }: { store: Store }) {
   );
 }
 
-function Item({ problem, log }: { problem: Problem; log: boolean }) {
-  const { title, sentence, advice, places, tasks, actions, logOf } = problem;
-  const usable = actions.filter(({ role, stack = "" }) => MAY[role](stack));
+function Item({ problem: { problems, tasks, actions }, log }: { problem: Cause; log: boolean }) {
+  const { Title, Sentence, Cause = Sentence, LogOf = "" } = problems[0]!;
+  const places = [...new Map(problems.map((one) => [`${one.Page} ${one.Subject}`, one]))];
+  const ways = [...new Set(problems.map(({ WayOut }) => WayOut))].slice(0, MAX_WAYS);
+  const usable = actions.filter(({ Role, Stack = "" }) => MAY[Role](Stack));
   return (
     <li>
       <p class="problem-head">
-        <strong>{title}</strong>
-        {places.slice(0, MAX_PLACES).map((place) => (
-          <a class="chip" key={keyOfPlace(place)} href={place.page}>{place.name}</a>
+        <strong>{Title}</strong>
+        {places.slice(0, MAX_PLACES).map(([key, { Page = "#/nodes", Subject }]) => (
+          <a class="chip" key={key} href={Page}>{Subject}</a>
         ))}
         {places.length > MAX_PLACES && <span>and {places.length - MAX_PLACES} more</span>}
         {tasks > 1 && <span class="soft">{tasks} tasks</span>}
       </p>
-      <p class="reason">{inLocalTime(sentence)}</p>
-      {log && <LastLines task={logOf} />}
+      <p class="reason">{inLocalTime(Cause)}</p>
+      {log && <LastLines task={LogOf} />}
       <p class="problem-way">
-        <span class="soft">{advice}</span>
-        {usable.map(({ label, page }) => <a class="button" key={page} href={page}>{label}</a>)}
+        {ways.map((way) => <span class="soft" key={way}>{inLocalTime(way)}</span>)}
+        {usable.map(({ Label, Page }) => <a class="button" key={Page} href={Page}>{Label}</a>)}
       </p>
     </li>
   );

@@ -6,10 +6,11 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { Applied, View } from "../../model/view.ts";
 import { clusterOf } from "../../model/view.ts";
-import { backupFigures } from "../../features/volumes/adapters/backup_figures.ts";
-import { repoFigures } from "../../features/repos/adapters/repo_figures.ts";
 import { refusalReason } from "./refusal_reason.ts";
 import { PREFIX } from "./registry.ts";
+import { listProblems } from "../../core/problems/list.ts";
+import type { WatchedFeature } from "../../core/problems/list.ts";
+import type { Managers } from "../../model/tolerance.ts";
 
 /** Maximum number of services with their own time series; the rest share {@link OTHERS}. */
 const MAX_SERVICES = 2_000;
@@ -18,15 +19,13 @@ const MAX_NODES = 2_000;
 const OTHERS = "(others)";
 
 /** The data that a manager supplies for its metrics. */
-export interface ManagerFacts {
+export interface ManagerFacts extends Managers {
   readonly view: View;
   readonly leading: boolean;
   readonly term: number;
   readonly commit: number;
   readonly applied: number;
   readonly logEntries: number;
-  readonly voters: number;
-  readonly reachable: number;
   readonly hasLeader: boolean;
   /** Agents connected to this manager; 0 unless it is the leader. */
   readonly sessions: number;
@@ -38,6 +37,7 @@ export interface ManagerFacts {
 export function registerClusterFigures(
   registry: Registry,
   facts: () => ManagerFacts | undefined,
+  features: readonly WatchedFeature[],
 ): () => void {
   const gauge = (name: string, help: string, labelNames: string[] = []) =>
     new Gauge({ name: PREFIX + name, help, labelNames, registers: [registry] });
@@ -76,13 +76,14 @@ export function registerClusterFigures(
     "End of the nodes' certificates; on the leader.",
     ["node"],
   );
-  const setBackups = backupFigures(gauge);
-  const setRepos = repoFigures(gauge);
+  const problems = gauge("problems", "Current problems; on the leader.", ["kind", "severity"]);
+  const figures = features.flatMap(({ figures = [] }) => figures).map((figure) =>
+    [figure, gauge(figure.name, `${figure.help}; on the leader.`, [figure.label])] as const
+  );
   return () => {
     for (const each of Object.values(single)) each.reset();
-    setBackups(undefined);
-    setRepos(undefined);
-    for (const each of [objects, tasks, wanted, running, nodes, expiry]) each.reset();
+    for (const [, each] of figures) each.reset();
+    for (const each of [objects, tasks, wanted, running, nodes, expiry, problems]) each.reset();
     const found = facts();
     single.manager.set(found ? 1 : 0);
     if (!found) return;
@@ -93,16 +94,23 @@ export function registerClusterFigures(
     single.commit.set(found.commit);
     single.applied.set(found.applied);
     single.entries.set(found.logEntries);
-    single.voters.set(found.voters);
-    single.reachable.set(found.reachable);
+    const voters = found.managers.filter(({ voter }) => voter);
+    single.voters.set(voters.length);
+    single.reachable.set(voters.filter(({ reachable }) => reachable).length);
     single.sessions.set(found.sessions);
     for (const table of tablesIn(schemasOf(view.features))) {
       objects.set({ table }, view.count(table));
     }
     if (!found.leading || !clusterOf(view)) return;
     setTasks(view, { tasks, wanted, running });
-    setBackups(view);
-    setRepos(view);
+    for (const { Kind, Severity } of listProblems(view, Date.now(), found).Problems) {
+      problems.inc({ kind: Kind, severity: Severity });
+    }
+    for (const [figure, each] of figures) {
+      for (const [label, value] of figure.values(view, Date.now())) {
+        if (value !== undefined) each.labels(label).set(value);
+      }
+    }
     const own = new Set([...view.all("node")].map(nodeName).sort().slice(0, MAX_NODES));
     for (const node of view.all("node")) {
       nodes.inc({

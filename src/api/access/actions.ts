@@ -46,6 +46,7 @@ export const ACTIONS: readonly Action[] = [
       "GET /secrets/:id",
       "GET /fleet/ping",
       "GET /fleet/info",
+      "GET /fleet/problems",
       "GET /fleet/audit",
       "GET /fleet/policy",
       "GET /fleet/volumes",

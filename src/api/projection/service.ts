@@ -1,14 +1,10 @@
 import { shownEndpoint, shownPort, shownSpec } from "../../model/defaults.ts";
 import type { Service } from "../../model/service.ts";
-import { modeOf, replicasOf } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { sourceOf } from "../../model/port_source.ts";
 import { timeMs, timeText, ZERO_TIME } from "../../model/meta.ts";
 import { workingScaling } from "../../model/scaling.ts";
 import { workingSchedule } from "../../model/schedule.ts";
-import { compareStates } from "../../model/task_state.ts";
-import type { Task } from "../../model/task.ts";
-import type { View } from "../../model/view.ts";
 import { taskSpecJson, withoutZero } from "./task_spec.ts";
 
 type Json = Record<string, unknown>;
@@ -88,38 +84,4 @@ function endpointJson({ Endpoint, Spec }: Service): Json {
     ...(Ports.length > 0 ? { Ports: shown } : {}),
     ...(VirtualIPs ? { VirtualIPs } : {}),
   };
-}
-
-/** Running, desired and completed tasks, counted as Docker does for `service ls`. */
-export function serviceStatus(view: View, service: Service): Json {
-  const tasks = [...view.tasksOfService(service.ID)];
-  const mode = modeOf(service.Spec);
-  const iteration = service.JobStatus?.JobIteration.Index;
-  const current = tasks.filter((task) =>
-    iteration === undefined || task.JobIteration?.Index === iteration
-  );
-  const running =
-    tasks.filter((task) => task.Status.State === "running" && onLiveNode(view, task)).length;
-  const completed = current.filter((task) => task.Status.State === "complete").length;
-  const wanted = mode === "replicated"
-    ? replicasOf(service.Spec)
-    : mode === "replicated-job"
-    ? service.Spec.Mode?.ReplicatedJob?.MaxConcurrent ?? 1
-    : current.filter((task) =>
-      mode === "global"
-        ? task.DesiredState === "running"
-        : task.DesiredState === "complete" && compareStates(task.Status.State, "complete") < 0
-    ).length;
-  return {
-    RunningTasks: running,
-    DesiredTasks: wanted,
-    CompletedTasks: iteration === undefined ? 0 : completed,
-  };
-}
-
-/**
- * Returns false if the task's node is down. The last reported status of such a task is stale.
- */
-function onLiveNode(view: View, task: Task): boolean {
-  return view.get("node", task.NodeID ?? "")?.Status.State !== "down";
 }

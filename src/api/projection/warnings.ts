@@ -1,6 +1,6 @@
 import { Allocator } from "../../core/allocator/allocator.ts";
 import type { View } from "../../model/view.ts";
-import { toleranceSentence } from "../tolerance.ts";
+import { toleranceSentence } from "../../model/tolerance.ts";
 import { certificateWarnings } from "./certificates.ts";
 
 /**

@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Applied, View } from "../../model/view.ts";
 import type { Backend, ManagerState } from "../backend.ts";
-import { toleranceSentence } from "../tolerance.ts";
+import { toleranceSentence } from "../../model/tolerance.ts";
 import { ROW_TABLES, rowOf } from "./rows.ts";
 import type { Batch, ClusterRow, Rows, RowTable } from "./rows.ts";
 

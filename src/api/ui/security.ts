@@ -118,7 +118,7 @@ const READ = [
   /^\/tasks(\/[^/]+(\/logs)?)?$/,
   /^\/nodes(\/[^/]+)?$/,
   /^\/networks\/[^/]+$/,
-  /^\/fleet\/(info|audit|domains|volumes|images|repos)$/,
+  /^\/fleet\/(info|problems|audit|domains|volumes|images|repos)$/,
   /^\/fleet\/nodes\/[^/]+\/health$/,
   /^\/fleet\/stacks\/[^/]+\/versions$/,
   /^\/info$/,

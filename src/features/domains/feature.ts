@@ -6,10 +6,12 @@ import { addWeb } from "./core/web_assignments.ts";
 import { OwnProxy } from "./wiring/proxy.ts";
 import { domainTools } from "./wiring/tools.ts";
 import { startDomains } from "./leader/leader_domains.ts";
+import { problems } from "./core/problems.ts";
 
 export const domains: Feature<OwnProxy> = {
   name: "domains",
   level: 2,
+  problems,
   tables: { certificate: Certificate },
   methods,
   audited: { certificate: "name", web: "cluster" },

@@ -3,10 +3,12 @@ import { keepSchedule } from "./core/schedule.ts";
 import { judgeRestart } from "./core/scheduled_restart.ts";
 import { endOldRuns } from "./core/restored_runs.ts";
 import { leadScaling } from "./leader/load_scaler.ts";
+import { problems } from "./core/problems.ts";
 
 export const schedules: Feature = {
   name: "schedules",
   level: 1,
+  problems,
   tables: {},
   beforeTasks: keepSchedule,
   afterTasks: judgeRestart,

@@ -4,10 +4,13 @@ import { methods } from "./core/methods.ts";
 import { doubtVolumes } from "./core/control/volume_backups.ts";
 import { OwnVolumes } from "./wiring/volumes.ts";
 import { leadVolumes } from "./leader/leader_volumes.ts";
+import { figures, problems } from "./core/problems.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
   level: 2,
+  problems,
+  figures,
   tables: { volume: Volume },
   methods,
   audited: { volume: "name" },

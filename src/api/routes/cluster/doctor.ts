@@ -1,4 +1,4 @@
-import type { Hono } from "hono";
+import type { Context, Hono } from "hono";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
 import { sourceOf } from "../../../model/port_source.ts";
@@ -7,6 +7,7 @@ import type { Service } from "../../../model/service.ts";
 import { compareStates } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
+import { listProblems } from "../../../core/problems/list.ts";
 
 /** Connects to a port. Returns `open`, or the reason why the connection failed. */
 export type ProbePort = (
@@ -37,8 +38,9 @@ interface Cell {
   readonly port: PublishedPort;
 }
 
-/** Connects from this manager to every published port on every node, and explains any failures. */
+/** The list of problems, and the test of every published port on every node from this manager. */
 export function doctorRoutes(app: Hono, backend: Backend, probe: ProbePort): void {
+  app.get("/fleet/problems", (c) => problems(c, backend));
   app.get("/fleet/doctor/ingress", async (c) => {
     const { value } = await backend.read(gather, c.req.raw.signal);
     const cells = value.nodes.flatMap((node) => value.ports.map((port) => ({ node, port })));
@@ -68,6 +70,18 @@ export function doctorRoutes(app: Hono, backend: Backend, probe: ProbePort): voi
       })),
     });
   });
+}
+
+async function problems(c: Context, backend: Backend): Promise<Response> {
+  const { signal } = c.req.raw;
+  const known = { ...await backend.managersHeard(signal), selfId: backend.localState().nodeId };
+  const list = (stale: boolean) =>
+    backend.read((view) => listProblems(view, Date.now(), { ...known, stale }), signal);
+  const { value, stale } = await list(false);
+  if (!stale) return c.json(value);
+  // The read may be the first sign that the quorum is lost.
+  const isTold = value.Problems[0]?.Kind === "quorum-lost";
+  return c.json(isTold ? value : (await list(true)).value, 200, { "fleet-stale": "true" });
 }
 
 function gather(

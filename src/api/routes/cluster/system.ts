@@ -9,7 +9,7 @@ import { clusterWarnings } from "../../projection/warnings.ts";
 import type { Warnings } from "../../projection/warnings.ts";
 import type { EngineWords } from "../../engine_words.ts";
 import { clusterInfoJson } from "../../projection/cluster.ts";
-import { toleranceSentence } from "../../tolerance.ts";
+import { managerCounts } from "../../../model/tolerance.ts";
 
 /** The `Swarm` header of `/_ping`; clients use it to show or hide the cluster's commands. */
 function swarmHeader(backend: Backend): string {
@@ -137,22 +137,12 @@ async function fleetInfo(
   };
   if (!local.manager) return c.json(base);
   const { managers, leaderId } = await backend.managersHeard(c.req.raw.signal);
-  const voters = managers.filter((manager) => manager.voter);
-  const seen = voters.filter((manager) => manager.reachable).length;
-  const joining = managers.length - voters.length;
   const { value: nodes, stale } = await backend.read((view) => view.count("node"));
   if (stale) c.header("Fleet-Stale", "true");
-  // A stale read means that no quorum responded, so at most half of the managers are reachable.
-  const minority = Math.max(1, Math.floor(voters.length / 2));
-  const reachable = stale ? Math.min(seen, minority) : seen;
   return c.json({
     ...base,
     LeaderID: leaderId,
     Nodes: nodes,
-    Managers: managers.length,
-    Voters: voters.length,
-    ManagersReachable: reachable,
-    Tolerance: toleranceSentence(voters.length, reachable) +
-      (joining > 0 ? `; ${joining} more still catching up` : ""),
+    ...managerCounts({ managers, stale }),
   });
 }

@@ -10,7 +10,7 @@ import type { Task } from "../../../model/task.ts";
 import { TASK_STATES } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
-import { serviceJson, serviceStatus } from "../../projection/service.ts";
+import { serviceJson } from "../../projection/service.ts";
 import { taskJson } from "../../projection/task.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { lookupLogins } from "./lookup_logins.ts";
@@ -27,6 +27,7 @@ import {
 } from "../query.ts";
 import { read } from "../read.ts";
 import { withStoredLogins } from "../../sight/restore.ts";
+import { serviceStatus } from "../../../model/service_status.ts";
 
 /** The first API version whose service lists include task counts. */
 const STATUS_VERSION = "1.41";

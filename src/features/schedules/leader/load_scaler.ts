@@ -17,7 +17,7 @@ import type { Task } from "../../../model/task.ts";
 import { isLostRace } from "../../../roles/manager/control_loop.ts";
 import { RequestRates } from "./request_rates.ts";
 import type { Writer } from "../../../roles/manager/writer.ts";
-import { waitsForOwnNode } from "../../volumes/model/data_waits.ts";
+import { waitsForOwnNode } from "../../../model/data_waits.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 
 /** Time between two measurements; the CPU use is the average over this time. */

@@ -8,8 +8,8 @@ import { backupTrouble, goodBackupAt } from "../../../core/data/backup_state.ts"
 import { copiedSets } from "../../../core/data/copied_sets.ts";
 import { slotsAtHome } from "../../../core/data/home.ts";
 import { dataNote, nameOfNode, nameOfPlace } from "../../../core/data/reasons.ts";
-import { dataOf, nextTaskOf } from "../../../core/data/task_data.ts";
 import { prospects } from "./prospects.ts";
+import { slotsInNeed } from "../../../core/data/slots_in_need.ts";
 
 /** Lists the volumes. A volume has one row for each node that holds data for it. */
 export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
@@ -27,8 +27,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
     };
     for (const place of volume.Places.filter(({ Shared }) => !Shared)) {
       const set = sets.find(({ names, from }) => from === place.NodeID && names.includes(Name));
-      const Slots = slotsAtHome(volume, place.NodeID).filter((slot) => needs(view, slot, Name))
-        .sort();
+      const Slots = slotsInNeed(view, volume, place.NodeID).sort();
       const tasks = tasksWith(view, place.NodeID, Name);
       const node = view.get("node", place.NodeID);
       const [note] = tasks.flatMap((task) => dataNote(view, task) ?? []);
@@ -61,11 +60,6 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
   }
   return rows;
 }
-
-const needs = (view: View, slot: string, name: string): boolean => {
-  const task = nextTaskOf(view, slot);
-  return task !== undefined && dataOf(view, task).some((data) => data.name === name);
-};
 
 export function tasksWith(view: View, nodeId: string, name: string): Task[] {
   return [...view.tasksOfNode(nodeId)].filter((task) =>

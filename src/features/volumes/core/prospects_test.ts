@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { META, VolumeWorld } from "../../../../tests/support/volume_world.ts";
-import { dataWait, waitsForOwnNode, waitsForPerson } from "../model/data_waits.ts";
+import { dataWait, waitsForOwnNode, waitsForPerson } from "../../../model/data_waits.ts";
 import { leftBehind } from "../model/left_behind.ts";
 import type { Parting } from "../model/left_behind.ts";
 import { timeText } from "../../../model/meta.ts";

@@ -1,6 +1,6 @@
 import { FleetError } from "../../../../base/errors.ts";
 import { printableSentence } from "../../../../base/printable.ts";
-import { dataAdvice } from "../../model/data_waits.ts";
+import { dataAdvice } from "../../../../model/data_waits.ts";
 import type { Task } from "../../../../model/task.ts";
 import { dataNames, dataTitle } from "../../../../model/task_data.ts";
 import { isOnNode } from "../../../../model/task_transitions.ts";

@@ -1,6 +1,13 @@
-import { shellWord } from "../../src/base/shell_words.ts";
-import type { ApiNode } from "../api_types.ts";
-import { hostname } from "../upgrade/nodes.ts";
+import { shellWord } from "../base/shell_words.ts";
+
+/** A node, from the store or from the API. */
+interface Named {
+  readonly ID: string;
+  readonly Spec: { readonly Name?: string };
+  readonly Description?: { readonly Hostname?: string };
+  readonly Status: { readonly State?: string };
+  readonly ReportedHostname?: string;
+}
 
 /**
  * A note about a node whose machine has a new host name. `fix` tells the user how to rename the
@@ -12,18 +19,18 @@ export interface HostNameNote {
   readonly fix?: string;
 }
 
-const isCalled = ({ Spec, Description }: ApiNode, name: string) =>
+const isCalled = ({ Spec, Description }: Named, name: string) =>
   [Spec.Name, Description?.Hostname].some((each) => each?.toLowerCase() === name.toLowerCase());
 
 /**
  * Reports machines whose host name changed after they joined. Such a machine's node keeps the old
  * name, because constraints may refer to it. Skips nodes to which a user has given a name.
  */
-export function hostNameNotes(nodes: readonly ApiNode[]): HostNameNote[] {
+export function hostNameNotes(nodes: readonly Named[]): HostNameNote[] {
   return nodes.flatMap((node) => {
     const said = node.ReportedHostname;
     if (!said || node.Spec.Name) return [];
-    const name = hostname(node);
+    const name = node.Description?.Hostname || node.ID;
     const rename = `fleet node rename ${shellWord(name)} ${shellWord(said)}`;
     const holder = nodes.find((other) => other.ID !== node.ID && isCalled(other, said));
     if (!holder) {

@@ -1,4 +1,4 @@
-import type { Task } from "../../../model/task.ts";
+import type { Task } from "./task.ts";
 
 /** The scheduler's reasons about data, as `src/core/data/reasons.ts` words them. */
 const OWN_NODE = /^waits for a node of its own/;

@@ -1,0 +1,53 @@
+import { timeMs } from "../../model/meta.ts";
+import type { View } from "../../model/view.ts";
+import type { Task } from "../../model/task.ts";
+import type { Service } from "../../model/service.ts";
+import { modeOf, replicasOf } from "../../model/service.ts";
+import { compareStates } from "../../model/task_state.ts";
+
+/** A slot that failed within `SERIES_MS` has recovered when its task has run for `STEADY_MS`. */
+const STEADY_MS = 10_000;
+const SERIES_MS = 120_000;
+
+export const sinceMs = (task: Task): number => timeMs(task.Status.Timestamp ?? task.CreatedAt);
+export const isFailed = ({ Status }: Task): boolean =>
+  ["failed", "rejected"].includes(Status.State);
+/** False for a task that was replaced or removed. */
+export const isWanted = (task: Task): boolean => compareStates(task.DesiredState, "complete") <= 0;
+export const newestFirst = (a: Task, b: Task): number => timeMs(b.CreatedAt) - timeMs(a.CreatedAt);
+export const logOf = (task: Task | undefined): string | undefined =>
+  task?.Status.ContainerStatus?.ContainerID ? task.ID : undefined;
+
+/** The last failed task of each slot that has not recovered, and does not wait for a node. */
+export function failures(view: View, { ID, Spec }: Service, nowMs: number): Task[] {
+  const tasks = [...view.tasksOfService(ID)];
+  const mode = modeOf(Spec);
+  const replicas = mode === "replicated" ? replicasOf(Spec) : Infinity;
+  if (replicas === 0 || !tasks.some(isFailed)) return [];
+  const isGlobal = mode.startsWith("global");
+  const slots = Map.groupBy(tasks.sort(newestFirst), (task) => isGlobal ? task.NodeID : task.Slot);
+  const found: Task[] = [];
+  const ended: Task[] = [];
+  let alive = 0;
+  for (const slot of slots.values()) {
+    // If the last run of a job has failed, ignore earlier runs that have completed.
+    const isOver = mode.endsWith("-job") && isFailed(slot[0]!);
+    const current = slot.filter((t) => isWanted(t) && !(isOver && t.Status.State === "complete"));
+    const spec = (current[0] ?? slot[0]!).SpecVersion?.Index;
+    const failed = slot.find((task) => isFailed(task) && task.SpecVersion?.Index === spec);
+    if (current.length > 0) alive++;
+    if (!failed) continue;
+    const isPast = (task: Task) =>
+      task.Status.State === "complete" ||
+      (task.Status.State === "pending" && task.DesiredState !== "ready") ||
+      (task.Status.State === "running" &&
+        (nowMs - sinceMs(task) >= STEADY_MS || nowMs - sinceMs(failed) > SERIES_MS));
+    const node = view.get("node", failed.NodeID ?? "");
+    const isActive = node?.Status.State === "ready" &&
+      (node.Spec.Availability ?? "active") === "active";
+    if (current.length > 0 && !current.some(isPast)) found.push(failed);
+    if (current.length === 0 && failed === slot[0] && (!isGlobal || isActive)) ended.push(failed);
+  }
+  // Failed tasks beyond the number of missing replicas are left over from before a scale-down.
+  return [...found, ...ended.slice(0, Math.max(0, replicas - alive))];
+}

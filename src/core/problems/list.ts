@@ -1,0 +1,31 @@
+import type { StoredFeature } from "../../model/objects.ts";
+import { nodeChecks } from "./nodes.ts";
+import { serviceChecks } from "./services.ts";
+import type { View } from "../../model/view.ts";
+import { managerCounts, quorumCheck } from "../../model/tolerance.ts";
+import type { Figure } from "../../model/figure.ts";
+import type { Check, Problem, ProblemList } from "../../model/problem.ts";
+import type { Managers } from "../../model/tolerance.ts";
+
+/** What a feature tells about its own state. */
+export interface WatchedFeature extends StoredFeature {
+  problems?(view: View, nowMs: number): Iterable<Check>;
+  readonly figures?: readonly Figure[];
+}
+
+/** What is wrong now: first with managers and nodes, then with features, then with services. */
+export function listProblems(view: View, nowMs: number, managers: Managers): ProblemList {
+  const features: readonly WatchedFeature[] = view.features;
+  const checks = [
+    [quorumCheck(managerCounts(managers))],
+    nodeChecks(view, managers),
+    ...features.map((feature) => feature.problems?.(view, nowMs) ?? []),
+    [...view.all("service")].flatMap((service) => [...serviceChecks(view, service, nowMs)]),
+  ].flatMap((some) =>
+    [...some].sort((a, b) => +(a.Subject > b.Subject) - +(a.Subject < b.Subject))
+  );
+  return {
+    Problems: checks.filter((check): check is Problem => "Kind" in check),
+    Fine: checks.filter((check) => !("Kind" in check)),
+  };
+}

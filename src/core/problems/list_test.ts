@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { ago, checked, node, service, task } from "../../../tests/support/problem_state.ts";
+
+const EXIT = { Err: "exit 1", ContainerStatus: { ContainerID: "c" } };
+const web = (tasks: object[], spec = {}, more = {}) =>
+  checked({ service: [service("web", spec, more)], task: tasks });
+
+Deno.test("a lost node is removed by an exact name, after its demotion, and never by itself", () => {
+  const twin = node("b", "ready", { Description: { Hostname: "ha" } });
+  assert.match(checked({ node: [node("a", "down"), twin] }).ways.join(), /rm --force a$/);
+  const state = { node: [node("2", "down", { Spec: { Role: "manager" } })] };
+  assert.match(checked(state).ways.join(), /demote h2, then .* rm --force h2$/);
+  assert.match(checked(state, { selfId: "2" }).ways.join(), /^look at its agent's log/);
+});
+
+Deno.test("the way out for a lost database gives up neither its node nor its data", () => {
+  const Err =
+    "waits for volume db on h2, which is down since 14:02 UTC; start empty: fleet volume reset db";
+  const Spec = { ContainerSpec: { Mounts: [{ Type: "volume", Source: "db", Target: "/d" }] } };
+  const { ways } = checked({
+    cluster: [{ ID: "c", Spec: {}, Policy: { Volumes: "stay" } }],
+    node: [node("2", "down")],
+    service: [service("web", { TaskTemplate: Spec })],
+    task: [task("pending", { Err }, { Spec, NodeID: undefined })],
+    volume: [{ ID: "db", Places: [{ NodeID: "2", Users: [{ Slot: "web.1", At: ago(99) }] }] }],
+  });
+  assert.deepEqual(ways, [
+    "start its agent (systemctl start fleet): it has the data of db",
+    "start h2 and its agent again; there is no copy or backup",
+  ]);
+});
+
+Deno.test("a manager with the address 0.0.0.0 is reported with the way to a real address", () => {
+  const way = (addr: string) =>
+    checked({ node: [node("2")] }, {
+      managers: [{ nodeId: "2", addr, reachable: true, voter: true }],
+    }).ways.join();
+  for (const addr of ["0.0.0.0:2377", "[::]:2377"]) {
+    assert.match(way(addr), /demote h2, .* promote h2$/);
+  }
+  assert.equal(way("10.0.0.0:2377"), "");
+});
+
+Deno.test("a node's own report counts once, and only while the node answers", () => {
+  const more = { Description: { Overlay: { Problem: "no nft", Problems: ["no nft"] } } };
+  const nodes = [node("1", "ready", more), node("2", "down", more), node("3", "ready", more)];
+  const { problems } = checked({ node: nodes }, { silentNodes: ["3"] });
+  assert.deepEqual(problems.map(({ Kind }) => Kind), ["node-network", "node-down", "node-silent"]);
+});
+
+Deno.test("a wait for a node is an error if it lasts, and ends when the task is replaced", () => {
+  const Err = "no suitable node";
+  assert.deepEqual(web([task("pending", { Err })]).said, [
+    `error node-wait: 1 of its tasks fit no node: ${Err}`,
+  ]);
+  assert.match(web([task("pending", { Err, Timestamp: ago(1) })]).said.join(), /^warning/);
+  const replaced = task("pending", { Err }, { DesiredState: "shutdown" });
+  assert.deepEqual(web([task("running"), replaced]).fine, ["1 of 1 run"]);
+});
+
+Deno.test("failed tasks are not listed if their service has recovered or was scaled down", () => {
+  const failed = task("failed", EXIT);
+  assert.match(web([failed]).said.join(), /^warning tasks-fail: 0 of 1 run; last: exit 1/);
+  assert.deepEqual(web([task("running"), failed]).said, []);
+  assert.deepEqual(web([task("running", {}, { Slot: 2 }), failed]).said, []);
+  assert.deepEqual(web([failed], { Mode: { Replicated: { Replicas: 0 } } }).said, []);
+});
+
+Deno.test("a task that restarts again and again is listed while it runs for a moment", () => {
+  const [young, failed] = [
+    task("running", { Timestamp: ago(1) }),
+    task("failed", EXIT, { ID: "f" }),
+  ];
+  assert.equal(web([young, failed]).problems[0]?.LogOf, "f");
+  assert.deepEqual(web([{ ...young, SpecVersion: { Index: 2 } }, failed]).said, []);
+});
+
+Deno.test("a paused update is one problem, whose actions name their role and stack", () => {
+  const { said, problems } = web([task("failed", EXIT)], {
+    Labels: { "com.docker.stack.namespace": "shop" },
+  }, { PreviousSpec: {}, UpdateStatus: { State: "paused", Message: "update paused" } });
+  assert.deepEqual(said, ["warning update-paused: update paused: exit 1"]);
+  assert.deepEqual(problems[0]!.Actions!.map(({ Role, Stack }) => `${Role} ${Stack}`), [
+    "maintainer shop",
+    "deployer shop",
+  ]);
+});
+
+Deno.test("a job only misses tasks that it still has to run, and its last run decides", () => {
+  const JobIteration = { Index: 1 };
+  const done = () => task("complete", {}, { JobIteration, DesiredState: "complete" });
+  const job = (...tasks: object[]) =>
+    web(tasks, { Mode: { ReplicatedJob: { MaxConcurrent: 2 } } }, { JobStatus: { JobIteration } });
+  assert.deepEqual(job(done(), done(), task("failed", EXIT)).fine, ["its job is complete"]);
+  assert.deepEqual(job(done()).said, ["notice tasks-missing: 0 of 1 run"]);
+  assert.match(job(task("failed", EXIT), done()).said.join(), /tasks-fail/);
+});
+
+Deno.test("a global service misses tasks that wait for a restart, on nodes that may run it", () => {
+  const spec = { Mode: { Global: {} } };
+  assert.match(web([task("ready", {}, { DesiredState: "ready" })], spec).said.join(), /0 of 1 run/);
+  const { problems } = checked({
+    node: [node("1"), node("2", "ready", { Spec: { Availability: "drain" } })],
+    service: [service("web", spec)],
+    task: ["1", "2", "3"].map((NodeID) => task("failed", EXIT, { NodeID })),
+  });
+  assert.equal(problems.at(-1)?.Tasks, 1);
+});

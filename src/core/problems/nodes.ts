@@ -1,0 +1,77 @@
+import { shellWord } from "../../base/shell_words.ts";
+import { nodeName } from "../../model/node.ts";
+import type { Node } from "../../model/node.ts";
+import type { View } from "../../model/view.ts";
+import { hostNameNotes } from "../../model/host_name_notes.ts";
+import { slotsInNeed } from "../data/slots_in_need.ts";
+import { action, fine } from "../../model/problem.ts";
+import type { Check } from "../../model/problem.ts";
+import type { Managers } from "../../model/tolerance.ts";
+
+const START = "start its agent (systemctl start fleet)";
+
+export function* nodeChecks(view: View, managers: Managers): Iterable<Check> {
+  for (const node of view.all("node")) yield* ofNode(view, node, managers);
+  for (const { node, text, fix } of hostNameNotes([...view.all("node")])) {
+    const said = fine(node, text);
+    yield fix ? { ...said, Kind: "node-renamed", Severity: "notice", WayOut: fix } : said;
+  }
+}
+
+function* ofNode(view: View, node: Node, known: Managers): Iterable<Check> {
+  const { ID, Status: { State, Message }, Spec: { Availability = "active" } } = node;
+  const name = nodeName(node);
+  const own = { Subject: name, Page: `#/node/${ID}`, Severity: "error" } as const;
+  // A machine that joined twice appears as two nodes with the same name.
+  const word = [...view.nodesNamed(name)].some((other) => other.ID !== ID) ? ID : shellWord(name);
+  const log = `look at its agent's log: journalctl -u fleet on ${name}`;
+  const lost = { ...own, Title: "Node does not answer" };
+  if (State !== "ready") {
+    const said = { ...lost, Sentence: Message ? `${State}: ${Message}` : State };
+    const WayOut = ID === known.selfId ? log : wayBack(view, node, word);
+    const Actions = [action("Remove node…", `${own.Page}/remove`)];
+    // Every node is unknown for a moment after a change of leader.
+    return yield State === "unknown"
+      ? { ...said, Kind: "node-unknown", Severity: "notice", WayOut }
+      : { ...said, Kind: "node-down", WayOut, Actions };
+  }
+  if (known.silentNodes?.includes(ID)) {
+    const Sentence = "its agent has sent no sign of life";
+    return yield { ...lost, Kind: "node-silent", Severity: "warning", Sentence, WayOut: START };
+  }
+  const { addr = "", reachable = true } = known.managers.find(({ nodeId }) => nodeId === ID) ?? {};
+  const manager = { ...own, Kind: "manager-unreachable", Title: "Manager is not reachable" };
+  if (/^(0\.0\.0\.0|\[::\]):/.test(addr)) {
+    yield {
+      ...manager,
+      Sentence: `its address as a manager is ${addr}, where no other node can reach it`,
+      WayOut:
+        `fleet node demote ${word}, wait until fleet doctor on ${name} calls it a worker, then fleet node promote ${word}`,
+    };
+  } else if (!reachable) {
+    const Sentence = "the other managers cannot reach its port for managers (2377)";
+    yield { ...manager, Severity: "warning", Sentence, WayOut: `${START}, or check the firewall` };
+  } else if (Availability === "active") yield fine(name, "ready");
+  if (Availability !== "active") {
+    const Sentence = `ready, but ${Availability}: it takes no tasks`;
+    const WayOut = `fleet node update --availability active ${word}`;
+    yield { ...own, Kind: "node-inactive", Severity: "notice", Sentence, WayOut };
+  }
+  const { Problem, Problems = [] } = node.Description?.Overlay ?? {};
+  for (const Sentence of new Set([Problem, ...Problems])) {
+    const Title = "Networks do not work on a node";
+    const WayOut = "mend this on the node; its agent notices by itself";
+    if (Sentence) yield { ...own, Kind: "node-network", Title, Sentence, WayOut };
+  }
+}
+
+/** Never advises removing a node with data that services need. */
+function wayBack(view: View, node: Node, word: string): string {
+  const held = [...view.all("volume")].filter((volume) =>
+    volume.Places.some(({ NodeID, Shared }) => NodeID === node.ID && !Shared) &&
+    slotsInNeed(view, volume, node.ID).length > 0
+  ).map(({ ID }) => ID).sort();
+  if (held.length > 0) return `${START}: it has the data of ${held.join(", ")}`;
+  const demote = node.Spec.Role === "manager" ? `fleet node demote ${word}, then ` : "";
+  return `${START}, or ${demote}fleet node rm --force ${word}`;
+}

@@ -1,0 +1,124 @@
+import { failures, isFailed, isWanted, logOf, newestFirst, sinceMs } from "./failures.ts";
+import { shellWord } from "../../base/shell_words.ts";
+import { humanDuration } from "../../base/duration.ts";
+import type { View } from "../../model/view.ts";
+import type { Task } from "../../model/task.ts";
+import type { Service } from "../../model/service.ts";
+import { isStopped } from "../../model/stopped.ts";
+import { restartPolicyOf } from "../../model/defaults.ts";
+import { dataAdvice } from "../../model/data_waits.ts";
+import { serviceStatus } from "../../model/service_status.ts";
+import { STACK_LABEL } from "../data/task_data.ts";
+import { action, fine } from "../../model/problem.ts";
+import type { Action, Check, Problem } from "../../model/problem.ts";
+
+/** A longer wait for a node is an error. */
+const PENDING_MS = 5_000;
+const NAMED_REASONS = 3;
+
+const reasonOf = ({ Status }: Task): string => Status.Err || Status.Message || Status.State;
+const reasonsOf = (tasks: readonly Task[]): string =>
+  [...new Set(tasks.map(reasonOf))].sort().slice(0, NAMED_REASONS).join("; ");
+
+/** Whether enough tasks of a service run and, if not, why. */
+export function* serviceChecks(view: View, service: Service, nowMs: number): Iterable<Check> {
+  const { ID, Spec, UpdateStatus: update } = service;
+  const [Subject, Page] = [Spec.Name ?? ID, `#/service/${ID}`];
+  const WayOut = `fleet diagnose ${shellWord(Subject)}`;
+  const own = { Subject, Page, Severity: "warning", WayOut } as const;
+  const Stack = Spec.Labels?.[STACK_LABEL] ?? "";
+  const change = { ...action("Change…", `${Page}/change`, "deployer"), Stack };
+  const back = service.PreviousSpec && update?.State !== "rollback_paused"
+    ? [{ ...action("Roll back…", `${Page}/rollback`, "maintainer"), Stack }]
+    : [];
+  const tasks = [...view.tasksOfService(ID)];
+  const isLate = (task: Task) => nowMs - sinceMs(task) > PENDING_MS;
+  const pending = tasks.filter((task) =>
+    task.Status.State === "pending" && isWanted(task) &&
+    (isLate(task) || (task.Status.Err && task.DesiredState !== "ready"))
+  );
+  const late = pending.filter(isLate);
+  if (late.length > 0) yield { ...own, ...waiting(late, change), Severity: "error" };
+  // A short wait gets no advice that may cost data.
+  else if (pending.length > 0) yield { ...waiting(pending, change), ...own };
+  const failed = failures(view, service, nowMs);
+  if (update?.State?.endsWith("paused")) {
+    const task = failed[0] ?? tasks.filter(isFailed).sort(newestFirst)
+      .find(({ SpecVersion }) => SpecVersion?.Index === service.SpecVersion?.Index);
+    return yield {
+      ...own,
+      Kind: "update-paused",
+      Title: update.State === "paused" ? "Update is paused" : "Rollback is paused",
+      Sentence: [update.Message || update.State, task?.Status.Err].filter(Boolean).join(": "),
+      WayOut: `${back.length > 0 ? "roll back, or " : ""}update again with a spec that works`,
+      Tasks: failed.length,
+      Actions: [...back, change],
+      LogOf: logOf(task),
+    };
+  }
+  // A scheduled job has no tasks between its runs, so it is judged by its last run.
+  if (service.Schedule && (isStopped(Spec) || restartPolicyOf(Spec).Condition !== "any")) return;
+  const [running, wanted] = counts(view, service, tasks);
+  const count = `${running} of ${wanted} run`;
+  const last = failed[0] ?? tasks.filter(({ Status }) => Status.Err).sort(newestFirst)[0];
+  const ago = last && humanDuration(Math.max(0, nowMs - sinceMs(last)));
+  const Sentence = last ? `${count}; last: ${reasonOf(last)} (${ago} ago)` : count;
+  if (failed.length > 0) {
+    const said = { ...own, Sentence, Cause: reasonsOf(failed), Tasks: failed.length };
+    const LogOf = logOf(last);
+    const logs = LogOf ? [action("Logs", `#/logs/service/${ID}`, "viewer")] : [];
+    return yield /No such image|cannot pull/i.test(said.Cause)
+      ? {
+        ...said,
+        Kind: "image-missing",
+        Title: "Image cannot be pulled",
+        WayOut: 'correct the image\'s name, or log in to its registry with "fleet registry login"',
+        Actions: [{ ...change, Label: "Change image…" }],
+      }
+      : {
+        ...said,
+        Kind: "tasks-fail",
+        Title: "Tasks fail",
+        Actions: [...logs, ...back, change],
+        LogOf,
+      };
+  }
+  if (pending.length > 0) return;
+  yield running < wanted
+    ? { ...own, Kind: "tasks-missing", Severity: "notice", Sentence }
+    : fine(Subject, wanted === 0 && Spec.Mode?.ReplicatedJob ? "its job is complete" : count);
+}
+
+function waiting(tasks: readonly Task[], change: Action): Omit<Problem, "Subject" | "Severity"> {
+  const [waits] = tasks.flatMap((task) => dataAdvice(reasonOf(task)) ?? []);
+  return waits
+    ? {
+      Kind: "data-wait",
+      Title: "Tasks wait for their data",
+      Sentence: waits.problem,
+      WayOut: waits.advice,
+      Tasks: tasks.length,
+      Actions: [action("Volumes", "#/volumes", "viewer")],
+    }
+    : {
+      Kind: "node-wait",
+      Title: "Tasks wait for a node",
+      Sentence: `${tasks.length} of its tasks fit no node: ${reasonsOf(tasks)}`,
+      Cause: reasonsOf(tasks),
+      WayOut: "change its constraints or reservations, or add a node that fits",
+      Tasks: tasks.length,
+      Actions: [action("Nodes", "#/nodes", "viewer"), change],
+    };
+}
+
+/**
+ * The tasks that run, and that should run now. Docker's `DesiredTasks` is too high for a finished
+ * job, and omits the nodes where the task of a global service waits for its restart.
+ */
+function counts(view: View, service: Service, tasks: readonly Task[]): [number, number] {
+  const { RunningTasks, DesiredTasks, CompletedTasks } = serviceStatus(view, service);
+  const { Global, ReplicatedJob: job } = service.Spec.Mode ?? {};
+  const left = job ? (job.TotalCompletions ?? job.MaxConcurrent ?? 1) - CompletedTasks : Infinity;
+  const nodes = Global ? new Set(tasks.filter(isWanted).map(({ NodeID }) => NodeID)).size : 0;
+  return [RunningTasks, Math.max(nodes, Math.min(DesiredTasks, left))];
+}

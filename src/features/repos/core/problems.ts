@@ -1,0 +1,53 @@
+import { repoTroubles } from "../model/repo.ts";
+import type { RepoTrouble } from "../model/repo.ts";
+import { shellWord } from "../../../base/shell_words.ts";
+import { timeMs } from "../../../model/meta.ts";
+import type { View } from "../../../model/view.ts";
+import type { Figure } from "../../../model/figure.ts";
+import { action, fine } from "../../../model/problem.ts";
+import type { Check, Problem } from "../../../model/problem.ts";
+
+export function problems(view: View, nowMs: number): Check[] {
+  const all = [...view.all("repo")];
+  const found = all.flatMap((repo) =>
+    repoTroubles(repo, nowMs).map((trouble) => problemOf(repo.Spec.Name, trouble))
+  );
+  if (found.length > 0 || all.length === 0) return found;
+  return [fine("cluster", `stacks from Git are up to date (${all.length} repositories)`)];
+}
+
+function problemOf(name: string, { stack, text, waits }: RepoTrouble): Problem {
+  const [Kind, Title] = waits
+    ? ["repo-approval", "Changes in Git wait for approval"]
+    : stack
+    ? ["repo-stack", "A stack from Git is not in step"]
+    : ["repo-unread", "A Git repository is not followed"];
+  const verb = waits ? "approve" : "sync";
+  return {
+    Kind,
+    Title,
+    Severity: "warning",
+    Subject: stack ? `stack ${stack} of repo ${name}` : `repo ${name}`,
+    Sentence: text,
+    Cause: waits ? `repo ${name} has a new commit` : text,
+    WayOut: `${waits ? "" : "after fixing it: "}fleet repo ${verb} ${shellWord(name)}`,
+    Page: stack ? `#/stack/${stack}` : "#/stacks",
+    Actions: [action(waits ? "Approve…" : "Try again…", `#/stacks/${verb}/${name}`)],
+  };
+}
+
+export const figures: readonly Figure[] = [{
+  name: "repo_troubles",
+  help: "Number of problems with a Git repository and its stacks",
+  label: "repo",
+  values: (view, nowMs) =>
+    [...view.all("repo")].map((repo) => [repo.Spec.Name, repoTroubles(repo, nowMs).length]),
+}, {
+  name: "repo_look_timestamp_seconds",
+  help: "Time of the last check of a Git repository",
+  label: "repo",
+  values: (view) =>
+    [...view.all("repo")].map((
+      repo,
+    ) => [repo.Spec.Name, timeMs(repo.LookedAt) / 1000 || undefined]),
+}];

@@ -1,0 +1,96 @@
+import type { Volume } from "../../../model/volume.ts";
+import type { ListedVolume } from "../model/volume_list.ts";
+import { listVolumes } from "./listing.ts";
+import { shellWord } from "../../../base/shell_words.ts";
+import { humanDuration } from "../../../base/duration.ts";
+import { timeMs } from "../../../model/meta.ts";
+import type { View } from "../../../model/view.ts";
+import { clusterOf } from "../../../model/view.ts";
+import { dataTitle } from "../../../model/task_data.ts";
+import { backupTrouble, goodBackup } from "../../../core/data/backup_state.ts";
+import type { Figure } from "../../../model/figure.ts";
+import { action, fine } from "../../../model/problem.ts";
+import type { Check, Problem } from "../../../model/problem.ts";
+
+/** Copies are overdue if the newest is older than this many intervals. */
+const LATE = 2;
+/** Limit for the number of volumes with their own time series. */
+const MAX_SERIES = 2_000;
+
+export function* problems(view: View, nowMs: number): Iterable<Check> {
+  const rows = listVolumes(view, nowMs);
+  const ofData = rows.flatMap((row) => [...ofPlace(view, row, nowMs)]);
+  const used = rows.filter(({ Tasks, Available }) => Tasks.length > 0 && Available).length;
+  const where = `${used} ${used === 1 ? "volume is" : "volumes are"} where the tasks are`;
+  yield* ofData.length > 0 || used === 0 ? ofData : [fine("cluster", where)];
+  const saved = backedUp(view);
+  const ofBackups = saved.flatMap((volume) => ofBackup(volume, nowMs) ?? []);
+  const current = `backups of volumes are up to date (${saved.length})`;
+  yield* ofBackups.length > 0 || saved.length === 0 ? ofBackups : [fine("cluster", current)];
+  if (clusterOf(view)?.Policy?.Volumes === "stay") return;
+  const Sentence = "the tasks of a lost or drained node start elsewhere with empty volumes";
+  const WayOut = "fleet policy set --volumes stay";
+  yield { Kind: "volume-policy", Severity: "notice", Subject: "cluster", Sentence, WayOut };
+}
+
+const about = (name: string, verb: string): Omit<Problem, "Kind" | "Sentence"> => ({
+  Severity: "warning",
+  Subject: dataTitle(name),
+  Title: "A volume has no new copy or backup",
+  WayOut: `fleet volume ${verb} ${shellWord(name)}`,
+  Page: "#/volumes",
+});
+
+function* ofPlace(view: View, row: ListedVolume, nowMs: number): Iterable<Problem> {
+  const { Name, NodeID, Note, CopyPlan, CopyProblem, Copies, Tasks } = row;
+  const own = about(Name, "inspect");
+  if (Note !== undefined) {
+    const [, text = Note, WayOut = own.WayOut] = /^(.*?): (fleet .*)$/.exec(Note) ?? [];
+    const moves = WayOut.startsWith("fleet volume move");
+    const from = view.get("volume", Name)?.Places.find((place) => place.NodeID === NodeID)?.NewerOn;
+    const page = `#/volumes/move/${from}/${encodeURIComponent(Name)}?to=${NodeID}`;
+    yield {
+      ...own,
+      Kind: "volume-data",
+      Title: "A service runs without its data",
+      Sentence: `${Tasks.join(", ")}: ${text}${moves ? "; a move sets aside what they wrote" : ""}`,
+      WayOut,
+      Actions: moves && from ? [action("Move the data…", page)] : [],
+    };
+  }
+  if (!CopyPlan || Tasks.length === 0 || !row.Available) return;
+  const newest = Math.max(0, ...Copies.map(({ At }) => timeMs(At)));
+  if (CopyProblem === undefined && nowMs - newest <= LATE * CopyPlan.EveryMs) return;
+  const Cause = CopyProblem ?? "no new copy was made";
+  const age = newest
+    ? `the last copy is ${humanDuration(nowMs - newest)} old`
+    : "there is no copy yet";
+  yield { ...own, Kind: "volume-copy", Sentence: `${Cause}; ${age}`, Cause };
+}
+
+function ofBackup(volume: Volume, nowMs: number): Problem | undefined {
+  const trouble = backupTrouble(volume, nowMs);
+  const Sentence = trouble ?? volume.LastBackup?.Note;
+  if (Sentence === undefined) return undefined;
+  // A backup by hand would make data that began empty the newest snapshot.
+  const own = about(volume.ID, Sentence.includes("fleet volume restore") ? "snapshots" : "backup");
+  return { ...own, Kind: "volume-backup", Severity: trouble ? "warning" : "notice", Sentence };
+}
+
+const backedUp = (view: View, most?: number): Volume[] =>
+  [...view.all("volume")].filter(({ BackupPlan, LastBackup }) => BackupPlan ?? LastBackup)
+    .sort((a, b) => a.ID < b.ID ? -1 : 1).slice(0, most);
+
+export const figures: readonly Figure[] = [{
+  name: "volume_backup_timestamp_seconds",
+  help: "Time of the newest backup that can be restored",
+  label: "volume",
+  values: (view) =>
+    backedUp(view, MAX_SERIES).map((v) => [v.ID, timeMs(goodBackup(v)?.At) / 1000 || undefined]),
+}, {
+  name: "volume_backup_missing",
+  help: "1 if the volume's last backup failed or is overdue, otherwise 0",
+  label: "volume",
+  values: (view, nowMs) =>
+    backedUp(view, MAX_SERIES).map((volume) => [volume.ID, backupTrouble(volume, nowMs) ? 1 : 0]),
+}];

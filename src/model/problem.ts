@@ -1,0 +1,49 @@
+import type { Role } from "./roles.ts";
+
+/** Something that was checked, and what was found. */
+interface Statement {
+  /** For example `cluster`, the name of a node or service, or `volume db`. */
+  readonly Subject: string;
+  readonly Sentence: string;
+}
+
+/** Every role sees every problem, so none may hold a value that is hidden from viewers. */
+export interface Problem extends Statement {
+  /** Never renamed, because people's alerts select by it. */
+  readonly Kind: string;
+  /** A notice is a state that a person has chosen, or that usually passes by itself. */
+  readonly Severity: "error" | "warning" | "notice";
+  readonly WayOut: string;
+  /** The heading, and the subject's page, in the dashboard. */
+  readonly Title?: string;
+  readonly Page?: string;
+  readonly Actions?: readonly Action[];
+  /** The part of the sentence that several subjects can share. */
+  readonly Cause?: string;
+  /** The number of tasks that do not run because of this problem. */
+  readonly Tasks?: number;
+  /** Id of a failed task whose last log lines may explain the problem. */
+  readonly LogOf?: string | undefined;
+}
+
+/** A page of the dashboard that helps. It needs at least `Role`, on `Stack` if that is set. */
+export interface Action {
+  readonly Label: string;
+  readonly Page: string;
+  readonly Role: Role;
+  readonly Stack?: string;
+}
+
+export type Check = Problem | Statement;
+
+/** The answer to `GET /fleet/problems`. */
+export interface ProblemList {
+  readonly Problems: readonly Problem[];
+  readonly Fine: readonly Statement[];
+}
+
+export const fine = (Subject: string, Sentence: string): Check => ({ Subject, Sentence });
+
+export function action(Label: string, Page: string, Role: Role = "administrator"): Action {
+  return { Label, Page, Role };
+}
