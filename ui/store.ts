@@ -39,6 +39,7 @@ const HIDDEN_DRAW_MS = 1_000;
  */
 const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 10_000;
+/** The tables that exist before the first snapshot, which adds those of the features. */
 const TABLES: readonly RowTable[] = [
   "node",
   "service",
@@ -46,9 +47,6 @@ const TABLES: readonly RowTable[] = [
   "network",
   "secret",
   "config",
-  "volume",
-  "repo",
-  "certificate",
 ];
 
 type Tables = { [T in RowTable]: Map<string, Rows[T]> };
@@ -82,7 +80,7 @@ export class Store {
   list<T extends RowTable>(table: T): readonly Rows[T][] {
     const known = this.#lists[table] as readonly Rows[T][] | undefined;
     if (known) return known;
-    const rows = [...this.tables[table].values()] as Rows[T][];
+    const rows = [...this.tables[table]?.values() ?? []] as Rows[T][];
     const key = (row: Rows[T]) => "name" in row ? row.name : row.id;
     rows.sort((a, b) => natural(key(a), key(b)));
     (this.#lists as Record<string, unknown>)[table] = rows;
@@ -125,10 +123,10 @@ export class Store {
       const snapshot = await (this.#ahead ?? getJson<Snapshot>("/live/snapshot"));
       this.#ahead = undefined;
       if (this.#stopped) return;
-      for (const table of TABLES) {
+      for (const table of Object.keys(snapshot.rows) as RowTable[]) {
         const rows = new Map<string, unknown>();
         for (const row of snapshot.rows[table]) {
-          const known = this.tables[table].get(row.id);
+          const known = this.tables[table]?.get(row.id);
           rows.set(row.id, known?.v === row.v ? known : row);
         }
         (this.tables as Record<string, unknown>)[table] = rows;
@@ -235,7 +233,7 @@ export class Store {
   #apply(batch: Batch): void {
     if (batch.cluster) this.cluster = batch.cluster;
     const tasks: TaskChange[] = [];
-    for (const table of TABLES) {
+    for (const table of Object.keys(this.tables) as RowTable[]) {
       const put = batch.put[table] ?? [];
       const gone = batch.gone[table] ?? [];
       if (put.length + gone.length === 0) continue;

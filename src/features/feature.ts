@@ -3,8 +3,19 @@ import type { OrchestratorFeature } from "../core/orchestrator/orchestrate.ts";
 import type { DispatcherFeature } from "../core/dispatcher/assignments.ts";
 import type { NodeFeature } from "./node_part.ts";
 import type { WatchedFeature } from "../core/problems/list.ts";
+import type { EventFeature } from "../api/events/cluster_event.ts";
+import type { DashboardFeature } from "../api/ui/dashboard_feature.ts";
+import type { ReaderJobs } from "../wiring/file_reader.ts";
 
 /** What a feature adds to the kernel. `src/wiring/features.ts` lists the features. */
 export interface Feature<Own extends object = object>
-  extends ControlFeature, OrchestratorFeature, DispatcherFeature, WatchedFeature, NodeFeature<Own> {
+  extends
+    ControlFeature,
+    OrchestratorFeature,
+    DispatcherFeature,
+    WatchedFeature,
+    EventFeature,
+    DashboardFeature,
+    NodeFeature<Own> {
+  readonly readerJobs?: Partial<ReaderJobs>;
 }

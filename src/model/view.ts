@@ -62,3 +62,10 @@ export function clusterOf(view: View): Objects["cluster"] | undefined {
   for (const cluster of view.all("cluster")) return cluster;
   return undefined;
 }
+
+/** An event that a feature reports for a change to one of its objects. */
+export interface ChangeEvent {
+  readonly action: string;
+  readonly ms: number;
+  readonly attributes: Record<string, string>;
+}

@@ -1,7 +1,13 @@
 import { Reader } from "../adapters/reader/reader.ts";
 import type { ComposeReader } from "../api/stacks/compose_reader.ts";
 import { ownCommand } from "./own_command.ts";
-import type { READER_JOBS } from "./reader_jobs.ts";
+import type { readPasted, withoutSecretValues } from "../core/stack/pasted.ts";
+
+/** The jobs of the reader's process. A feature adds its own with `declare module`. */
+export interface ReaderJobs {
+  readPasted: typeof readPasted;
+  withoutSecretValues: typeof withoutSecretValues;
+}
 
 /** `src/adapters/reader/DESIGN.md` explains these limits. */
 const LIMITS = { memoryMib: 512, cpuSeconds: 60, timeoutMs: 5 * 60_000, idleMs: 15_000 };
@@ -9,7 +15,7 @@ const LIMITS = { memoryMib: 512, cpuSeconds: 60, timeoutMs: 5 * 60_000, idleMs: 
 const { command, args } = ownCommand();
 
 /** Reads users' files outside the agent's process. There is one, so its limits hold for the node. */
-export const fileReader = new Reader<typeof READER_JOBS>({
+export const fileReader = new Reader<Readonly<ReaderJobs>>({
   command,
   args: [...args, "__read-files"],
   ...LIMITS,

@@ -13,6 +13,7 @@ import { tracedApi } from "./tracing.ts";
 import type { RunningUi } from "./ui.ts";
 import { composeReaderOf } from "./file_reader.ts";
 import type { Person } from "../model/person.ts";
+import { FEATURES } from "./features.ts";
 
 export type Api = (user: string, person?: Person) => (request: Request) => Promise<Response>;
 
@@ -31,7 +32,7 @@ export function apiByUser(
     readonly tracer: Tracer | undefined;
   },
 ): Api {
-  const history = new EventHistory(backend, Date.now);
+  const history = new EventHistory(backend, Date.now, FEATURES);
   const apps = new Map<string, (request: Request) => Promise<Response>>();
   return (user, person) => {
     const key = JSON.stringify([user, person]);

@@ -1,16 +1,14 @@
 import { serveJobs } from "../adapters/reader/protocol.ts";
 import { readPasted, withoutSecretValues } from "../core/stack/pasted.ts";
-import type { RepoStackPlace } from "../features/repos/wiring/repo_stack.ts";
+import type { Jobs } from "../adapters/reader/protocol.ts";
 
-export const READER_JOBS = {
-  readPasted,
-  withoutSecretValues,
-  readRepoStack: async (place: RepoStackPlace) =>
-    await (await import("../features/repos/wiring/repo_stack.ts")).readRepoStack(place),
-};
+async function featureJobs(): Promise<Jobs> {
+  const { FEATURES } = await import("./features.ts");
+  return Object.assign({}, ...FEATURES.map(({ readerJobs }) => readerJobs));
+}
 
 /** Implements the hidden command `fleet __read-files`. Returns the exit code. */
 export async function readFiles(): Promise<number> {
-  await serveJobs(READER_JOBS);
+  await serveJobs({ readPasted, withoutSecretValues }, featureJobs);
   return 0;
 }

@@ -11,6 +11,7 @@ import type { SignOnProvider } from "../features/accounts/routes/sign_on_page.ts
 import { composeReaderOf } from "./file_reader.ts";
 import { loadUiAssets } from "./ui_assets.ts";
 import type { Person } from "../model/person.ts";
+import { FEATURES } from "./features.ts";
 
 export interface ServeUiOptions {
   readonly address: string;
@@ -47,6 +48,7 @@ export async function serveUi(options: ServeUiOptions): Promise<RunningUi> {
   const assets = await loadUiAssets();
   const sessions = new UiSessions(realClock, realRandom);
   const ui = createUi({
+    features: FEATURES,
     backend,
     sessions,
     clock: realClock,

@@ -34,6 +34,8 @@ export async function publicSurface(): Promise<Row[]> {
     ...apiRoutes(),
     ...forwardedRoutes(),
     ...await dashboardRoutes(),
+    ...FEATURES.flatMap(({ webhooks = {} }) => Object.keys(webhooks))
+      .map((path): Row => ["dashboard POST", ...patterns(path)]),
     ...(await clientSurface()).map(([name, ...items]): Row => [`client ${name}`, ...items]),
     ["main.ts", ...Object.keys(await import("../../main.ts"))],
     ...await variablesAndLabels(),

@@ -14,6 +14,7 @@ import { fromRoot } from "../../scripts/run.ts";
 import { launchBrowser } from "../browser/support/browser.ts";
 import { fakePasswords, noSignOn } from "../support/fake_access.ts";
 import { FakeCluster } from "../support/fake_cluster.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 const TASKS = 5_000;
 const NODES = 100;
@@ -48,6 +49,7 @@ async function serveFakeUi(tasks: number, port: number) {
   const sessions = new UiSessions(realClock, realRandom);
   const assets = await loadUiAssets();
   const ui = createUi({
+    features: FEATURES,
     backend: cluster.backend(),
     sessions,
     clock: realClock,

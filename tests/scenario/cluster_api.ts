@@ -147,7 +147,7 @@ export function api(
   const options: AppOptions = {
     actor: "test",
     passwords,
-    history: new EventHistory(backend, now),
+    history: new EventHistory(backend, now, FEATURES),
     uiLinks: () => undefined,
     networks: () => undefined,
     probe: NOT_HERE,

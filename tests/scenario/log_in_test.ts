@@ -12,6 +12,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { noSignOn } from "../support/fake_access.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { api } from "./cluster_api.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 const HOST = "fleet.test:2380";
 const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };
@@ -34,6 +35,7 @@ async function world() {
     const watch = lags ? () => () => {} : made.backend.watch;
     const sessions = new UiSessions(clock, realRandom);
     const ui = createUi({
+      features: FEATURES,
       backend: {
         ...made.backend,
         watch,

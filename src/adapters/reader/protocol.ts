@@ -19,21 +19,22 @@ export const tooLarge = (): FleetError =>
 export const messagesOf = (stream: AsyncIterable<Uint8Array>): AsyncGenerator<string> =>
   readLines(stream, { maxChars: MAX_ANSWER_CHARS, tooLong: tooLarge });
 
-/** The reader's main loop. It ends when the agent closes the pipe. */
-export async function serveJobs(jobs: Jobs): Promise<void> {
+/** The reader's main loop. It ends when the agent closes the pipe. `more` loads other jobs. */
+export async function serveJobs(jobs: Jobs, more?: () => Promise<Jobs>): Promise<void> {
   // The agent's unit protects its processes when memory runs out. This one must go first.
   await Deno.writeTextFile("/proc/self/oom_score_adj", "1000").catch(() => {});
   const output = Deno.stdout.writable.getWriter();
   for await (const line of messagesOf(Deno.stdin.readable)) {
-    await output.write(new TextEncoder().encode(`${await answerTo(line, jobs)}\n`));
+    await output.write(new TextEncoder().encode(`${await answerTo(line, jobs, more)}\n`));
   }
 }
 
-async function answerTo(line: string, jobs: Jobs): Promise<string> {
+async function answerTo(line: string, jobs: Jobs, more?: () => Promise<Jobs>): Promise<string> {
   try {
     const { job, args } = JSON.parse(line) as { job: string; args: never[] };
+    const run = jobs[job] ?? (await more?.())?.[job];
     let [values, chars] = [0, 0];
-    return JSON.stringify({ value: await jobs[job]!(...args) }, (key, value) => {
+    return JSON.stringify({ value: await run!(...args) }, (key, value) => {
       chars += key.length + (typeof value === "string" ? value.length : 0);
       if (++values > MAX_ANSWER_VALUES || chars > MAX_ANSWER_CHARS) throw tooLarge();
       return typeof value === "bigint" ? String(value) : value;

@@ -2,16 +2,8 @@ import { nodeName } from "../../model/node.ts";
 import { replicasOf } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import { taskName } from "../../model/task.ts";
-import type { Applied } from "../../model/view.ts";
-import { backupEvent } from "../../features/volumes/core/backup_event.ts";
-import { dataEvent } from "../../features/volumes/core/data_event.ts";
-import { repoEvent } from "../../features/repos/core/repo_event.ts";
-
-/**
- * The tables whose objects have `create`, `update` and `remove` events. Unlike Docker, fleet also
- * has these events for tasks.
- */
-const CLUSTER_TYPES = ["service", "node", "secret", "config", "network", "task"];
+import type { Applied, ChangeEvent } from "../../model/view.ts";
+import type { TableName } from "../../model/objects.ts";
 
 /** A scheduled run produces an event when it enters one of these states. */
 const REPORTED: readonly string[] = ["failed", "missed", "skipped"];
@@ -26,10 +18,28 @@ export interface ClusterEvent {
   readonly timeNano: number;
 }
 
+export interface EventFeature {
+  /** For a table of the feature: the event of a created or updated object, if there is one. */
+  readonly events?: { readonly [T in TableName]?: (change: Applied<T>) => ChangeEvent | undefined };
+}
+
 /** Returns all events that a change produces. `nowMs` is used as the time of removal events. */
-export function eventsOf(change: Applied, nowMs: number): ClusterEvent[] {
-  const event = eventOf(change, nowMs);
-  return event ? [event, ...runEvents(change, event)] : [];
+export function eventsOf(
+  change: Applied,
+  nowMs: number,
+  features: readonly EventFeature[],
+): ClusterEvent[] {
+  const found = kernelEvent(change, nowMs) ?? featureEvent(change, features);
+  if (!found) return [];
+  const event: ClusterEvent = {
+    Type: change.table,
+    Action: found.action,
+    Actor: { ID: change.object.ID, Attributes: found.attributes },
+    scope: "swarm",
+    time: Math.floor(found.ms / 1000),
+    timeNano: found.ms * 1_000_000,
+  };
+  return [event, ...runEvents(change, event)];
 }
 
 /**
@@ -64,53 +74,22 @@ function runEvents(change: Applied, event: ClusterEvent): ClusterEvent[] {
  * The event that a change produces, or undefined for internal changes. A removal event gets `nowMs`
  * as its time, because objects have timestamps only for their creation and their last update.
  */
-function eventOf(change: Applied, nowMs: number): ClusterEvent | undefined {
-  if (change.table === "volume") return volumeEvent(change);
-  if (change.table === "repo") return ofRepo(change);
-  if (!CLUSTER_TYPES.includes(change.table)) return undefined;
+function kernelEvent(change: Applied, nowMs: number): ChangeEvent | undefined {
   const attributes = attributesOf(change);
   if (!attributes) return undefined;
   const ms = change.op === "remove"
     ? nowMs
     : Date.parse(change.op === "create" ? change.object.CreatedAt : change.object.UpdatedAt);
-  return {
-    Type: change.table,
-    Action: change.op,
-    Actor: { ID: change.object.ID, Attributes: attributes },
-    scope: "swarm",
-    time: Math.floor(ms / 1000),
-    timeNano: ms * 1_000_000,
-  };
+  return { action: change.op, attributes, ms };
 }
 
-function ofRepo(change: Applied<"repo">): ClusterEvent | undefined {
-  const event = change.op === "remove" ? undefined : repoEvent(change);
-  return event && {
-    Type: "repo",
-    Action: event.action,
-    Actor: { ID: change.object.ID, Attributes: event.attributes },
-    scope: "swarm",
-    time: Math.floor(event.ms / 1000),
-    timeNano: event.ms * 1_000_000,
-  };
+function featureEvent(change: Applied, features: readonly EventFeature[]): ChangeEvent | undefined {
+  if (change.op === "remove") return undefined;
+  const owner = features.find(({ events }) => events?.[change.table]);
+  return owner?.events?.[change.table]?.(change as never);
 }
 
-/**
- * The event for a change to a volume's data. Does not report the creation or removal of a volume,
- * because the engines already report both.
- */
-function volumeEvent(change: Applied<"volume">): ClusterEvent | undefined {
-  const event = change.op === "remove" ? undefined : backupEvent(change) ?? dataEvent(change);
-  return event && {
-    Type: "volume",
-    Action: event.action,
-    Actor: { ID: change.object.ID, Attributes: event.attributes },
-    scope: "swarm",
-    time: Math.floor(event.ms / 1000),
-    timeNano: event.ms * 1_000_000,
-  };
-}
-
+/** Undefined if the change has no event. Unlike Docker, fleet also has events for tasks. */
 function attributesOf(change: Applied): Record<string, string> | undefined {
   if (change.table === "node") {
     const { object: node, previous: before } = change;
@@ -153,7 +132,7 @@ function attributesOf(change: Applied): Record<string, string> | undefined {
       ...(task.Status.Err ? { error: task.Status.Err } : {}),
     };
   }
-  if (change.table === "audit" || change.table === "image" || change.table === "volume") {
+  if (change.table !== "secret" && change.table !== "config" && change.table !== "network") {
     return undefined;
   }
   return { name: change.object.Spec.Name ?? "" };

@@ -1,6 +1,6 @@
 import type { Backend } from "../backend.ts";
 import { eventsOf } from "./cluster_event.ts";
-import type { ClusterEvent } from "./cluster_event.ts";
+import type { ClusterEvent, EventFeature } from "./cluster_event.ts";
 import { isInTime, isWanted } from "./event_query.ts";
 import type { EventQuery } from "./event_query.ts";
 
@@ -12,10 +12,14 @@ export class EventHistory {
   readonly #events: ClusterEvent[] = [];
   readonly #listeners = new Set<(event: ClusterEvent) => void>();
 
-  constructor(backend: Pick<Backend, "watch">, now: () => number) {
+  constructor(
+    backend: Pick<Backend, "watch">,
+    now: () => number,
+    features: readonly EventFeature[],
+  ) {
     backend.watch((changes) => {
       for (const change of changes) {
-        for (const event of eventsOf(change, now())) this.#add(event);
+        for (const event of eventsOf(change, now(), features)) this.#add(event);
       }
     });
   }

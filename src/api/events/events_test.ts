@@ -58,12 +58,16 @@ Deno.test("malformed filters and times count as absent, because the engine refus
 
 function watched(): { history: EventHistory; happen: (name: string, atMs: number) => void } {
   let listener: (changes: readonly Applied[]) => void = () => {};
-  const history = new EventHistory({
-    watch: (given) => {
-      listener = given;
-      return () => {};
+  const history = new EventHistory(
+    {
+      watch: (given) => {
+        listener = given;
+        return () => {};
+      },
     },
-  }, () => 0);
+    () => 0,
+    [],
+  );
   const happen = (name: string, atMs: number) => {
     const at = new Date(atMs).toISOString();
     const object = { ID: name, Spec: { Name: name }, CreatedAt: at, UpdatedAt: at };
@@ -171,12 +175,16 @@ Deno.test("results of scheduled runs are events of their own, once each", () => 
     Schedule: { Rule: "", After: "", Runs },
   });
   const events = (before: readonly object[], after: readonly object[]) =>
-    eventsOf({
-      table: "service",
-      op: "update",
-      object: service(after),
-      previous: service(before),
-    } as unknown as Applied, 0).slice(1).map(({ Action, Actor }) => [Action, Actor.Attributes]);
+    eventsOf(
+      {
+        table: "service",
+        op: "update",
+        object: service(after),
+        previous: service(before),
+      } as unknown as Applied,
+      0,
+      [],
+    ).slice(1).map(({ Action, Actor }) => [Action, Actor.Attributes]);
   const running = { Due: "d1", Index: 1, State: "running" };
   const failed = { ...running, State: "failed", Err: "task: non-zero exit (1)" };
   assert.deepEqual(events([running], [failed]), [

@@ -15,7 +15,6 @@ import { apiPath } from "../front/route_choice.ts";
 import { dayOfNode, dayOfService } from "./day.ts";
 import { bodyText } from "./body.ts";
 import { eventStream } from "./event_stream.ts";
-import { heardHook } from "../../features/repos/routes/hooks.ts";
 import { LiveFeed } from "./live_feed.ts";
 import { NewerImages } from "./newer_image.ts";
 import { OtherDashboards } from "./other_dashboards.ts";
@@ -34,6 +33,7 @@ import { usageOf } from "./usage.ts";
 import { withoutFolder } from "../folder_segment.ts";
 import { VIEWER_HEADER } from "../sight/hide.ts";
 import type { Person } from "../../model/person.ts";
+import type { DashboardFeature } from "./dashboard_feature.ts";
 
 /** A static file of the dashboard, already compressed. */
 export interface UiAsset {
@@ -44,6 +44,7 @@ export interface UiAsset {
 
 export interface UiOptions {
   readonly backend: Backend;
+  readonly features: readonly DashboardFeature[];
   readonly sessions: UiSessions;
   readonly clock: Clock;
   readonly random: Random;
@@ -77,7 +78,7 @@ export function createUi(options: UiOptions): {
 } {
   const { backend, sessions, clock, random } = options;
   const newText = (bytes: number) => random.bytes(bytes).toHex();
-  const feed = new LiveFeed(backend, clock, newText(6));
+  const feed = new LiveFeed(backend, clock, newText(6), options.features);
   const others = new OtherDashboards(backend, clock);
   const newer = new NewerImages(backend, () => clock.now());
   const app = new Hono<Variables>();
@@ -100,10 +101,14 @@ export function createUi(options: UiOptions): {
     if (!c.res.headers.has("cache-control")) c.res.headers.set("cache-control", "no-store");
   });
 
-  app.post("/hooks/:name", async (c) => {
-    await heardHook(backend, c.req.param("name"), c.req.raw);
-    return c.body(null, 204);
-  });
+  for (
+    const [path, hear] of options.features.flatMap((one) => Object.entries(one.webhooks ?? {}))
+  ) {
+    app.post(path, async (c) => {
+      await hear(backend, c.req.param(), c.req.raw);
+      return c.body(null, 204);
+    });
+  }
 
   sessionRoutes(app, options);
   const forgetUsers = backend.watch((changes) => {

@@ -8,6 +8,7 @@ import { createUi } from "./app.ts";
 import { MAX_STREAMS } from "./event_stream.ts";
 import { LINK_LIFE_MS, SESSION_LIFE_MS, UiSessions } from "./sessions.ts";
 import type { UiRole } from "./sessions.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 const HOST = "fleet.test:2380";
 const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };
@@ -25,6 +26,7 @@ function setUp(
   cluster.fill({ nodes: 2, services: 1, tasks });
   const asked: string[] = [];
   const ui = createUi({
+    features: FEATURES,
     backend: cluster.backend(),
     sessions,
     clock,

@@ -5,6 +5,7 @@ import type { Backend, ManagerState } from "../backend.ts";
 import { toleranceSentence } from "../../model/tolerance.ts";
 import { ROW_TABLES, rowOf } from "./rows.ts";
 import type { Batch, ClusterRow, Rows, RowTable } from "./rows.ts";
+import type { DashboardFeature } from "./dashboard_feature.ts";
 
 /**
  * How long changes are batched: too short for a user to notice, but long enough to turn a burst of
@@ -60,7 +61,8 @@ export class LiveFeed {
    * a restart is not mistaken for a current position.
    */
   readonly #epoch: string;
-  readonly #rows = emptyTables();
+  readonly #tables: readonly RowTable[];
+  readonly #rows: Tables;
   /**
    * True once `#rows` has been filled with all objects from the store. Until then, it holds only
    * the objects that have changed since the agent started.
@@ -79,7 +81,14 @@ export class LiveFeed {
   readonly #closing = new AbortController();
   readonly #unwatch: () => void;
 
-  constructor(backend: Backend, clock: Clock, epoch: string) {
+  constructor(
+    backend: Backend,
+    clock: Clock,
+    epoch: string,
+    features: readonly DashboardFeature[],
+  ) {
+    this.#tables = [...ROW_TABLES, ...features.flatMap(({ liveTables = [] }) => liveTables)];
+    this.#rows = emptyTables(this.#tables);
     this.#backend = backend;
     this.#clock = clock;
     this.#epoch = epoch;
@@ -105,14 +114,14 @@ export class LiveFeed {
     });
     this.#notePoints(this.#rows.service.keys());
     const rows = Object.fromEntries(
-      ROW_TABLES.map((table) => [table, [...this.#rows[table].values()]]),
+      this.#tables.map((table) => [table, [...this.#rows[table].values()]]),
     ) as unknown as Snapshot["rows"];
     return { at: this.#at(this.#seq), rows, cluster: this.#cluster! };
   }
 
   #fill(view: View): void {
-    const fresh = emptyTables();
-    for (const table of ROW_TABLES) {
+    const fresh = emptyTables(this.#tables);
+    for (const table of this.#tables) {
       for (const object of view.all(table)) {
         const known = this.#rows[table].get(object.ID);
         const row = known?.v === object.Version.Index ? known : rowOf(table, object);
@@ -157,7 +166,7 @@ export class LiveFeed {
 
   #onChanges(changes: readonly Applied[]): void {
     for (const { op, table, object } of changes) {
-      if (!isRowTable(table)) continue;
+      if (!this.#tables.includes(table)) continue;
       const rows = this.#rows[table] as Map<string, unknown>;
       if (op === "remove") rows.delete(object.ID);
       else rows.set(object.ID, rowOf(table, object as never));
@@ -314,10 +323,6 @@ export class LiveFeed {
   }
 }
 
-function emptyTables(): Tables {
-  return Object.fromEntries(ROW_TABLES.map((table) => [table, new Map()])) as unknown as Tables;
-}
-
-function isRowTable(table: string): table is RowTable {
-  return (ROW_TABLES as readonly string[]).includes(table);
+function emptyTables(tables: readonly RowTable[]): Tables {
+  return Object.fromEntries(tables.map((table) => [table, new Map()])) as unknown as Tables;
 }

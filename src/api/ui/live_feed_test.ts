@@ -12,7 +12,7 @@ Deno.test("a page that opens during a short loss of a node learns that the node 
   const heard = backend.managerState();
   let silentNodes: readonly string[] = [];
   backend.managersHeard = () => Promise.resolve({ ...heard, silentNodes });
-  const feed = new LiveFeed(backend, clock, "e");
+  const feed = new LiveFeed(backend, clock, "e", []);
   /**
    * Simulates opening the dashboard in a browser. The page loads the managers' state from a
    * snapshot, and then applies the changes that the feed sends.
@@ -47,7 +47,7 @@ Deno.test("the history of replicas counts tasks from before the agent's start, a
   for (const task of [...cluster.store.tasksOfService(job!.ID)]) {
     cluster.apply({ op: "update", table: "task", object: { ...task, DesiredState: "complete" } });
   }
-  const feed = new LiveFeed(cluster.backend(), clock, "e");
+  const feed = new LiveFeed(cluster.backend(), clock, "e", []);
   for (const service of [...cluster.store.all("service")]) {
     cluster.apply({ op: "update", table: "service", object: service });
     cluster.setState([...cluster.store.tasksOfService(service.ID)][0]!.ID, "failed");

@@ -4,14 +4,10 @@ import type { Network } from "../../model/network.ts";
 import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
 import type { Objects } from "../../model/objects.ts";
-import type { Certificate } from "../../features/domains/model/certificate.ts";
-import { repoTroubles } from "../../features/repos/model/repo.ts";
-import type { Repo, RepoTrouble } from "../../features/repos/model/repo.ts";
 import { restartWait } from "../../model/restart_wait.ts";
 import { modeOf, replicasOf } from "../../model/service.ts";
 import type { ModeName, Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
-import type { Volume } from "../../model/volume.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { withoutLogins } from "../../model/hidden_values.ts";
 
@@ -124,50 +120,22 @@ export interface FileRow {
   readonly updated: number;
 }
 
-/** The problems with a volume's data. */
-export interface VolumeRow {
+/** An object of a feature. Its page gets the rest from the API. */
+interface VersionRow {
   readonly id: string;
   readonly v: number;
-  /**
-   * The nodes on which a task started with an outdated copy of the volume. In each entry, `node` is
-   * the task's node and `data` is the node that had the newer copy.
-   */
-  readonly without: readonly { readonly node: string; readonly data: string }[];
-  /** The error of the volume's last copy or backup; empty if neither failed. */
-  readonly problem: string;
 }
 
-/**
- * A domain's certificate status. `problem` explains why the domain has no browser-trusted
- * certificate; it is empty if the domain has one.
- */
-export interface CertificateRow {
-  readonly id: string;
-  readonly v: number;
-  readonly name: string;
-  readonly problem: string;
-}
-
-/** The problems of a Git repository and of its stacks. */
-export interface RepoRow {
-  readonly id: string;
-  readonly v: number;
-  readonly name: string;
-  readonly troubles: readonly RepoTrouble[];
-}
-
-export interface Rows {
+export interface Rows extends Record<keyof Objects, VersionRow> {
   node: NodeRow;
   service: ServiceRow;
   task: TaskRow;
   network: NetworkRow;
   secret: FileRow;
   config: FileRow;
-  volume: VolumeRow;
-  repo: RepoRow;
-  certificate: CertificateRow;
 }
 export type RowTable = keyof Rows;
+/** The kernel's tables in the feed. */
 export const ROW_TABLES: readonly RowTable[] = [
   "node",
   "service",
@@ -175,9 +143,6 @@ export const ROW_TABLES: readonly RowTable[] = [
   "network",
   "secret",
   "config",
-  "volume",
-  "repo",
-  "certificate",
 ];
 
 /** The state of the managers: a one-sentence summary, and the status of each manager. */
@@ -209,43 +174,17 @@ const STACK_LABEL = "com.docker.stack.namespace";
 const MAX_SENTENCE = 1_000;
 
 export function rowOf<T extends RowTable>(table: T, object: Objects[T]): Rows[T] {
-  return ROW[table](object as never) as Rows[T];
+  return (ROW[table]?.(object) ?? { id: object.ID, v: object.Version.Index }) as Rows[T];
 }
 
-const ROW: { [T in RowTable]: (object: Objects[T]) => Rows[T] } = {
+const ROW: { [T in RowTable]?: (object: Objects[T]) => Rows[T] } = {
   node: nodeRow,
   service: serviceRow,
   task: taskRow,
   network: networkRow,
   secret: fileRow,
   config: fileRow,
-  volume: volumeRow,
-  repo: repoRow,
-  certificate: certificateRow,
 };
-
-function certificateRow({ ID, Version, Spec, Problem }: Certificate): CertificateRow {
-  return { id: ID, v: Version.Index, name: Spec.Name, problem: cut(Problem) };
-}
-
-function repoRow(repo: Repo): RepoRow {
-  // Passing 0 as the time suppresses the warning that the repository has not been checked recently.
-  // That warning depends on the current time, but the row is only updated when the repository
-  // changes.
-  const troubles = repoTroubles(repo, 0);
-  return { id: repo.ID, v: repo.Version.Index, name: repo.Spec.Name, troubles };
-}
-
-function volumeRow({ ID, Version, Places, CopyProblem, LastBackup }: Volume): VolumeRow {
-  return {
-    id: ID,
-    v: Version.Index,
-    without: Places.flatMap(({ NodeID, NewerOn }) =>
-      NewerOn === undefined ? [] : [{ node: NodeID, data: NewerOn }]
-    ),
-    problem: cut(CopyProblem ?? LastBackup?.Problem),
-  };
-}
 
 function nodeRow(node: Node): NodeRow {
   const { Description: description } = node;

@@ -5,6 +5,7 @@ import { FakeCluster } from "../../../tests/support/fake_cluster.ts";
 import { fakePasswords, noSignOn } from "../../../tests/support/fake_access.ts";
 import { createUi } from "./app.ts";
 import { UiSessions } from "./sessions.ts";
+import { FEATURES } from "../../wiring/features.ts";
 
 /** Deno's WebSocket constructor also accepts headers. */
 const Socket = WebSocket as unknown as new (
@@ -22,6 +23,7 @@ async function serve(text: string) {
   cluster.fill({ nodes: 1, services: 1, tasks: 1 });
   const left = Promise.withResolvers<void>();
   const ui = createUi({
+    features: FEATURES,
     backend: cluster.backend(),
     sessions,
     clock: realClock,

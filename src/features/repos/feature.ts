@@ -4,6 +4,7 @@ import { methods } from "./core/methods.ts";
 import { OwnRepos } from "./wiring/tools.ts";
 import { startRepos } from "./leader/leader_repos.ts";
 import { figures, problems } from "./core/problems.ts";
+import { repoEvent } from "./core/repo_event.ts";
 
 export const repos: Feature<OwnRepos> = {
   name: "repos",
@@ -12,6 +13,16 @@ export const repos: Feature<OwnRepos> = {
   figures,
   tables: { repo: Repo },
   methods,
+  events: { repo: repoEvent },
+  liveTables: ["repo"],
+  webhooks: {
+    "/hooks/:name": async (backend, { name = "" }, request) =>
+      await (await import("./routes/hooks.ts")).heardHook(backend, name, request),
+  },
+  readerJobs: {
+    readRepoStack: async (place) =>
+      await (await import("./wiring/repo_stack.ts")).readRepoStack(place),
+  },
   open: (host) => new OwnRepos(host),
   lead: (leader, tools) => startRepos(leader.group, { ...leader, tools }),
 };

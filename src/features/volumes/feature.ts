@@ -5,6 +5,8 @@ import { doubtVolumes } from "./core/control/volume_backups.ts";
 import { OwnVolumes } from "./wiring/volumes.ts";
 import { leadVolumes } from "./leader/leader_volumes.ts";
 import { figures, problems } from "./core/problems.ts";
+import { backupEvent } from "./core/backup_event.ts";
+import { dataEvent } from "./core/data_event.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -15,6 +17,7 @@ export const volumes: Feature<OwnVolumes> = {
   methods,
   audited: { volume: "name" },
   afterRestore: doubtVolumes,
+  events: { volume: (change) => backupEvent(change) ?? dataEvent(change) },
   open: (host) => new OwnVolumes(host),
   ports: (own) => ({
     volumeSupport: () => own.support(),

@@ -20,6 +20,7 @@ import type { Task, TaskStatus } from "../../../src/model/task.ts";
 import { loadUiAssets } from "../../../src/wiring/ui_assets.ts";
 import { api } from "../../scenario/cluster_api.ts";
 import { cuttablePort } from "./cuttable_port.ts";
+import { FEATURES } from "../../../src/wiring/features.ts";
 
 export interface WorldOptions {
   readonly nodes?: readonly string[];
@@ -159,6 +160,7 @@ export async function pageWorld(
   const assets = await loadUiAssets();
   const sessions = new UiSessions(realClock, realRandom);
   const ui = createUi({
+    features: FEATURES,
     backend: made.backend,
     sessions,
     clock: realClock,

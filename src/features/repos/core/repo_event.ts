@@ -1,12 +1,12 @@
 import { timeMs } from "../../../model/meta.ts";
 import { shortCommit } from "../model/repo_state.ts";
-import type { Applied } from "../../../model/view.ts";
+import type { Applied, ChangeEvent } from "../../../model/view.ts";
 
 /**
  * Returns the event for a change to a Git repository. The event reports either a deployed stack or
  * a failure.
  */
-export function repoEvent({ object, previous }: Applied<"repo">) {
+export function repoEvent({ object, previous }: Applied<"repo">): ChangeEvent | undefined {
   const name = object.Spec.Name;
   const ms = timeMs(object.UpdatedAt);
   if (object.Problem !== undefined && object.Problem !== previous?.Problem) {

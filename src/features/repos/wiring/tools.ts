@@ -15,6 +15,13 @@ import type { RepoJob, RepoTools } from "../leader/tools.ts";
 import { fileReader } from "../../../wiring/file_reader.ts";
 import { REPO_LABEL } from "../../../model/repo_names.ts";
 import type { Host } from "../../node_part.ts";
+import type { readRepoStack } from "./repo_stack.ts";
+
+declare module "../../../wiring/file_reader.ts" {
+  interface ReaderJobs {
+    readRepoStack: typeof readRepoStack;
+  }
+}
 
 /** When more deployments than this run in parallel, each deployment polls its tasks less often. */
 const USUAL_DEPLOYMENTS = 4;

@@ -1,14 +1,8 @@
 import { timeMs } from "../../../model/meta.ts";
-import type { Applied } from "../../../model/view.ts";
-
-export interface VolumeEvent {
-  readonly action: string;
-  readonly ms: number;
-  readonly attributes: Record<string, string>;
-}
+import type { Applied, ChangeEvent } from "../../../model/view.ts";
 
 /** The event for a finished backup or restore of a volume; undefined for any other change. */
-export function backupEvent({ object, previous }: Applied<"volume">): VolumeEvent | undefined {
+export function backupEvent({ object, previous }: Applied<"volume">): ChangeEvent | undefined {
   const ended = (["LastBackup", "LastRestore"] as const).find((which) =>
     object[which] && object[which].ID !== previous?.[which]?.ID
   );

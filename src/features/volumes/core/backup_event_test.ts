@@ -2,12 +2,17 @@ import assert from "node:assert/strict";
 import type { Applied } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
 import { eventsOf } from "../../../api/events/cluster_event.ts";
+import { FEATURES } from "../../../wiring/features.ts";
 
 const BEFORE = { ID: "db_data", Places: [] } as unknown as Volume;
 const RESULT = { ID: "job1", NodeID: "node1", At: "2026-01-01T03:00:00Z" };
 
 const eventOfChange = (object: Volume, previous: Volume = BEFORE) => {
-  const [event] = eventsOf({ op: "update", table: "volume", object, previous } as Applied, 0);
+  const [event] = eventsOf(
+    { op: "update", table: "volume", object, previous } as Applied,
+    0,
+    FEATURES,
+  );
   return event && [event.Type, event.Action, event.Actor.Attributes, event.time];
 };
 

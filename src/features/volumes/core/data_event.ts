@@ -1,14 +1,13 @@
 import { timeMs } from "../../../model/meta.ts";
-import type { Applied } from "../../../model/view.ts";
+import type { Applied, ChangeEvent } from "../../../model/view.ts";
 import type { VolumePlace } from "../../../model/volume.ts";
-import type { VolumeEvent } from "./backup_event.ts";
 
 /**
  * Returns the event for a change to a volume. There is an event when a move succeeds or fails, and
  * when a task starts with outdated data or from a copy of the volume. Returns undefined for all
  * other changes.
  */
-export function dataEvent({ object, previous }: Applied<"volume">): VolumeEvent | undefined {
+export function dataEvent({ object, previous }: Applied<"volume">): ChangeEvent | undefined {
   const { ID: name, LastMove: move } = object;
   if (move && move.ID !== previous?.LastMove?.ID) {
     const { Problem, From, To, At } = move;
