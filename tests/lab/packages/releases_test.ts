@@ -43,12 +43,16 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
   const ready = () =>
     until("all nodes are ready", async () => {
       const said = await nodes();
-      return said.match(/Ready/g)?.length === 3 && said.includes("Leader");
+      return (said.match(/Ready/g) ?? []).length >= 3 && said.includes("Leader");
     }, 60_000);
   const upgrade = async (host: string) => {
+    await endScript(host);
     await fleet(host, `upgrade --yes --unsigned --from ${BINARY}`);
+    // The restart script of this upgrade would compete with that of the next one.
+    await endScript(host);
     await ready();
   };
+  const endScript = (host: string) => stopUpgraded(lab.host(host).layout.dataDir, "/bin/sh\0-c");
   const back = (file: string) => `upgrade --yes --allow-downgrade --from ${file}`;
 
   for (const { name } of lab.lab.hosts) {
@@ -148,6 +152,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
   await t.step("a worker goes back, and returns from an older build that fails", async () => {
     await Deno.writeTextFile(`${folder}/broken`, BROKEN);
     await says("h3", back(`${folder}/broken`), 3, /0\.1\.9 failed, and 0\.2\.0 runs again/);
+    await endScript("h3");
     await fleet("h3", back(old));
     await ready();
     assert.deepEqual(await contents(lab, release), before);
@@ -164,8 +169,10 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
       await says("h3", await join("manager"), 1, /cannot join as a manager.*join it as a worker/);
       await fleet("h3", await join("worker"));
       await upgrade("h3");
-      await fleet("h1", "node promote h3");
-      await until("h3 is a manager", async () => (await nodes()).includes("h3 Ready Reachable"));
+      // The name h3 can still belong to the entry of the node that left.
+      const { Swarm } = await lab.get<{ Swarm: { NodeID: string } }>("h3", "/info");
+      await fleet("h1", `node promote ${Swarm.NodeID}`);
+      await until("h3 is a manager", async () => /h3\S* Ready Reachable/.test(await nodes()));
     },
   );
 

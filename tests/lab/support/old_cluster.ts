@@ -123,11 +123,11 @@ export function openLog(dataDir: string): RaftLogStore {
 }
 
 /** Stops an agent that an upgrade has started, and whose process the lab does not know. */
-export async function stopUpgraded(dataDir: string): Promise<void> {
-  const isAgent = async (pid: string): Promise<boolean> =>
-    (await Deno.readTextFile(`/proc/${pid}/cmdline`).catch(() => "")).includes(
-      `\0agent\0--data-dir\0${dataDir}\0`,
-    );
+export async function stopUpgraded(dataDir: string, program = ""): Promise<void> {
+  const isAgent = async (pid: string): Promise<boolean> => {
+    const line = await Deno.readTextFile(`/proc/${pid}/cmdline`).catch(() => "");
+    return line.startsWith(program) && line.includes(`\0agent\0--data-dir\0${dataDir}\0`);
+  };
   for await (const { name } of Deno.readDir("/proc")) {
     if (!await isAgent(name)) continue;
     Deno.kill(Number(name), "SIGTERM");
