@@ -1,4 +1,5 @@
 import type { Entry } from "./verb.ts";
+import { REPO } from "./repo/verbs.ts";
 
 type Entries = Readonly<Record<string, Entry>>;
 
@@ -104,31 +105,6 @@ const STACK: Entries = {
     summary: "Remove stacks",
     aliases: ["remove", "down"],
     load: () => import("./stack/rm.ts"),
-  },
-};
-
-const REPO: Entries = {
-  add: {
-    summary: "Deploy the stacks of a Git repository, now and at each change",
-    load: () => import("./repo/add.ts"),
-  },
-  ls: {
-    summary: "List Git repositories with their stacks",
-    aliases: ["list"],
-    load: () => import("./repo/ls.ts"),
-  },
-  sync: {
-    summary: "Deploy all stacks of a repository again",
-    load: () => import("./repo/sync.ts"),
-  },
-  approve: {
-    summary: "Deploy changes that wait for approval",
-    load: () => import("./repo/approve.ts"),
-  },
-  rm: {
-    summary: "Forget repositories; their stacks keep running",
-    aliases: ["remove"],
-    load: () => import("./repo/rm.ts"),
   },
 };
 

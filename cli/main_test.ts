@@ -3,7 +3,7 @@ import { COMMANDS } from "./commands.ts";
 import { FakeAgent, refusal } from "./testing/fake_agent.ts";
 import { runFleet } from "./testing/fake_environment.ts";
 import { answerFixture } from "./testing/fixture.ts";
-import { assertGolden } from "./testing/golden.ts";
+import { assertGolden, OWN_GOLDEN } from "./testing/golden.ts";
 import type { Entry } from "./verb.ts";
 
 function paths(entries: Readonly<Record<string, Entry>>, before: string[] = []): string[][] {
@@ -13,15 +13,17 @@ function paths(entries: Readonly<Record<string, Entry>>, before: string[] = []):
 }
 
 Deno.test("every verb has help with an example, and no two flags of one name", async () => {
-  let text = "";
   const top = await runFleet(["--help"]);
+  const texts = new Map([[".", `$ fleet --help\n${top.out}\n`]]);
   for (const path of paths(COMMANDS)) {
     const { code, out, err } = await runFleet([...path, "--help"]);
     assert.deepEqual([code, err], [0, ""], path.join(" "));
     assert.match(out, /Examples:\n {2}\S/, path.join(" "));
-    if (path[0] !== "swarm") text += `$ fleet ${path.join(" ")} --help\n${out}\n`;
+    if (path[0] === "swarm") continue;
+    const folder = OWN_GOLDEN.find((noun) => noun === path[0]) ?? ".";
+    texts.set(folder, `${texts.get(folder) ?? ""}$ fleet ${path.join(" ")} --help\n${out}\n`);
   }
-  assertGolden("help.txt", `$ fleet --help\n${top.out}\n${text}`);
+  for (const [folder, text] of texts) assertGolden("help.txt", text, folder);
 });
 
 Deno.test("help, -h and --help show the same text", async () => {

@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
 import { COMMANDS } from "./commands.ts";
-import { runCli } from "./main.ts";
-import { FakeAgent } from "./testing/fake_agent.ts";
-import { FakeEnvironment } from "./testing/fake_environment.ts";
-import { assertGolden } from "./testing/golden.ts";
+import { assertGolden, OWN_GOLDEN } from "./testing/golden.ts";
 import { answerMore } from "./testing/more_fixture.ts";
 import type { Entry } from "./verb.ts";
+import { transcript } from "./testing/transcript.ts";
 
 const COMPOSE = `services:
   web: { image: "nginx:1.27", deploy: { replicas: 2 } }
@@ -137,13 +135,6 @@ const CASES: readonly (readonly string[])[] = [
   ["domain", "retry", "photos.example.com/x", "nope"],
   ["domain", "root"],
   ["domain", "certificate", "photos.example.com"],
-  ["repo", "ls"],
-  ["repo", "add", "--webhook", "https://git.example.com/ann/home.git"],
-  ["repo", "add", "--dry-run", "https://git.example.com/ann/home.git"],
-  ["repo", "add", "https://ann:pass@git.example.com/ann/home.git"],
-  ["repo", "sync", "home"],
-  ["repo", "approve", "--yes", "home"],
-  ["repo", "rm", "home", "nope"],
   ["registry", "ls"],
   ["registry", "login", "-u", "ann", "registry.example.com"],
   ["registry", "login", "--helper", "ecr-login", "https://1.dkr.ecr.eu-west-1.amazonaws.com/v2/"],
@@ -187,22 +178,7 @@ const CASES: readonly (readonly string[])[] = [
 ];
 
 Deno.test("the output of fleet's own verbs matches the golden file", async () => {
-  await using agent = new FakeAgent(answerMore);
-  const env = new FakeEnvironment({
-    files: FILES,
-    variables: { HOME: "/home/ann", FLEET_HOST: agent.host },
-  });
-  let text = "";
-  for (const args of CASES) {
-    const [out, err, calls] = [env.out.text.length, env.err.text.length, env.labCalls.length];
-    const code = await runCli(args, env);
-    const said = env.err.text.slice(err);
-    text += `$ fleet ${args.join(" ")}\n${env.out.text.slice(out)}`;
-    if (said !== "") text += `[stderr] ${said}`;
-    for (const call of env.labCalls.slice(calls)) text += `[lab] ${JSON.stringify(call)}\n`;
-    text += code === 0 ? "\n" : `[exit ${code}]\n\n`;
-  }
-  assertGolden("more_output.txt", text.replaceAll(agent.host, "unix:///run/fleet/fleet.sock"));
+  assertGolden("more_output.txt", await transcript(CASES, answerMore, FILES));
 });
 
 /**
@@ -224,7 +200,8 @@ function leafVerbs(): { words: string; entry: Entry }[] {
 Deno.test("every verb is in a golden file", async () => {
   const folder = new URL("./testdata/", import.meta.url);
   let typed = "";
-  for (const name of ["output.txt", "more_output.txt", "volume_backups.txt"]) {
+  const own = OWN_GOLDEN.map((noun) => `../${noun}/testdata/output.txt`);
+  for (const name of [...own, "output.txt", "more_output.txt", "volume_backups.txt"]) {
     typed += await Deno.readTextFile(new URL(name, folder));
   }
   const verbs = leafVerbs();

@@ -1,4 +1,5 @@
 import { fromRoot } from "../run.ts";
+import { existsSync } from "node:fs";
 
 /** The test files below a folder of the checkout, sorted. */
 export function testFilesBelow(folder: string): string[] {
@@ -13,8 +14,9 @@ export function usesRealComponents(file: string): boolean {
   return /^tests\/(lab|browser|vm|installed)\/(?!support\/)/.test(file);
 }
 
-/** The test files that THREATS.md names. */
+/** The test files that THREATS.md names. `threats_test.ts` reports missing ones. */
 export function attackFiles(): string[] {
   const page = Deno.readTextFileSync(fromRoot("THREATS.md"));
-  return [...new Set([...page.matchAll(/`([\w/]+_test\.ts)`/g)].map(([, file]) => file!))];
+  const named = new Set([...page.matchAll(/`([\w/]+_test\.ts)`/g)].map(([, file]) => file!));
+  return [...named].filter((file) => existsSync(fromRoot(file)));
 }

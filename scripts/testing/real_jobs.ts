@@ -37,7 +37,7 @@ const MAY_RETRY: readonly string[] = [
 ];
 
 /** Compares two durations, which the changing load of other jobs would distort. */
-const TIMED = "stacks/repos";
+const TIMED = "repos/git";
 
 const MACHINES_DEADLINE_SECONDS = 1_800;
 

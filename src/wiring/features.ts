@@ -7,4 +7,11 @@ import { schedules } from "../features/schedules/feature.ts";
 import { volumes } from "../features/volumes/feature.ts";
 
 /** The features of this release. They start in this order. */
-export const FEATURES: readonly Feature[] = [images, volumes, repos, domains, accounts, schedules];
+export const FEATURES: readonly Feature[] = [
+  images,
+  volumes,
+  repos,
+  domains,
+  accounts,
+  schedules,
+];

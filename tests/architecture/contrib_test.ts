@@ -11,6 +11,7 @@ import {
 import { meteredRegistry } from "../../src/adapters/metrics/registry.ts";
 import { expressions, grafanaDashboard, metricsOf, scraped } from "../support/prometheus_names.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
+import { isLeftOut } from "../support/left_out.ts";
 
 Deno.test("the Grafana dashboard has valid fields, and panels that do not overlap", async () => {
   const { uid, title, schemaVersion, templating, panels } = await grafanaDashboard();
@@ -49,7 +50,9 @@ Deno.test("every metric that a panel or an alert names is registered", async () 
   const there = scraped(await registry.metrics());
   assert.ok(there.size > 40, `only ${there.size} metrics`);
   const wrong = (await expressions()).flatMap(({ from, expr }) =>
-    metricsOf(expr).filter((name) => !there.has(name)).map((name) => `${from}: ${name}`)
+    metricsOf(expr).filter((name) => !there.has(name) && !isLeftOut(name)).map((name) =>
+      `${from}: ${name}`
+    )
   );
   assert.deepEqual(wrong, []);
 });

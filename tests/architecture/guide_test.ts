@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { fromRoot } from "../../scripts/run.ts";
 import { type Block, blocksOf, guidePages, hasLine, linesOf } from "../support/guide_blocks.ts";
+import { isLeftOut } from "../support/left_out.ts";
 
 /**
  * Maximum number of command blocks in the guide that no test runs. The limit makes adding another
@@ -39,6 +40,7 @@ async function complaint(block: Block): Promise<string | undefined> {
     return wrong && `is no task for this Deno: ${wrong}`;
   }
   if (block.runBy) {
+    if (isLeftOut(block.runBy)) return undefined;
     const source = await Deno.readTextFile(fromRoot(block.runBy));
     const missing = lines.find((line) => !hasLine(source, line, block.where));
     return missing && `${block.runBy} does not have: ${missing}`;

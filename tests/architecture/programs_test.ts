@@ -44,6 +44,7 @@ const SHARED = "machine_trouble";
 const BY_NAME = new Map([
   ["scripts/compile.ts", "Deno.execPath()"],
   ["scripts/demo.ts", "BINARY"],
+  ["scripts/without_repos.ts", "Deno.execPath()"],
   ["scripts/run.ts", "command!"],
   ["src/adapters/docker/task_files.ts", "command"],
   // The user's own DNS program.

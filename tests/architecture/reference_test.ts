@@ -9,6 +9,7 @@ import { FleetCommand } from "../../cli/fleet_command.ts";
 import { verb as policyVerb } from "../../cli/policy/set.ts";
 import { verb as updateVerb } from "../../cli/swarm/update.ts";
 import { fromRoot, sourceFiles } from "./source_files.ts";
+import { REPO_LIMITS } from "./repos/limits.ts";
 
 const PAGE = await Deno.readTextFile(fromRoot("docs/reference.md"));
 
@@ -33,8 +34,7 @@ const LIMITS: readonly (readonly [code: string, words: string])[] = [
   ["MAX_NODE_NAME = 253;", "63; 64; 253 characters"],
   ["MAX_ATTACHMENTS = 4_096", "4,096 on a node"],
   ["MAX_DOMAINS = 100;", "domains of a service | 100 |"],
-  ["MAX_REPOS = 100;", "| 100; 150 |"],
-  ["MAX_STACKS = 150;", "| 100; 150 |"],
+  ...REPO_LIMITS,
   ["MAX_EXCHANGES = 256;", "apart from followed logs | 256 |"],
   ["MAX_MOVING = 8;", "further moves wait their turn | 8 |"],
   ["MAX_VOLUMES = 10_000;", "| 10,000; 1,000 |"],

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { publicSurface } from "./public_surface.ts";
 import type { Row } from "./public_surface.ts";
 import { fromRoot } from "./source_files.ts";
+import { isLeftOut } from "../support/left_out.ts";
 
 const LIST = "tests/architecture/released.txt";
 
@@ -39,10 +40,11 @@ function format(surface: Surface): string {
 /** One line for each released subject that has lost items, or is gone. */
 function losses(released: Surface, current: Surface): string[] {
   return [...released].flatMap(([subject, items]) => {
+    if (isLeftOut(subject)) return [];
     const there = current.get(subject);
     if (!there) return [`${subject} is gone`];
-    const lost = items.difference(there);
-    return lost.size === 0 ? [] : [`${subject} has lost ${[...lost].join(" ")}`];
+    const lost = [...items.difference(there)].filter((item) => !isLeftOut(item));
+    return lost.length === 0 ? [] : [`${subject} has lost ${lost.join(" ")}`];
   });
 }
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { fromRoot } from "./source_files.ts";
+import { isLeftOut } from "../support/left_out.ts";
 
 /**
  * Extracts the test names, each with its files, from a table cell. A cell has this format:
@@ -31,6 +32,7 @@ Deno.test("every test that THREATS.md names exists, and every threat names one",
     const tests = named(cells[2]!);
     if (tests.length === 0) missing.push(`no test: ${cells[0]}`);
     for (const { files, name } of tests) {
+      if (files.some(isLeftOut)) continue;
       checked++;
       const texts = await Promise.all(
         files.map((file) => Deno.readTextFile(fromRoot(file)).catch(() => "")),

@@ -11,6 +11,7 @@ import { violations } from "./support/accessibility.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
 import { openPage, pageWorld } from "./support/page_world.ts";
 import { until } from "../support/until.ts";
+import { approveFromGit } from "./repos/approve.ts";
 
 const SHOTS = fromRoot("dist/screenshots");
 const SHOP = `services:
@@ -347,23 +348,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       assert.deepEqual([...world.store.all("image")].map(({ ID }) => ID), ["im02"]);
     });
 
-    await t.step("changes from Git are approved", async () => {
-      const body = { Name: "home", URL: "https://git.example.com/ann/home", Approve: true };
-      await world.send("POST", "/fleet/repos", body);
-      const repo = () => world.store.byName("repo", "home")!;
-      const Waiting = ["service shop_web: replaces 2 tasks because of image"];
-      const Commit = "4f0c2d9e8b";
-      const Stacks = [{ Name: "shop", Folder: "shop", Waiting, Planned: Commit }];
-      world.write((tx) => tx.update("repo", { ...repo(), Commit, Stacks }));
-      await openPage(page, world, "#/");
-      await page.click(".problems li:has-text('Changes in Git wait') >> text=Approve…");
-      await page.waitForSelector("dialog:has-text('replaces 2 tasks because of image')");
-      await confirm(page);
-      assert.equal(repo().Stacks[0]!.Approved, Commit);
-      await page.click("text=Deploy again…");
-      await confirm(page);
-      assert.equal(repo().Wish?.All, true);
-    });
+    await t.step("changes from Git are approved", () => approveFromGit(page, world, confirm));
 
     await t.step("a volume gets copies, and is moved", async () => {
       const object = { ...meta(), ID: "db_data", Places: [{ NodeID: "node1" }] };

@@ -5,10 +5,17 @@
 import assert from "node:assert/strict";
 import { until } from "../support/until.ts";
 import type { Machine } from "./support/machine.ts";
-import { GIT_TOKEN, GIT_URL, OUTSIDE } from "./support/outside.ts";
+import { OUTSIDE } from "./support/outside.ts";
 import { allEnded, NEXT_VERSION, RELEASES, withSite } from "./support/site.ts";
-import { DATA, FILL, LIST, PROBE_PORTS, REPOSITORY } from "./support/stack.ts";
+import { DATA, FILL, LIST, PROBE_PORTS, WRITE_SHOP } from "./support/stack.ts";
+import type { Outside } from "./support/outside.ts";
+import { deployFromGit } from "./repos/from_git.ts";
 
+/** Ways to deploy the stack `shop`. The walk takes the first. */
+const DEPLOY: readonly ((manager: Machine, outside: Outside) => Promise<unknown>)[] = [
+  deployFromGit,
+  (manager) => manager.must(`${WRITE_SHOP}\nfleet stack deploy -c shop/compose.yaml shop`),
+];
 const INSTALL = `curl -fsSL ${RELEASES}/channels/install.sh | sh -s --`;
 const UNIT = "/etc/systemd/system/fleet.service";
 const NODES = "fleet node ls --format '{{.Hostname}} {{.Status}}' | sort";
@@ -80,9 +87,8 @@ Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and fir
       await m1.until(NODES, /^m1 Ready\nm2 Ready$/);
     });
 
-    await step("a stack from Git is built, and runs without root", async () => {
-      await outside.push(REPOSITORY);
-      await m1.must(`echo ${GIT_TOKEN} >token; fleet repo add --token-file token ${GIT_URL}`);
+    await step("a stack is built, and runs without root", async () => {
+      await DEPLOY[0]!(m1, outside);
       await m2.until("docker exec $(docker ps -q -f name=shop_web) cat /site/pages/hello", /hello/);
       await until("db", async () => (await onBoth((each) => each.must(DB))).join("") !== "");
       if (await m2.must(DB) !== "") [holder, other] = [m2, m1];

@@ -4,7 +4,7 @@ import { backTo, showPage, useStore } from "../hooks.ts";
 import { Dialog, Empty, Name, Table } from "../parts/basics.tsx";
 import { stackRows } from "../stack_rows.ts";
 import type { StackRow } from "../stack_rows.ts";
-import { Repos } from "./repos.tsx";
+import { Repos } from "../repos/repos.tsx";
 import { counts } from "../task_counts.ts";
 import { Running } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";

@@ -15,10 +15,10 @@ const PROBES = Object.entries(PROBE_PORTS).map(([name, port]) =>
 );
 
 /**
- * The repository of the stack `shop`. No container runs as root, so every wrong mode shows: `web`
- * is built from the checkout, and `db` serves the files of its volume.
+ * The files of the stack `shop`. No container runs as root, so every wrong mode shows: `web`
+ * is built from these files, and `db` serves the files of its volume.
  */
-export const REPOSITORY: Readonly<Record<string, string>> = {
+const SHOP_FILES: Readonly<Record<string, string>> = {
   "shop/compose.yaml": `services:
   web:
     build: .
@@ -41,6 +41,13 @@ volumes: { data: {} }
   "shop/run.sh": "#!/bin/sh\nexec httpd -f -p 8000 -h /site\n",
   "shop/site/pages/hello": "hello\n",
 };
+
+/** Writes the stack's files below the current folder. */
+export const WRITE_SHOP = Object.entries(SHOP_FILES).map(([path, text]) =>
+  `echo ${btoa(text)} | base64 -d | install -D -m ${
+    path.endsWith(".sh") ? 755 : 644
+  } /dev/stdin ${path}`
+).join("\n");
 
 /** The folder of the volume `shop_data` on its node. */
 export const DATA = "/var/lib/docker/volumes/shop_data/_data";

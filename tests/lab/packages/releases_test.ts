@@ -1,14 +1,14 @@
 /** Upgrades a filled cluster of each release node by node, and tries what mixed versions forbid. */
 import assert from "node:assert/strict";
-import { GitServer } from "../../support/git_server.ts";
 import { until } from "../../support/until.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { beginRequests, contents, fill, openLog, stopUpgraded } from "../support/old_cluster.ts";
 import { releasedBinary } from "../support/released.ts";
 import type { Release } from "../support/released.ts";
+import { oldRepo } from "../repos/old_repo.ts";
+import type { Extra } from "../support/old_cluster.ts";
 
-const STACK = "services: { web: { image: busybox:latest, command: sleep 9999, init: true } }\n";
 const BROKEN = `#!/bin/sh\n[ "$1" = --version ] && echo "fleet version 0.1.9, broken"\n`;
 const CREATE = "service create -q -d --no-resolve-image --init";
 
@@ -63,20 +63,11 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
   await lab.form({ managers: 2 });
   // The old release then stores snapshots as well as log entries.
   await fleet("h1", "update --snapshot-interval 30");
-  const repo: string[] = [];
-  if (!isFirst) {
-    const server = await GitServer.start(lab.host("h3").address, async (command) => {
-      const { code, stderr } = await lab.host("h3").exec(command, { timeoutMs: 60_000 });
-      assert.equal(code, 0, stderr);
-    });
-    cleanup.defer(() => server.close());
-    await server.push({ "shop/compose.yaml": STACK });
-    await Deno.writeTextFile(`${server.folder}/token`, server.token);
-    repo.push(`${server.folder}/token`, server.http);
-  }
-  await fill(lab, release, { folder, repo });
+  const extras: Extra[] = [];
+  if (!isFirst) extras.push(await oldRepo(lab, cleanup));
+  await fill(lab, release, { folder, extras });
   await lab.converged("web", 3);
-  const before = await contents(lab, release);
+  const before = await contents(lab, release, extras);
   const endRequests = beginRequests(lab);
   cleanup.defer(async () => void await endRequests());
 
@@ -142,7 +133,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
     assert.ok(written.length > 10);
     const stored = (await fleet("h2", "config ls --format {{.Name}}")).split("\n");
     assert.deepEqual(written.filter((name) => !stored.includes(name)), []);
-    assert.deepEqual(await contents(lab, release), before);
+    assert.deepEqual(await contents(lab, release, extras), before);
     if (!isFirst) await fleet("h1", "domain certificate --rm shop.test");
     await fleet("h1", `backup --inspect --passphrase-file ${folder}/pass ${folder}/old.backup`);
     await Deno.writeTextFile(`${folder}/pass`, "8 chars.");
@@ -155,7 +146,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
     await endScript("h3");
     await fleet("h3", back(old));
     await ready();
-    assert.deepEqual(await contents(lab, release), before);
+    assert.deepEqual(await contents(lab, release, extras), before);
   });
 
   await t.step(

@@ -32,26 +32,37 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -s
   -addext subjectAltName=DNS:shop.test -keyout key.pem -out cert.pem
 fleet domain certificate --cert cert.pem --key key.pem shop.test
 $create --name yearly --mode replicated-job --schedule '0 3 29 2 *' busybox true
-fleet repo add --token-file "$2" "$3"
+eval "$2"
 fleet volume update --copies 2 --every 1h rows
 fleet volume repository --password-file pass "$PWD/restic"
 fleet volume backup rows`;
+
+/** Further content for a cluster: a script that adds it, and the words of a verb that lists it. */
+export interface Extra {
+  readonly script: string;
+  readonly listing: string;
+}
 
 /** `folder` has the release as `h1/fleet`, and gets the backup `old.backup` with its `pass`. */
 export async function fill(
   lab: FleetLab,
   release: Release,
-  { folder, repo }: { folder: string; repo: readonly string[] },
+  { folder, extras }: { folder: string; extras: readonly Extra[] },
 ): Promise<void> {
+  const more = extras.map(({ script }) => script).join("\n");
   const script = `cd "$1"; PATH=$1/h1:$PATH ${FIRST} ${release === "3cc8c55" ? "" : SECOND}
 fleet backup --passphrase-file pass old.backup`;
   const { code, stdout, stderr } = await lab.host("h1")
-    .exec(["sh", "-exc", script, "sh", folder, ...repo], { timeoutMs: 180_000 });
+    .exec(["sh", "-exc", script, "sh", folder, more], { timeoutMs: 180_000 });
   assert.equal(code, 0, stdout + stderr);
 }
 
 /** Everything that an upgrade must leave as it is. */
-export async function contents(lab: FleetLab, release: Release): Promise<Record<string, unknown>> {
+export async function contents(
+  lab: FleetLab,
+  release: Release,
+  extras: readonly Extra[],
+): Promise<Record<string, unknown>> {
   const found: Record<string, unknown> = {};
   for (const path of ["/nodes", "/services", "/secrets"]) {
     const rows = await lab.get<{ ID: string; Spec: { Name?: string; Labels: object } }[]>(
@@ -71,7 +82,7 @@ export async function contents(lab: FleetLab, release: Release): Promise<Record<
       "registry ls -q",
       "user ls -q",
       "schedule ls -q",
-      "repo ls --format {{.Stack}}{{.Commit}}",
+      ...extras.map(({ listing }) => listing),
       "volume ls -q",
       "volume snapshots -q rows",
     ]),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { GitServer } from "../../../../tests/support/git_server.ts";
+import { GitServer } from "../../../../tests/support/repos/git_server.ts";
 import { SERVICE_UMASK } from "../../../base/service_settings.ts";
 import type { RepoAccess } from "../model/repo.ts";
 import { must } from "../../../adapters/lab_hosts/process.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { AGE_KEY, sopsText } from "../../../../tests/support/sops_files.ts";
+import { AGE_KEY, sopsText } from "../../../../tests/support/repos/sops_files.ts";
 import { BuildOutput } from "../adapters/builds.ts";
 import { RepoFiles } from "../adapters/repo_files.ts";
 import { messageOf } from "../../../base/errors.ts";

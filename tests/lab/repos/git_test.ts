@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
-import { GitServer } from "../../support/git_server.ts";
+import { GitServer } from "../../support/repos/git_server.ts";
 import { until } from "../../support/until.ts";
 
 const web = (version: string, more = "") =>

@@ -1,4 +1,4 @@
-const FOLDER = new URL("../../src/features/repos/adapters/testdata/", import.meta.url);
+const FOLDER = new URL("../../../src/features/repos/adapters/testdata/", import.meta.url);
 
 /** A file that real sops wrote. `NAME.plain` is the file as sops decrypts it. */
 export const sopsBytes = (name: string): Uint8Array => Deno.readFileSync(new URL(name, FOLDER));

@@ -1,4 +1,4 @@
-import { must } from "../../src/adapters/lab_hosts/process.ts";
+import { must } from "../../../src/adapters/lab_hosts/process.ts";
 
 /** Runs a command on the server's host, which is either this machine or a lab host. */
 type Run = (command: readonly string[]) => Promise<unknown>;

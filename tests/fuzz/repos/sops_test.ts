@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { withoutSops } from "../../src/features/repos/adapters/sops.ts";
-import { fuzzTexts, refusal } from "../support/fuzzed_text.ts";
-import type { Dice } from "../support/fuzzed_text.ts";
-import { AGE_KEY, SOPS_FILES, sopsText } from "../support/sops_files.ts";
+import { withoutSops } from "../../../src/features/repos/adapters/sops.ts";
+import { fuzzTexts, refusal } from "../../support/fuzzed_text.ts";
+import type { Dice } from "../../support/fuzzed_text.ts";
+import { AGE_KEY, SOPS_FILES, sopsText } from "../../support/repos/sops_files.ts";
 
 const WORDS = [
   ..."\"'`[]{},:=#;-&*!| \n\r\0\u2028",

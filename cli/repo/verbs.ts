@@ -1,0 +1,26 @@
+import type { Entry } from "../verb.ts";
+
+export const REPO: Readonly<Record<string, Entry>> = {
+  add: {
+    summary: "Deploy the stacks of a Git repository, now and at each change",
+    load: () => import("./add.ts"),
+  },
+  ls: {
+    summary: "List Git repositories with their stacks",
+    aliases: ["list"],
+    load: () => import("./ls.ts"),
+  },
+  sync: {
+    summary: "Deploy all stacks of a repository again",
+    load: () => import("./sync.ts"),
+  },
+  approve: {
+    summary: "Deploy changes that wait for approval",
+    load: () => import("./approve.ts"),
+  },
+  rm: {
+    summary: "Forget repositories; their stacks keep running",
+    aliases: ["remove"],
+    load: () => import("./rm.ts"),
+  },
+};
