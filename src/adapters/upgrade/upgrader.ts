@@ -37,6 +37,7 @@ interface Outcome {
 }
 
 const RELEASE_KEY = "/etc/fleet/release.pem";
+const SCRIPT_NAME = "fleet-upgrade";
 /** Delay before the process exits, so that the response to the upgrade request can be sent. */
 const STOP_DELAY_MS = 300;
 
@@ -178,8 +179,12 @@ export class Upgrader {
   #arrangeStart(executable: string): void {
     const { variable, dataDir, agentArgs } = this.#options;
     if (variable("NOTIFY_SOCKET") || variable("FLEET_SUPERVISED")) return;
+    // The script of an earlier upgrade also serves this one. Two would use up the trial's starts.
+    // Those of 0.1.0 do not set the variable.
+    if (textOf(`/proc/${Deno.ppid}/cmdline`)?.includes(`\0${SCRIPT_NAME}\0`)) return;
     const { trial } = placesOf(executable);
     const script = `
+export FLEET_SUPERVISED=1
 while kill -0 ${Deno.pid} 2>/dev/null; do sleep 0.1; done
 while :; do
   sh ${quoted(guardPath(dataDir))}
@@ -192,7 +197,7 @@ done`;
       args: [
         "-c",
         `exec >>${quoted(`${dataDir}/agent.log`)} 2>&1\n${script}`,
-        "fleet-upgrade",
+        SCRIPT_NAME,
         executable,
         "agent",
         ...agentArgs,

@@ -3,7 +3,14 @@ import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
-import { beginRequests, contents, fill, openLog, stopUpgraded } from "../support/old_cluster.ts";
+import {
+  agentProcesses,
+  beginRequests,
+  contents,
+  fill,
+  openLog,
+  stopUpgraded,
+} from "../support/old_cluster.ts";
 import { releasedBinary } from "../support/released.ts";
 import type { Release } from "../support/released.ts";
 import { oldRepo } from "../repos/old_repo.ts";
@@ -45,14 +52,17 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
       const said = await nodes();
       return (said.match(/Ready/g) ?? []).length >= 3 && said.includes("Leader");
     }, 60_000);
+  const scripts = (host: string) => agentProcesses(lab.host(host).layout.dataDir, "/bin/sh\0-c");
   const upgrade = async (host: string) => {
-    await endScript(host);
+    // Under the restart script of an earlier upgrade, 0.1.0 would start a second script.
+    if ((await scripts(host)).length > 0) {
+      await stopUpgraded(lab.host(host).layout.dataDir);
+      await restart(host);
+      await ready();
+    }
     await fleet(host, `upgrade --yes --unsigned --from ${BINARY}`);
-    // The restart script of this upgrade would compete with that of the next one.
-    await endScript(host);
     await ready();
   };
-  const endScript = (host: string) => stopUpgraded(lab.host(host).layout.dataDir, "/bin/sh\0-c");
   const back = (file: string) => `upgrade --yes --allow-downgrade --from ${file}`;
 
   for (const { name } of lab.lab.hosts) {
@@ -143,9 +153,9 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
   await t.step("a worker goes back, and returns from an older build that fails", async () => {
     await Deno.writeTextFile(`${folder}/broken`, BROKEN);
     await says("h3", back(`${folder}/broken`), 3, /0\.1\.9 failed, and 0\.2\.0 runs again/);
-    await endScript("h3");
     await fleet("h3", back(old));
     await ready();
+    assert.equal((await scripts("h3")).length, 1, "three upgrades share one restart script");
     assert.deepEqual(await contents(lab, release, extras), before);
   });
 

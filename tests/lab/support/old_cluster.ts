@@ -65,11 +65,11 @@ export async function contents(
 ): Promise<Record<string, unknown>> {
   const found: Record<string, unknown> = {};
   for (const path of ["/nodes", "/services", "/secrets"]) {
-    const rows = await lab.get<{ ID: string; Spec: { Name?: string; Labels: object } }[]>(
+    const rows = await lab.get<{ ID: string; Spec: object }[]>(
       "h1",
       path,
     );
-    for (const { ID, Spec } of rows) found[`${path}/${ID}`] = [Spec.Name, Spec.Labels];
+    for (const { ID, Spec } of rows) found[`${path}/${ID}`] = Spec;
   }
   const lines = [
     "config inspect --format {{.Spec.Data}} page",
@@ -133,15 +133,20 @@ export function openLog(dataDir: string): RaftLogStore {
   return RaftLogStore.open(path, keys.keys());
 }
 
-/** Stops an agent that an upgrade has started, and whose process the lab does not know. */
-export async function stopUpgraded(dataDir: string, program = ""): Promise<void> {
-  const isAgent = async (pid: string): Promise<boolean> => {
-    const line = await Deno.readTextFile(`/proc/${pid}/cmdline`).catch(() => "");
-    return line.startsWith(program) && line.includes(`\0agent\0--data-dir\0${dataDir}\0`);
-  };
+/** The ids of a node's agent and restart scripts, if their command lines begin with `program`. */
+export async function agentProcesses(dataDir: string, program = ""): Promise<number[]> {
+  const found: number[] = [];
   for await (const { name } of Deno.readDir("/proc")) {
-    if (!await isAgent(name)) continue;
-    Deno.kill(Number(name), "SIGTERM");
-    await until("the agent has ended", async () => !await isAgent(name));
+    const line = await Deno.readTextFile(`/proc/${name}/cmdline`).catch(() => "");
+    if (line.startsWith(program) && line.includes(`\0agent\0--data-dir\0${dataDir}\0`)) {
+      found.push(Number(name));
+    }
   }
+  return found;
+}
+
+/** Stops an agent that an upgrade has started, and whose process the lab does not know. */
+export async function stopUpgraded(dataDir: string): Promise<void> {
+  for (const pid of await agentProcesses(dataDir)) Deno.kill(pid, "SIGTERM");
+  await until("the agent has ended", async () => (await agentProcesses(dataDir)).length === 0);
 }
