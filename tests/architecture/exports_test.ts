@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { fromRoot, importedFiles, sourceFiles } from "./source_files.ts";
+import { isLeftOut } from "../support/left_out.ts";
 
 const EXPORT =
   /^export (type |interface |(?:declare |abstract |async )*(?:function\*?|const|let|class|enum) )(\w+)/gm;
@@ -17,6 +18,15 @@ const STAND_INS = [
   "src/core/raft/memory_storage.ts: MemoryStorage",
   "src/roles/agent/lease_ports.ts: MemoryLeaseStorage",
   "src/roles/agent/task_store.ts: MemoryTaskStore",
+];
+
+/** Exports whose only user is the feature repos. They are excused only while it is deleted. */
+const FOR_REPOS = [
+  "cli/stack/observe.ts: readData",
+  "src/adapters/reader/protocol.ts: MAX_ANSWER_CHARS",
+  "src/adapters/reader/protocol.ts: tooLarge",
+  "src/core/stack/without_values.ts: withoutValues",
+  "src/model/repo_names.ts: REPO_SECRETS",
 ];
 
 /**
@@ -51,6 +61,7 @@ async function unusedExports(files: readonly string[]): Promise<string[]> {
       if (isType && usedInOwnFile) continue;
       const isForTests = isTestCode(file) || STAND_INS.includes(`${file}: ${name}`);
       if (usedByTests.get(file)?.has(name) && (usedInOwnFile || isForTests)) continue;
+      if (isLeftOut("repos") && FOR_REPOS.includes(`${file}: ${name}`)) continue;
       unused.push(`${file}: ${name}`);
     }
   }
