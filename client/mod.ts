@@ -6,7 +6,9 @@ import { request as httpRequest } from "node:http";
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Event, Filters, FleetInfo, Node, Service, ServiceSpec, Task } from "./types.ts";
+import type { FleetRoutes } from "./routes.ts";
 
+export type { FleetRoutes } from "./routes.ts";
 export type * from "./types.ts";
 
 /** Where the agent listens by default. */
@@ -21,9 +23,14 @@ export interface FleetClientOptions {
 
 export interface RequestOptions {
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
-  /** Sent as JSON. */
+  /** Sent as JSON, except a `Uint8Array`. */
   readonly body?: unknown;
   readonly signal?: AbortSignal;
+}
+
+interface CallOptions extends RequestOptions {
+  readonly params?: Readonly<Record<string, string>>;
+  readonly passphrase?: string;
 }
 
 /** Thrown when the API responds with a status other than 2xx. */
@@ -131,16 +138,44 @@ export class FleetClient {
     return (text === "" ? undefined : JSON.parse(text)) as T;
   }
 
-  async #send(method: string, path: string, options: RequestOptions): Promise<IncomingMessage> {
-    const body = options.body === undefined ? undefined : JSON.stringify(options.body);
+  /** Calls a route under `/fleet`, with typed input and answer. @throws FleetApiError */
+  async call<R extends keyof FleetRoutes>(
+    route: R,
+    input: FleetRoutes[R]["input"] & { readonly signal?: AbortSignal },
+  ): Promise<FleetRoutes[R]["answer"]> {
+    const options = input as CallOptions;
+    const [method = "", pattern = ""] = route.split(" ");
+    const path = pattern.replace(/\{(\w+)\}/g, (_, name: string) => {
+      const value = options.params?.[name];
+      if (!value) throw new TypeError(`${route} needs params.${name}`);
+      return encodeURIComponent(value);
+    });
+    return await answerOf(await this.#send(method, path, options)) as FleetRoutes[R]["answer"];
+  }
+
+  async #send(method: string, path: string, options: CallOptions): Promise<IncomingMessage> {
+    const { body: given, passphrase } = options;
+    const isFile = given instanceof Uint8Array;
+    const encoder = new TextEncoder();
+    const body = isFile
+      ? given
+      : given === undefined
+      ? undefined
+      : encoder.encode(JSON.stringify(given));
     const settings = {
       ...this.#target,
       ...this.#tls,
       method,
       path: path + queryText(options.query),
-      headers: body === undefined ? {} : {
-        "content-type": "application/json",
-        "content-length": new TextEncoder().encode(body).length,
+      headers: {
+        ...(body &&
+          {
+            "content-type": isFile ? "application/octet-stream" : "application/json",
+            "content-length": body.length,
+          }),
+        ...(passphrase
+          ? { "fleet-passphrase": btoa(String.fromCharCode(...encoder.encode(passphrase))) }
+          : {}),
       },
       ...(options.signal ? { signal: options.signal } : {}),
     };
@@ -172,6 +207,18 @@ async function textOf(response: IncomingMessage): Promise<string> {
   let text = "";
   for await (const chunk of response) text += String(chunk);
   return text;
+}
+
+async function answerOf(response: IncomingMessage): Promise<unknown> {
+  const type = response.headers["content-type"] ?? "";
+  if (type === "application/octet-stream") {
+    const chunks: Uint8Array<ArrayBuffer>[] = [];
+    for await (const chunk of response) chunks.push(chunk);
+    return new Uint8Array(await new Blob(chunks).arrayBuffer());
+  }
+  const text = await textOf(response);
+  if (text === "") return undefined;
+  return type.startsWith("application/json") ? JSON.parse(text) : text;
 }
 
 function messageIn(text: string): string {

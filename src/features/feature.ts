@@ -6,6 +6,7 @@ import type { WatchedFeature } from "../core/problems/list.ts";
 import type { EventFeature } from "../api/events/cluster_event.ts";
 import type { DashboardFeature } from "../api/ui/dashboard_feature.ts";
 import type { ReaderJobs } from "../wiring/file_reader.ts";
+import type { RouteFeature } from "../api/routes/route.ts";
 
 /** What a feature adds to the kernel. `src/wiring/features.ts` lists the features. */
 export interface Feature<Own extends object = object>
@@ -15,6 +16,7 @@ export interface Feature<Own extends object = object>
     DispatcherFeature,
     WatchedFeature,
     EventFeature,
+    RouteFeature,
     DashboardFeature,
     NodeFeature<Own> {
   readonly readerJobs?: Partial<ReaderJobs>;

@@ -38,6 +38,8 @@ import { openFeatures } from "./open_features.ts";
 import type { OpenFeatures } from "./open_features.ts";
 import { answering } from "../roles/exchange/node_calls.ts";
 import type { OwnAnswers } from "../roles/exchange/node.ts";
+import { fleetRoutes } from "../api/routes/fleet_routes.ts";
+import { FEATURES } from "./features.ts";
 
 /**
  * The time limit for shutting down. After this time, the process exits even if some components are
@@ -150,7 +152,8 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
       stop = whileStanding(realClock, isStanding, () => connection.close());
     };
     await serve(connection, `certificate ${client.name ?? ""}`, {
-      admit: (head) => admit({ backend: node, api, ...client, admitted }, head),
+      admit: (head) =>
+        admit({ routes: fleetRoutes(FEATURES), backend: node, api, ...client, admitted }, head),
     }).finally(() => stop());
   });
   logger.log("info", "fleet agent is up", {

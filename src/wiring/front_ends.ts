@@ -2,7 +2,6 @@ import type { AgentOptions } from "../../cli/environment.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import { probePort } from "../adapters/host/tcp_probe.ts";
 import { createApp } from "../api/app.ts";
-import type { AppOptions } from "../api/app.ts";
 import type { Passwords } from "../features/accounts/routes/passwords.ts";
 import type { Backend } from "../api/backend.ts";
 import { requestRoute } from "../api/request_route.ts";
@@ -14,6 +13,8 @@ import type { RunningUi } from "./ui.ts";
 import { composeReaderOf } from "./file_reader.ts";
 import type { Person } from "../model/person.ts";
 import { FEATURES } from "./features.ts";
+import { fleetRoutes } from "../api/routes/fleet_routes.ts";
+import type { AppOptions } from "../api/app.ts";
 
 export type Api = (user: string, person?: Person) => (request: Request) => Promise<Response>;
 
@@ -44,6 +45,7 @@ export function apiByUser(
       person,
       history,
       probe: probePort,
+      routes: fleetRoutes(FEATURES),
       reader: composeReaderOf(person?.id ?? user),
       ...shown,
     });

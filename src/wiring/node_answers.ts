@@ -20,7 +20,6 @@ import { isSetIdForbidden } from "../adapters/host/set_id_bits.ts";
 import { echo, probe, reach } from "../adapters/health/paths.ts";
 import type { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { LocalState } from "../api/backend.ts";
-import type { UiLinks } from "../api/routes/cluster/ui.ts";
 import { hiddenFrom } from "../core/network/hidden.ts";
 import { renewalTime } from "../core/pki/renewal_schedule.ts";
 import type { ImageSupport, OverlaySupport } from "../model/node.ts";
@@ -28,6 +27,7 @@ import type { NetworkState } from "../roles/agent/network_sync.ts";
 
 import { jsonCall } from "../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
+import type { UiLinks } from "../api/routes/parts.ts";
 
 type OverlayCheck = (signal: AbortSignal) => Promise<OverlaySupport>;
 

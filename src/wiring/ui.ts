@@ -2,7 +2,6 @@ import { isLoopback, reachableUrl, serveHttp } from "../adapters/host/http_serve
 import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { createUi } from "../api/ui/app.ts";
 import { UiSessions } from "../api/ui/sessions.ts";
-import type { UiLinks } from "../api/routes/cluster/ui.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
 import type { BegunLogin } from "../features/accounts/adapters/open_id.ts";
 import type { Passwords } from "../features/accounts/routes/passwords.ts";
@@ -12,6 +11,7 @@ import { composeReaderOf } from "./file_reader.ts";
 import { loadUiAssets } from "./ui_assets.ts";
 import type { Person } from "../model/person.ts";
 import { FEATURES } from "./features.ts";
+import type { UiLinks } from "../api/routes/parts.ts";
 
 export interface ServeUiOptions {
   readonly address: string;

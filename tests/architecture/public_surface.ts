@@ -14,6 +14,7 @@ import { api } from "../scenario/cluster_api.ts";
 import { clientSurface } from "./client_surface.ts";
 import { fromRoot, sourceFiles } from "./source_files.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
+import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
 
 /**
  * A subject, such as a command, and its items, such as flags. An item contains no spaces. Each item
@@ -105,7 +106,7 @@ function apiRoutes(): Row[] {
   return routes.flatMap(({ method, path }): Row[] => [
     [`API ${method}`, path],
     ...(["read-only", "operator"] as const)
-      .filter((role) => mayPass(role, method, path))
+      .filter((role) => mayPass(fleetRoutes(FEATURES), role, method, path))
       .map((role): Row => [`dashboard /api for ${role}, ${method}`, path]),
   ]);
 }

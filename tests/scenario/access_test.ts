@@ -9,6 +9,8 @@ import { personOf } from "../../src/features/accounts/model/user.ts";
 import { makeTask } from "../support/make_task.ts";
 import { specOf, withContainer, world } from "./accounts_world.ts";
 import type { Answer } from "./accounts_world.ts";
+import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 Deno.test("every route is for the roles of the table, and all others are for administrators", async () => {
   const { routes, as } = await world();
@@ -20,7 +22,7 @@ Deno.test("every route is for the roles of the table, and all others are for adm
     const [, words = "x"] = /:\w+\{([\w|]+)\}/.exec(path) ?? [];
     for (const word of words.split("|")) {
       const target = path.replace(/:\w+\{[\w|]+\}/, word).replace(/:\w+(\{[^/]*\})?/g, "x1");
-      const action = actionOf(method, target);
+      const action = actionOf(fleetRoutes(FEATURES), method, target);
       if (action) action.routes.forEach((route) => seen.add(route));
       for (const role of ROLES) {
         if (role === "administrator") continue;

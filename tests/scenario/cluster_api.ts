@@ -1,5 +1,4 @@
 import { createApp, createRoutes } from "../../src/api/app.ts";
-import type { AppOptions } from "../../src/api/app.ts";
 import type { Backend } from "../../src/api/backend.ts";
 import { answerConnection } from "../../src/base/http/answer.ts";
 import type { EngineFetch } from "../../src/api/engine_fetch.ts";
@@ -16,6 +15,8 @@ import { Transaction } from "../../src/core/store/transaction.ts";
 import type { Person, Proof } from "../../src/model/person.ts";
 import { decodeChanges, encodeChanges } from "../support/codec.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
+import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
+import type { AppOptions } from "../../src/api/app.ts";
 
 const NOT_HERE = () => Promise.reject(new Error("not part of this"));
 
@@ -151,6 +152,7 @@ export function api(
     uiLinks: () => undefined,
     networks: () => undefined,
     probe: NOT_HERE,
+    routes: fleetRoutes(FEATURES),
   };
   /** The HTTP method and path pattern of every route. */
   const routes = createRoutes(backend, engine, new EngineWords(engine), options).routes

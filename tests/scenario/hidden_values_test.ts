@@ -3,6 +3,8 @@ import { admit } from "../../src/api/access/admit.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { specOf, world } from "./accounts_world.ts";
 import { api } from "./cluster_api.ts";
+import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
 
 const LOGIN = "ann:$2y$05$ixIVoBtEsTqwVjw2d6jfauwm1jOnXSOTPbd5HK3vNf9lzpGfCW9xe";
 
@@ -69,7 +71,13 @@ Deno.test("a certificate whose account nobody can look up sees what viewers see"
   const { backend, appOf } = await shop();
   const findPerson = () => Promise.reject(new FleetError("unavailable", "no leader"));
   const app = await admit(
-    { backend: { ...backend, findPerson }, api: appOf, name: "viewer", proven: () => {} },
+    {
+      routes: fleetRoutes(FEATURES),
+      backend: { ...backend, findPerson },
+      api: appOf,
+      name: "viewer",
+      proven: () => {},
+    },
     { method: "GET", target: "/services", version: "1.1", headers: [], length: 0 },
   );
   const text = await (await app(new Request("http://fleet/services"))).text();

@@ -13,6 +13,7 @@ import { noSignOn } from "../support/fake_access.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { api } from "./cluster_api.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
+import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
 
 const HOST = "fleet.test:2380";
 const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };
@@ -268,7 +269,13 @@ Deno.test("on TCP, a certificate has its account's rights; without one, all of t
     const headers: [string, string][] = token
       ? [["authorization", `Bearer ${token}`], ...more]
       : more;
-    const options = { backend, name, proven: () => void used.push(name ?? "token"), api: appOf };
+    const options = {
+      backend,
+      name,
+      routes: fleetRoutes(FEATURES),
+      proven: () => void used.push(name ?? "token"),
+      api: appOf,
+    };
     const head = { method, target, headers, version: "1.1", length: 0, chunked: false } as const;
     return await admit(options, head).then(() => "served", (error: Error) => error.message);
   };
@@ -340,7 +347,14 @@ Deno.test("a long answer ends when its certificate loses its rights", async () =
     } as const;
     const admitted = (isStanding: () => Promise<boolean>) =>
       void stops.push(whileStanding(clock, isStanding, () => closed++));
-    await admit({ backend, name, api: appOf, proven: () => {}, admitted }, head);
+    await admit({
+      backend,
+      name,
+      api: appOf,
+      routes: fleetRoutes(FEATURES),
+      proven: () => {},
+      admitted,
+    }, head);
   }
   await clock.advance(20_000);
   assert.equal(closed, 0);

@@ -11,12 +11,14 @@ import { checkRequest } from "./guard.ts";
 import { clientOfCertificate, clientOfToken, isStanding, tokenIn } from "./identify.ts";
 import type { Client } from "./identify.ts";
 import type { Person } from "../../model/person.ts";
+import type { Access } from "./actions.ts";
 
 type App = (request: Request) => Promise<Response>;
 
 /** What {@link admit} needs to know about a TCP connection. */
 export interface AdmissionOptions {
   readonly backend: Backend;
+  readonly routes: readonly Access[];
   readonly api: (user: string, person?: Person) => App;
   /** The name in the client's certificate; undefined without a certificate. */
   readonly name: string | undefined;
@@ -37,14 +39,14 @@ export interface AdmissionOptions {
  * @throws FleetError unauthorized, forbidden, unavailable when no manager can identify the client
  */
 export async function admit(
-  { backend, api, name, proven, admitted }: AdmissionOptions,
+  { backend, routes, api, name, proven, admitted }: AdmissionOptions,
   head: RequestHead,
 ): Promise<App> {
   const path = apiPath(head.target);
-  const { actor, person, isUnknown } = await clientOf(backend, name, head, path);
+  const { actor, person, isUnknown } = await clientOf(routes, backend, name, head, path);
   proven();
   if (person) {
-    checkRequest(person, head.method, path);
+    checkRequest(routes, person, head.method, path);
     // Refuse an HTTP upgrade, because later requests on the connection would not be checked.
     if (person.role !== "administrator" && header(head, "upgrade") !== undefined) {
       throw refusal(person, "upgrade a connection: leave out the header Upgrade");
@@ -58,6 +60,7 @@ export async function admit(
 }
 
 async function clientOf(
+  routes: readonly Access[],
   backend: Backend,
   name: string | undefined,
   head: RequestHead,
@@ -78,7 +81,7 @@ async function clientOf(
     // No manager can look up accounts at the moment. Allow only the requests that every account may
     // send, plus the request that unlocks a manager. Unlocking must stay possible because a manager
     // cannot read the accounts until it is unlocked.
-    const isHarmless = actionOf(head.method, path)?.reach.viewer === "all" ||
+    const isHarmless = actionOf(routes, head.method, path)?.reach.viewer === "all" ||
       (head.method === "POST" && path === "/swarm/unlock");
     if (isHarmless) return { actor: `certificate ${name}`, isUnknown: true };
     throw new FleetError(

@@ -11,16 +11,22 @@ import { authorised, checkStack, refusal } from "./changes.ts";
 import { noteRefusedChange, noteRefusedRequest } from "./refusals.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
 import type { Person } from "../../model/person.ts";
+import type { Access } from "./actions.ts";
 
 /**
  * Checks that the person's role allows this method and path. The changes that the request then
  * makes are checked separately, by {@link asPerson}.
  * @throws FleetError forbidden
  */
-export function checkRequest(person: Person, method: string, path: string): void {
+export function checkRequest(
+  routes: readonly Access[],
+  person: Person,
+  method: string,
+  path: string,
+): void {
   const { role } = person;
   if (role === "administrator") return;
-  const reach = actionOf(method, path)?.reach[role] ?? "none";
+  const reach = actionOf(routes, method, path)?.reach[role] ?? "none";
   if (reach === "none") throw refusal(person, `send ${method} ${path}`);
 }
 
@@ -79,20 +85,17 @@ export function engineFor(engine: EngineFetch, person: Person): EngineFetch {
  * Adds middleware that checks the person's rights. It guards all routes that are added to `app`
  * after this call. `own` is the unrestricted backend, which is used to record refusals.
  */
-export function guardRoutes(
-  app: Hono,
-  { backend, own, person }: {
-    readonly backend: Backend;
-    readonly own: Backend;
-    readonly person: Person;
-  },
-): void {
+export function guardRoutes(routes: readonly Access[], app: Hono, { backend, own, person }: {
+  readonly backend: Backend;
+  readonly own: Backend;
+  readonly person: Person;
+}): void {
   if (person.role === "administrator") return;
   app.use("*", async (c, next) => {
     const path = app.getPath(c.req.raw);
     const request = { method: c.req.method, path };
     try {
-      checkRequest(person, c.req.method, path);
+      checkRequest(routes, person, c.req.method, path);
       await checkTarget(backend, person, c.req.method, path);
     } catch (error) {
       noteRefusedRequest(own, person, request, error);

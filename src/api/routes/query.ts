@@ -146,3 +146,7 @@ export function passes<T>(
   }
   return true;
 }
+
+/** A parameter as it was sent. */
+export const plainText = (context: Context, name: string): string | undefined =>
+  context.req.query(name);

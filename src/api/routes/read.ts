@@ -1,4 +1,4 @@
-import type { Context } from "hono";
+import type { Context, TypedResponse } from "hono";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 
@@ -6,13 +6,13 @@ import type { Backend } from "../backend.ts";
  * Answers with the result of `look`. The header `Fleet-Stale` is set if a majority of the managers
  * could not confirm that the result is current.
  */
-export async function read(
+export async function read<T>(
   context: Context,
   backend: Backend,
-  look: (view: View) => unknown,
-): Promise<Response> {
+  look: (view: View) => T,
+): Promise<Response & TypedResponse<T, 200, "json">> {
   const { value, stale } = await backend.read(look, context.req.raw.signal);
-  const response = context.json(value);
+  const response: Response = context.json(value as unknown);
   if (stale) response.headers.set("fleet-stale", "true");
-  return response;
+  return response as Response & TypedResponse<T, 200, "json">;
 }

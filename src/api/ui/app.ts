@@ -34,6 +34,8 @@ import { withoutFolder } from "../folder_segment.ts";
 import { VIEWER_HEADER } from "../sight/hide.ts";
 import type { Person } from "../../model/person.ts";
 import type { DashboardFeature } from "./dashboard_feature.ts";
+import { fleetRoutes } from "../routes/fleet_routes.ts";
+import type { RouteFeature } from "../routes/route.ts";
 
 /** A static file of the dashboard, already compressed. */
 export interface UiAsset {
@@ -44,7 +46,7 @@ export interface UiAsset {
 
 export interface UiOptions {
   readonly backend: Backend;
-  readonly features: readonly DashboardFeature[];
+  readonly features: readonly (DashboardFeature & RouteFeature)[];
   readonly sessions: UiSessions;
   readonly clock: Clock;
   readonly random: Random;
@@ -78,6 +80,7 @@ export function createUi(options: UiOptions): {
 } {
   const { backend, sessions, clock, random } = options;
   const newText = (bytes: number) => random.bytes(bytes).toHex();
+  const routes = fleetRoutes(options.features);
   const feed = new LiveFeed(backend, clock, newText(6), options.features);
   const others = new OtherDashboards(backend, clock);
   const newer = new NewerImages(backend, () => clock.now());
@@ -145,7 +148,7 @@ export function createUi(options: UiOptions): {
     "/live/stacks/:name/plan",
     async (c) => {
       const { person } = c.get("session");
-      checkPlan(c.get("session"), c.req.param("name"));
+      checkPlan(routes, c.get("session"), c.req.param("name"));
       const [stack, prune] = [c.req.param("name"), c.req.query("prune") === "1"];
       const reader = options.readerOf?.(person?.id ?? "dashboard");
       const text = await bodyText(c.req.raw);
@@ -209,7 +212,7 @@ export function createUi(options: UiOptions): {
     }
     const path = apiPath(target);
     try {
-      checkForwarded(session, c.req.method, path);
+      checkForwarded(routes, session, c.req.method, path);
     } catch (error) {
       const { person } = session;
       const own = asActor(backend, userOf(session));

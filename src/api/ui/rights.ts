@@ -4,22 +4,25 @@ import { checkStack } from "../access/changes.ts";
 import { checkRequest } from "../access/guard.ts";
 import { mayPass } from "./security.ts";
 import type { UiSession } from "./sessions.ts";
+import type { Access } from "../access/actions.ts";
 
 export const READ_ONLY =
   "this session is read-only: log in as an operator, with a link from fleet ui";
-
-const OWN_ACCOUNT = /^\/fleet\/account(\/|$)/;
 
 /**
  * Throws unless the dashboard may forward this request to the agent's API. Permissions on
  * individual objects are not checked here: the API itself checks them against the person's account.
  * @throws FleetError forbidden
  */
-export function checkForwarded({ role, person }: UiSession, method: string, path: string): void {
-  const isServed = mayPass(person ? "operator" : role, method, path) ||
-    (person !== undefined && OWN_ACCOUNT.test(path)) ||
+export function checkForwarded(
+  routes: readonly Access[],
+  { role, person }: UiSession,
+  method: string,
+  path: string,
+): void {
+  const isServed = mayPass(routes, person ? "account" : role, method, path) ||
     (person?.byToken === true &&
-      (person.role === "administrator" || actionOf(method, path) !== undefined));
+      (person.role === "administrator" || actionOf(routes, method, path) !== undefined));
   if (!isServed) {
     throw new FleetError(
       "forbidden",
@@ -28,7 +31,7 @@ export function checkForwarded({ role, person }: UiSession, method: string, path
         : READ_ONLY,
     );
   }
-  if (person) checkRequest(person, method, path);
+  if (person) checkRequest(routes, person, method, path);
 }
 
 /**
@@ -36,9 +39,13 @@ export function checkForwarded({ role, person }: UiSession, method: string, path
  * stack, because a plan reveals whether a secret has a given value.
  * @throws FleetError forbidden
  */
-export function checkPlan({ role, person }: UiSession, stack: string): void {
+export function checkPlan(
+  routes: readonly Access[],
+  { role, person }: UiSession,
+  stack: string,
+): void {
   if (person) {
-    checkRequest(person, "POST", `/fleet/stacks/${stack}/plan`);
+    checkRequest(routes, person, "POST", `/fleet/stacks/${stack}/plan`);
     checkStack(person, stack);
   } else if (role !== "operator") {
     throw new FleetError("forbidden", READ_ONLY);

@@ -1,5 +1,7 @@
 import { SESSION_LIFE_MS } from "./sessions.ts";
 import type { UiRole, UiSession } from "./sessions.ts";
+import { fitsPath } from "../access/actions.ts";
+import type { Access } from "../access/actions.ts";
 
 /** The maximum number of session ids stored in a cookie, or checked for one request. */
 const MAX_IDS = 4;
@@ -109,50 +111,38 @@ export function isSameOrigin({ headers, url }: Request): boolean {
   }
 }
 
-/**
- * Routes of the agent's API that both operators and read-only users can read. `mayPass` allows only
- * the routes listed in `READ`, `READ_TO_CHANGE` or `CHANGE`.
- */
+/** Docker's routes that every session can read. Operators can also use those in `CHANGE`. */
 const READ = [
   /^\/services(\/[^/]+(\/logs)?)?$/,
   /^\/tasks(\/[^/]+(\/logs)?)?$/,
   /^\/nodes(\/[^/]+)?$/,
   /^\/networks\/[^/]+$/,
-  /^\/fleet\/(info|problems|audit|domains|volumes|images|repos)$/,
-  /^\/fleet\/nodes\/[^/]+\/health$/,
-  /^\/fleet\/stacks\/[^/]+\/versions$/,
   /^\/info$/,
   /^\/events$/,
 ];
-/**
- * Routes that only operators can read: the cluster's accounts, the single sign-on settings, and
- * compose files (which can contain the values of configs and variables).
- */
-const READ_TO_CHANGE = /^\/fleet\/(stacks\/[^/]+\/versions\/[^/]+|users|sign-on)$/;
 const CHANGE: Readonly<Record<string, readonly RegExp[]>> = {
   POST: [
     /^\/(services|nodes)\/[^/]+\/update$/,
     /^\/(secrets|configs|networks)\/create$/,
-    /^\/fleet\/(secrets|configs)\/[^/]+\/rotate$/,
-    /^\/fleet\/tokens\/create$/,
-    /^\/fleet\/volumes\/[^/]+\/(move|update)$/,
-    /^\/fleet\/stacks\/[^/]+\/deploy$/,
-    /^\/fleet\/repos\/[^/]+\/look$/,
-    /^\/fleet\/domains\/[^/]+\/retry$/,
-    /^\/fleet\/images\/prune$/,
-    /^\/fleet\/users(\/[^/]+\/(update|password|tokens))?$/,
-    /^\/fleet\/sign-on$/,
   ],
   DELETE: [
-    /^\/(services|nodes|secrets|configs|networks|fleet\/(stacks|volumes|images|users))\/[^/]+$/,
-    /^\/fleet\/users\/[^/]+\/(sessions|tokens\/[^/]+)$/,
-    /^\/fleet\/sign-on$/,
+    /^\/(services|nodes|secrets|configs|networks)\/[^/]+$/,
   ],
 };
 
 /** Whether `role` may send this request to the agent's API. */
-export function mayPass(role: UiRole, method: string, path: string): boolean {
+export function mayPass(
+  routes: readonly Access[],
+  role: UiRole | "account",
+  method: string,
+  path: string,
+): boolean {
+  const levels = ["read-only", "operator", "account"];
+  const isDeclared = routes.some((route) =>
+    route.dashboard && levels.indexOf(route.dashboard) <= levels.indexOf(role) &&
+    route.method === method && fitsPath(route.path.replace("{.+}", ""), path)
+  );
+  if (isDeclared) return true;
   if (method === "GET" && READ.some((route) => route.test(path))) return true;
-  if (method === "GET") return role === "operator" && READ_TO_CHANGE.test(path);
-  return role === "operator" && (CHANGE[method] ?? []).some((route) => route.test(path));
+  return role !== "read-only" && (CHANGE[method] ?? []).some((route) => route.test(path));
 }

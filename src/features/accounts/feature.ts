@@ -3,12 +3,16 @@ import { User } from "./model/user.ts";
 import { methods } from "./core/methods.ts";
 import { Accounts, registerAccountRoute } from "./node/accounts.ts";
 import { realClock } from "../../adapters/host/real_clock.ts";
+import { userRoutes } from "./routes/users.ts";
+import { accountRoutes } from "./routes/account.ts";
+import { signOnRoutes } from "./routes/sign_on.ts";
 
 export const accounts: Feature<Accounts> = {
   name: "accounts",
   level: 2,
   tables: { user: User },
   methods,
+  routes: [...userRoutes, ...accountRoutes, ...signOnRoutes],
   separatesStacks: (view) => view.count("user") > 0,
   open({ node }) {
     const own = new Accounts(() => node.running, realClock, node.files);

@@ -7,6 +7,7 @@ import { OwnProxy } from "./wiring/proxy.ts";
 import { domainTools } from "./wiring/tools.ts";
 import { startDomains } from "./leader/leader_domains.ts";
 import { problems } from "./core/problems.ts";
+import { domainRoutes } from "./routes/domains.ts";
 
 export const domains: Feature<OwnProxy> = {
   name: "domains",
@@ -14,6 +15,7 @@ export const domains: Feature<OwnProxy> = {
   problems,
   tables: { certificate: Certificate },
   methods,
+  routes: domainRoutes,
   audited: { certificate: "name", web: "cluster" },
   makeRoom,
   settle: settleDomains,

@@ -4,12 +4,15 @@ import { methods } from "./core/methods.ts";
 import { OwnImages } from "./wiring/images.ts";
 import { dialLoopback } from "./adapters/loopback.ts";
 import { registerImageRoute } from "./leader/route.ts";
+import { imageRoutes } from "./routes/images.ts";
+import { registryRoutes } from "./routes/registries.ts";
 
 export const images: Feature<OwnImages> = {
   name: "images",
   level: 1,
   tables: { image: Image },
   methods,
+  routes: [...imageRoutes, ...registryRoutes],
   open: (host) => new OwnImages(host),
   ports: (own) => ({
     imageSources: own,

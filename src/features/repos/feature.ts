@@ -5,6 +5,7 @@ import { OwnRepos } from "./wiring/tools.ts";
 import { startRepos } from "./leader/leader_repos.ts";
 import { figures, problems } from "./core/problems.ts";
 import { repoEvent } from "./core/repo_event.ts";
+import { repoRoutes } from "./routes/repos.ts";
 
 export const repos: Feature<OwnRepos> = {
   name: "repos",
@@ -13,6 +14,7 @@ export const repos: Feature<OwnRepos> = {
   figures,
   tables: { repo: Repo },
   methods,
+  routes: repoRoutes,
   events: { repo: repoEvent },
   liveTables: ["repo"],
   webhooks: {

@@ -7,6 +7,10 @@ import { leadVolumes } from "./leader/leader_volumes.ts";
 import { figures, problems } from "./core/problems.ts";
 import { backupEvent } from "./core/backup_event.ts";
 import { dataEvent } from "./core/data_event.ts";
+import { volumeRoutes } from "./routes/volumes.ts";
+import { leftoverRoutes } from "./routes/leftovers.ts";
+import { volumeBackupRoutes } from "./routes/backups.ts";
+import { restoreRoutes } from "./routes/restores.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -15,6 +19,7 @@ export const volumes: Feature<OwnVolumes> = {
   figures,
   tables: { volume: Volume },
   methods,
+  routes: [...volumeRoutes, ...leftoverRoutes, ...volumeBackupRoutes, ...restoreRoutes],
   audited: { volume: "name" },
   afterRestore: doubtVolumes,
   events: { volume: (change) => backupEvent(change) ?? dataEvent(change) },

@@ -1,7 +1,9 @@
-import type { Context, Hono } from "hono";
+import type { Context } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { checkPassphrase } from "../../../model/passphrase.ts";
-import type { Backend } from "../../backend.ts";
+import { route } from "../route.ts";
+import type { Route } from "../route.ts";
+import { plainText } from "../query.ts";
 
 /** The request header that carries the passphrase, encoded as UTF-8 and then as base64. */
 const PASSPHRASE_HEADER = "fleet-passphrase";
@@ -10,25 +12,33 @@ const PASSPHRASE_HEADER = "fleet-passphrase";
  * Routes under /fleet/ that create a backup of the cluster's state, inspect a backup, and restore
  * from a backup.
  */
-export function backupRoutes(app: Hono, backend: Backend): void {
-  app.post("/fleet/backup", async (c) => {
-    const file = await backend.backup(passphraseOf(c));
-    return c.body(file.slice().buffer, 200, { "content-type": "application/octet-stream" });
-  });
-  app.post(
-    "/fleet/backup/inspect",
-    async (c) => c.json(await backend.backupFacts(await fileOf(c), passphraseOf(c))),
-  );
-  app.post("/fleet/backup/restore", async (c) =>
-    c.json(
-      await backend.restore(await fileOf(c), {
-        passphrase: passphraseOf(c),
-        listenAddr: c.req.query("listenAddr"),
-        advertiseAddr: c.req.query("advertiseAddr"),
-        dataPathAddr: c.req.query("dataPathAddr"),
-      }),
-    ));
-}
+export const backupRoutes: readonly Route[] = [
+  route("POST /fleet/backup", "Back up the cluster's state", {
+    takes: "passphrase",
+    async serve(c, { backend }) {
+      const file = await backend.backup(passphraseOf(c));
+      return c.body(file.slice().buffer, 200, { "content-type": "application/octet-stream" });
+    },
+  }),
+  route("POST /fleet/backup/inspect", "Describe a backup", {
+    takes: "file",
+    serve: async (c, { backend }) =>
+      c.json(await backend.backupFacts(await fileOf(c), passphraseOf(c))),
+  }),
+  route("POST /fleet/backup/restore", "Restore a cluster from a backup", {
+    takes: "file",
+    query: { listenAddr: plainText, advertiseAddr: plainText, dataPathAddr: plainText },
+    serve: async (c, { backend, query }) =>
+      c.json(
+        await backend.restore(await fileOf(c), {
+          passphrase: passphraseOf(c),
+          listenAddr: query.listenAddr,
+          advertiseAddr: query.advertiseAddr,
+          dataPathAddr: query.dataPathAddr,
+        }),
+      ),
+  }),
+];
 
 async function fileOf(c: Context): Promise<Uint8Array> {
   return new Uint8Array(await c.req.arrayBuffer());

@@ -1,4 +1,4 @@
-import type { Context, Hono } from "hono";
+import type { Context } from "hono";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
 import { sourceOf } from "../../../model/port_source.ts";
@@ -8,13 +8,9 @@ import { compareStates } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
 import { listProblems } from "../../../core/problems/list.ts";
-
-/** Connects to a port. Returns `open`, or the reason why the connection failed. */
-export type ProbePort = (
-  address: string,
-  port: number,
-  signal: AbortSignal,
-) => Promise<"open" | "refused" | "silent" | "unreachable">;
+import { route } from "../route.ts";
+import type { Route } from "../route.ts";
+import type { ProbePort } from "../parts.ts";
 
 /** Maximum number of concurrent connection attempts. */
 const PARALLEL = 32;
@@ -39,40 +35,46 @@ interface Cell {
 }
 
 /** The list of problems, and the test of every published port on every node from this manager. */
-export function doctorRoutes(app: Hono, backend: Backend, probe: ProbePort): void {
-  app.get("/fleet/problems", (c) => problems(c, backend));
-  app.get("/fleet/doctor/ingress", async (c) => {
-    const { value } = await backend.read(gather, c.req.raw.signal);
-    const cells = value.nodes.flatMap((node) => value.ports.map((port) => ({ node, port })));
-    const kept = cells.slice(0, MAX_CELLS);
-    const results = new Array<Verdict>(kept.length);
-    let next = 0;
-    await Promise.all(Array.from({ length: PARALLEL }, async () => {
-      for (let i = next++; i < kept.length; i = next++) {
-        results[i] = await look(kept[i]!, value.ingress, probe, c.req.raw.signal);
-      }
-    }));
-    return c.json({
-      Skipped: cells.length - kept.length,
-      Nodes: value.nodes.map((node) => ({
-        ID: node.ID,
-        Name: nodeName(node),
-        Addr: node.Status.Addr ?? "",
-        Mesh: node.Description?.Overlay?.Mesh ?? "",
-        Problems: node.Description?.Overlay?.Problems ?? [],
-      })),
-      Results: kept.map(({ node, port }, i) => ({
-        NodeID: node.ID,
-        Service: port.service,
-        Protocol: port.protocol,
-        PublishedPort: port.published,
-        ...results[i]!,
-      })),
-    });
-  });
-}
+export const doctorRoutes: readonly Route[] = [
+  route("GET /fleet/problems", "List the cluster's problems", {
+    right: "see",
+    dashboard: "read-only",
+    serve: (c, { backend }) => problems(c, backend),
+  }),
+  route("GET /fleet/doctor/ingress", "Test the published ports of all nodes", {
+    async serve(c, { backend, probe }) {
+      const { value } = await backend.read(gather, c.req.raw.signal);
+      const cells = value.nodes.flatMap((node) => value.ports.map((port) => ({ node, port })));
+      const kept = cells.slice(0, MAX_CELLS);
+      const results = new Array<Verdict>(kept.length);
+      let next = 0;
+      await Promise.all(Array.from({ length: PARALLEL }, async () => {
+        for (let i = next++; i < kept.length; i = next++) {
+          results[i] = await look(kept[i]!, value.ingress, probe, c.req.raw.signal);
+        }
+      }));
+      return c.json({
+        Skipped: cells.length - kept.length,
+        Nodes: value.nodes.map((node) => ({
+          ID: node.ID,
+          Name: nodeName(node),
+          Addr: node.Status.Addr ?? "",
+          Mesh: node.Description?.Overlay?.Mesh ?? "",
+          Problems: node.Description?.Overlay?.Problems ?? [],
+        })),
+        Results: kept.map(({ node, port }, i) => ({
+          NodeID: node.ID,
+          Service: port.service,
+          Protocol: port.protocol,
+          PublishedPort: port.published,
+          ...results[i]!,
+        })),
+      });
+    },
+  }),
+];
 
-async function problems(c: Context, backend: Backend): Promise<Response> {
+async function problems(c: Context, backend: Backend) {
   const { signal } = c.req.raw;
   const known = { ...await backend.managersHeard(signal), selfId: backend.localState().nodeId };
   const list = (stale: boolean) =>

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { Hono } from "hono";
 import type { View } from "../../../model/view.ts";
-import type { Backend } from "../../backend.ts";
 import { doctorRoutes } from "./doctor.ts";
+import type { RouteParts } from "../parts.ts";
 
 type Row = { Service: string; State: string; OK: boolean; Reason: string };
 
@@ -46,7 +46,8 @@ async function ask(
   const backend = {
     read: (what: (view: View) => unknown) => Promise.resolve({ value: what(view) }),
   };
-  doctorRoutes(app, backend as unknown as Backend, () => Promise.resolve(probed));
+  const parts = { backend, probe: () => Promise.resolve(probed) } as unknown as RouteParts;
+  for (const { path, serve } of doctorRoutes) app.get(path, (c) => serve(c, parts));
   const response = await app.request("/fleet/doctor/ingress");
   const { Results } = await response.json() as { Results: Row[] };
   return Object.fromEntries(Results.map((row) => [row.Service, row]));

@@ -1,4 +1,3 @@
-import type { Hono } from "hono";
 import { DEFAULT_MOVES_PER_MINUTE } from "../../../core/orchestrator/relocate.ts";
 import { planRebalance } from "../../../core/scheduler/rebalance.ts";
 import { Policy } from "../../../model/cluster.ts";
@@ -6,42 +5,53 @@ import { obj, opt, str } from "../../../model/json.ts";
 import { nodeName } from "../../../model/node.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
-import type { Backend } from "../../backend.ts";
 import { lookUp } from "../lookup.ts";
-import { bodyOf } from "../query.ts";
+import { plainText } from "../query.ts";
 import { read } from "../read.ts";
+import { route } from "../route.ts";
+import type { Route } from "../route.ts";
 
 const StartBody = obj({ Service: opt(str), Node: opt(str) });
 
 /** Routes under /fleet/ for fleet's own settings and for rebalancing tasks. */
-export function policyRoutes(app: Hono, backend: Backend): void {
-  app.get("/fleet/policy", (c) => read(c, backend, settings));
-  app.post("/fleet/policy", async (c) => {
-    const policy = await bodyOf(c, Policy, "policy");
-    await backend.call("policy.update", { policy }, c.req.raw.signal);
-    return c.body(null, 200);
-  });
-
+export const policyRoutes: readonly Route[] = [
+  route("GET /fleet/policy", "Show the policy", {
+    right: "see",
+    serve: (c, { backend }) => read(c, backend, settings),
+  }),
+  route("POST /fleet/policy", "Change the policy", {
+    body: [Policy, "policy"],
+    async serve(c, { backend, body }) {
+      const policy = body;
+      await backend.call("policy.update", { policy }, c.req.raw.signal);
+      return c.body(null, 200);
+    },
+  }),
   /** Shows which tasks a rebalance would move now, and why; changes nothing. */
-  app.get("/fleet/rebalance/plan", (c) =>
-    read(c, backend, (view) => {
-      const scope = scopeOf(view, { Service: c.req.query("service"), Node: c.req.query("node") });
-      return planOf(view, scope);
-    }));
-  app.get(
-    "/fleet/rebalance",
-    (c) => read(c, backend, (view) => clusterOf(view)?.Rebalances ?? []),
-  );
-  app.post("/fleet/rebalance", async (c) => {
-    const body = await bodyOf(c, StartBody, "rebalance");
-    const { value } = await backend.read((view) => {
-      const scope = scopeOf(view, body);
-      return { scope, plan: planOf(view, scope), policy: settings(view) };
-    });
-    const { id } = await backend.call("rebalance.start", value.scope, c.req.raw.signal);
-    return c.json({ ID: id, Plan: value.plan, MovesPerMinute: value.policy.MovesPerMinute }, 201);
-  });
-}
+  route("GET /fleet/rebalance/plan", "Plan a rebalance", {
+    query: { service: plainText, node: plainText },
+    serve: (c, { backend, query }) =>
+      read(c, backend, (view) => {
+        const scope = scopeOf(view, { Service: query.service, Node: query.node });
+        return planOf(view, scope);
+      }),
+  }),
+  route("GET /fleet/rebalance", "List rebalances", {
+    right: "see",
+    serve: (c, { backend }) => read(c, backend, (view) => clusterOf(view)?.Rebalances ?? []),
+  }),
+  route("POST /fleet/rebalance", "Start a rebalance", {
+    body: [StartBody, "rebalance"],
+    async serve(c, { backend, body }) {
+      const { value } = await backend.read((view) => {
+        const scope = scopeOf(view, body);
+        return { scope, plan: planOf(view, scope), policy: settings(view) };
+      });
+      const { id } = await backend.call("rebalance.start", value.scope, c.req.raw.signal);
+      return c.json({ ID: id, Plan: value.plan, MovesPerMinute: value.policy.MovesPerMinute }, 201);
+    },
+  }),
+];
 
 /** All settings, with defaults filled in. */
 function settings(view: View): Required<Policy> {

@@ -10,6 +10,8 @@ import type { Warnings } from "../../projection/warnings.ts";
 import type { EngineWords } from "../../engine_words.ts";
 import { clusterInfoJson } from "../../projection/cluster.ts";
 import { managerCounts } from "../../../model/tolerance.ts";
+import { route } from "../route.ts";
+import type { Route } from "../route.ts";
 
 /** The `Swarm` header of `/_ping`; clients use it to show or hide the cluster's commands. */
 function swarmHeader(backend: Backend): string {
@@ -21,10 +23,7 @@ export function systemRoutes(
   app: Hono,
   backend: Backend,
   engine: EngineFetch,
-  { networks, words }: {
-    readonly networks: () => LocalNetworks | undefined;
-    readonly words: EngineWords;
-  },
+  words: EngineWords,
 ): void {
   const warnings = clusterWarnings();
   app.on(["GET", "HEAD"], "/_ping", async (c) => {
@@ -45,10 +44,19 @@ export function systemRoutes(
     if (!response.ok) return c.json(info, response.status as 500);
     return c.json(infoWithWarnings(info, await swarmStanza(backend, warnings, c.req.raw.signal)));
   });
-
-  app.get("/fleet/ping", (c) => c.text("OK"));
-  app.get("/fleet/info", (c) => fleetInfo(c, backend, networks()));
 }
+
+export const infoRoutes: readonly Route[] = [
+  route("GET /fleet/ping", "Check that the agent answers", {
+    right: "see",
+    serve: (c) => c.text("OK"),
+  }),
+  route("GET /fleet/info", "Describe this node and its cluster", {
+    right: "see",
+    dashboard: "read-only",
+    serve: (c, { backend, networks }) => fleetInfo(c, backend, networks()),
+  }),
+];
 
 /**
  * Adds the `Swarm` section to the engine's `info`. Also adds the cluster's warnings to the engine's
@@ -115,7 +123,7 @@ async function fleetInfo(
   c: Context,
   backend: Backend,
   networks: LocalNetworks | undefined,
-): Promise<Response> {
+) {
   const local = backend.localState();
   const build = {
     Version: backend.build.version,
@@ -135,14 +143,12 @@ async function fleetInfo(
       CertificateDaysLeft: daysLeft(local.certificateNotAfterMs, Date.now()),
     }),
   };
-  if (!local.manager) return c.json(base);
+  return c.json({ ...base, ...(local.manager ? await managerInfo(c, backend) : {}) });
+}
+
+async function managerInfo(c: Context, backend: Backend) {
   const { managers, leaderId } = await backend.managersHeard(c.req.raw.signal);
   const { value: nodes, stale } = await backend.read((view) => view.count("node"));
   if (stale) c.header("Fleet-Stale", "true");
-  return c.json({
-    ...base,
-    LeaderID: leaderId,
-    Nodes: nodes,
-    ...managerCounts({ managers, stale }),
-  });
+  return { LeaderID: leaderId, Nodes: nodes, ...managerCounts({ managers, stale }) };
 }

@@ -1,10 +1,11 @@
-import type { Hono } from "hono";
+import type { Context } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { int, labels, obj, opt, str } from "../../../model/json.ts";
 import { clusterOf } from "../../../model/view.ts";
-import type { Backend } from "../../backend.ts";
-import { bodyOf, filtersOf, labelMatches, passes } from "../query.ts";
+import { filtersOf, labelMatches, passes } from "../query.ts";
 import { read } from "../read.ts";
+import { route } from "../route.ts";
+import type { Route } from "../route.ts";
 
 const CreateBody = obj({
   Role: opt(str),
@@ -19,33 +20,41 @@ const NS_PER_MS = 1e6;
  * Routes under /fleet/ for additional join tokens, besides Docker's worker and manager tokens. Only
  * the request that creates a token returns the token's secret.
  */
-export function tokenRoutes(app: Hono, backend: Backend): void {
-  app.get("/fleet/tokens", (c) =>
-    read(c, backend, (view) => {
-      const filters = filtersOf(c, ["id", "role", "node.label"]);
-      return (clusterOf(view)?.IssuedTokens ?? []).filter((token) =>
-        passes(token, filters, {
-          id: ({ ID }, value) => ID.startsWith(value),
-          role: ({ Role }, value) => Role === value,
-          "node.label": ({ NodeLabels }, value) => labelMatches(NodeLabels, value),
-        })
-      ).map(({ Secret: _, ...token }) => token);
-    }));
-  app.post("/fleet/tokens/create", async (c) => {
-    const { Role = "worker", TTL, Uses, NodeLabels = {} } = await bodyOf(c, CreateBody, "token");
-    if (Role !== "worker" && Role !== "manager") {
-      throw new FleetError("invalid", `role "${Role}" is neither worker nor manager`);
-    }
-    const { id, token } = await backend.call("token.create", {
-      role: Role,
-      labels: NodeLabels,
-      ...(TTL === undefined ? {} : { ttlMs: TTL / NS_PER_MS }),
-      ...(Uses === undefined ? {} : { uses: Uses }),
-    }, c.req.raw.signal);
-    return c.json({ ID: id, Token: token }, 201);
-  });
-  app.delete("/fleet/tokens/:id", async (c) => {
-    await backend.call("token.revoke", { id: c.req.param("id") }, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-}
+export const tokenRoutes: readonly Route[] = [
+  route("GET /fleet/tokens", "List join tokens", {
+    query: { filters: (c: Context) => filtersOf(c, ["id", "role", "node.label"]) },
+    serve: (c, { backend, query }) =>
+      read(c, backend, (view) => {
+        return (clusterOf(view)?.IssuedTokens ?? []).filter((token) =>
+          passes(token, query.filters, {
+            id: ({ ID }, value) => ID.startsWith(value),
+            role: ({ Role }, value) => Role === value,
+            "node.label": ({ NodeLabels }, value) => labelMatches(NodeLabels, value),
+          })
+        ).map(({ Secret: _, ...token }) => token);
+      }),
+  }),
+  route("POST /fleet/tokens/create", "Create a join token", {
+    dashboard: "operator",
+    body: [CreateBody, "token"],
+    async serve(c, { backend, body }) {
+      const { Role = "worker", TTL, Uses, NodeLabels = {} } = body;
+      if (Role !== "worker" && Role !== "manager") {
+        throw new FleetError("invalid", `role "${Role}" is neither worker nor manager`);
+      }
+      const { id, token } = await backend.call("token.create", {
+        role: Role,
+        labels: NodeLabels,
+        ...(TTL === undefined ? {} : { ttlMs: TTL / NS_PER_MS }),
+        ...(Uses === undefined ? {} : { uses: Uses }),
+      }, c.req.raw.signal);
+      return c.json({ ID: id, Token: token }, 201);
+    },
+  }),
+  route("DELETE /fleet/tokens/:id", "Revoke a join token", {
+    async serve(c, { backend }) {
+      await backend.call("token.revoke", { id: c.req.param("id") }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+];

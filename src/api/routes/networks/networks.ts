@@ -17,6 +17,8 @@ import { networkDetails, networkResource } from "../../projection/network.ts";
 import { NETWORK_FILTERS, passesFilters } from "./filters.ts";
 import { WorkerNetworks } from "./worker_networks.ts";
 import { bodyOf, filtersOf, strictBoolean } from "../query.ts";
+import { route } from "../route.ts";
+import type { Route } from "../route.ts";
 
 /** The body of `POST /networks/create`. */
 const CreateRequest = obj({
@@ -111,10 +113,6 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     return c.json({ ...value, Containers: local?.Containers ?? {} });
   });
 
-  app.post("/fleet/network-keys/rotate", async (c) => {
-    await backend.call("network.rotate-keys", {}, c.req.raw.signal);
-    return c.body(null, 204);
-  });
   app.delete("/networks/:id", async (c) => {
     const reference = c.req.param("id");
     const found = await clusterNetwork(c, backend, reference);
@@ -137,6 +135,15 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
 
   app.all("/networks/*", (c) => passOn(c, engine));
 }
+
+export const networkKeyRoutes: readonly Route[] = [
+  route("POST /fleet/network-keys/rotate", "Change the keys of encrypted networks", {
+    async serve(c, { backend }) {
+      await backend.call("network.rotate-keys", {}, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+];
 
 function isManager(backend: Backend): boolean {
   const { state, manager } = backend.localState();

@@ -1,35 +1,65 @@
-import type { Context, Hono } from "hono";
+import type { Context } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import type { HttpAnswer } from "../../../base/http/answer.ts";
 import type { Backend } from "../../backend.ts";
 import { targetOf } from "../../engine_fetch.ts";
 import { answerOfNode } from "../../node_answer.ts";
 import { lookUp } from "../lookup.ts";
+import { route } from "../route.ts";
+import type { Route } from "../route.ts";
+import { plainText } from "../query.ts";
 
-/** Requests that do not change the node. */
-const LOOKS = "about|health|reach|echo|probe";
 const MAX_ANSWER_BYTES = 1024 * 1024;
 
 /**
  * Routes that ask a node about itself or upgrade it. `/fleet/self/…` asks this node, even outside a
  * cluster. `/fleet/nodes/…` asks any node, through the managers.
  */
-export function nodeRequestRoutes(app: Hono, backend: Backend): void {
-  const self = (c: Context, what: string) =>
-    backend.answerSelf(`${what}${queryOf(c)}`, c.req.raw.signal);
-  const other = async (c: Context, what: string) => {
-    const reference = c.req.param("id") ?? "";
+export const nodeRequestRoutes = (who: "self" | "nodes/:id"): readonly Route[] => [
+  route(`GET /fleet/${who}/about`, "Show a node's version", {
+    ...(who === "self" ? {} : { right: "see" } as const),
+    serve: ask("about"),
+  }),
+  route(`GET /fleet/${who}/health`, "Check a node's machine", {
+    ...(who === "self" ? {} : { right: "see", dashboard: "read-only" } as const),
+    serve: ask("health"),
+  }),
+  route(`GET /fleet/${who}/reach`, "Test a TCP connection from a node", {
+    query: { address: plainText },
+    serve: ask("reach"),
+  }),
+  route(`GET /fleet/${who}/echo`, "Let a node answer UDP probes", {
+    query: { port: plainText },
+    serve: ask("echo"),
+  }),
+  route(`GET /fleet/${who}/probe`, "Send UDP probes from a node", {
+    query: { address: plainText, mtu: plainText },
+    serve: ask("probe"),
+  }),
+  route(`POST /fleet/${who}/upgrade`, "Upgrade a node", {
+    query: {
+      source: plainText,
+      version: plainText,
+      channel: plainText,
+      force: plainText,
+      unsigned: plainText,
+      allowDowngrade: plainText,
+      rehearse: plainText,
+      check: plainText,
+    },
+    serve: ask("upgrade"),
+  }),
+];
+
+/** Passes the query on as it is, because the node may have another version. */
+function ask(what: string) {
+  return async (c: Context, { backend }: { readonly backend: Backend }) => {
+    const [reference, path] = [c.req.param("id"), `${what}${queryOf(c)}`];
+    if (reference === undefined) return whole(await backend.answerSelf(path, c.req.raw.signal));
     const { value: id } = await backend.read((view) => lookUp(view, "node", reference).ID);
-    const request = { taskId: "", nodeId: id, method: c.req.method, path: `${what}${queryOf(c)}` };
-    return await answerOfNode(backend, request, c.req.raw.signal);
+    const request = { taskId: "", nodeId: id, method: c.req.method, path };
+    return whole(await answerOfNode(backend, request, c.req.raw.signal));
   };
-  app.get(`/fleet/self/:what{${LOOKS}}`, async (c) => whole(await self(c, c.req.param("what"))));
-  app.post("/fleet/self/upgrade", async (c) => whole(await self(c, "upgrade")));
-  app.get(
-    `/fleet/nodes/:id/:what{${LOOKS}}`,
-    async (c) => whole(await other(c, c.req.param("what"))),
-  );
-  app.post("/fleet/nodes/:id/upgrade", async (c) => whole(await other(c, "upgrade")));
 }
 
 function queryOf(c: Context): string {

@@ -1,4 +1,4 @@
-import type { Hono } from "hono";
+import type { Context, Hono } from "hono";
 import { base64Fault } from "../../../base/base64.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { labels, list, obj, opt, str } from "../../../model/json.ts";
@@ -10,6 +10,8 @@ import type { Backend } from "../../backend.ts";
 import { lookUp } from "../lookup.ts";
 import { bodyOf, filtersOf, labelMatches, passes, versionOf } from "../query.ts";
 import { read } from "../read.ts";
+import { route } from "../route.ts";
+import type { Route } from "../route.ts";
 
 type Kind = "secret" | "config";
 const SCHEMA = { secret: SecretSpec, config: ConfigSpec } as const;
@@ -83,36 +85,48 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
     await backend.call(`${kind}.update`, { id: object.ID, version, spec }, c.req.raw.signal);
     return c.body(null, 200);
   });
-  // This route is a fleet extension: Docker has no way to change the data of a secret or config.
-  app.post(`/fleet${base}/:id/rotate`, async (c) => {
-    const version = versionOf(c, kind);
-    const { Data, Labels, Except = [] } = await bodyOf(c, RotateBody, `${kind} version`);
-    const { value: object } = await backend.read((view) => lookUp(view, kind, c.req.param("id")));
-    const { id, services } = await backend.call(`${kind}.rotate`, {
-      id: object.ID,
-      version,
-      data: Data,
-      ...(Labels ? { labels: Labels } : {}),
-      except: Except,
-    }, c.req.raw.signal);
-    return c.json({ ID: id, Services: services });
-  });
-  app.post(`/fleet${base}/:id/compare`, async (c) => {
-    const { Data } = await bodyOf(c, CompareBody, `${kind} data`);
-    const { value: object, stale } = await backend.read((view) =>
-      lookUp(view, kind, c.req.param("id"))
-    );
-    if (stale) {
-      throw new FleetError(
-        "unavailable",
-        "this manager may not know the newest version; try again",
-      );
-    }
-    return c.json({ Same: object.Spec.Data === Data });
-  });
   app.delete(`${base}/:id`, async (c) => {
     const { value: object } = await backend.read((view) => lookUp(view, kind, c.req.param("id")));
     await backend.call(`${kind}.remove`, { id: object.ID }, c.req.raw.signal);
     return c.body(null, 204);
   });
 }
+
+export const fileDataRoutes = (kind: Kind): readonly Route[] => [
+  // This route is a fleet extension: Docker has no way to change the data of a secret or config.
+  route(`POST /fleet/${kind}s/:id/rotate`, "Replace the data, and update the services", {
+    right: "deploy",
+    dashboard: "operator",
+    query: { version: (c: Context) => versionOf(c, kind) },
+    body: [RotateBody, `${kind} version`],
+    async serve(c, { backend, query, body }) {
+      const { Data, Labels, Except = [] } = body;
+      const { value: object } = await backend.read((view) => lookUp(view, kind, c.req.param("id")));
+      const { id, services } = await backend.call(`${kind}.rotate`, {
+        id: object.ID,
+        version: query.version,
+        data: Data,
+        ...(Labels ? { labels: Labels } : {}),
+        except: Except,
+      }, c.req.raw.signal);
+      return c.json({ ID: id, Services: services });
+    },
+  }),
+  route(`POST /fleet/${kind}s/:id/compare`, "Compare data with the stored data", {
+    right: "deploy",
+    body: [CompareBody, `${kind} data`],
+    async serve(c, { backend, body }) {
+      const { Data } = body;
+      const { value: object, stale } = await backend.read((view) =>
+        lookUp(view, kind, c.req.param("id"))
+      );
+      if (stale) {
+        throw new FleetError(
+          "unavailable",
+          "this manager may not know the newest version; try again",
+        );
+      }
+      return c.json({ Same: object.Spec.Data === Data });
+    },
+  }),
+];

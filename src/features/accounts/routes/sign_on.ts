@@ -1,24 +1,33 @@
-import type { Hono } from "hono";
 import { clusterOf } from "../../../model/view.ts";
-import type { Backend } from "../../../api/backend.ts";
-import { bodyOf } from "../../../api/routes/query.ts";
 import { read } from "../../../api/routes/read.ts";
 import { SignOn } from "../../../model/sign_on.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
 
 /** Routes under /fleet/sign-on that configure the single sign-on provider. Administrators only. */
-export function signOnRoutes(app: Hono, backend: Backend): void {
-  app.get("/fleet/sign-on", (c) =>
-    read(c, backend, (view) => {
-      const { ClientSecret: _, ...shown } = clusterOf(view)?.SignOn ?? {};
-      return shown;
-    }));
-  app.post("/fleet/sign-on", async (c) => {
-    const signOn = await bodyOf(c, SignOn, "single sign-on");
-    await backend.call("sign-on.set", { signOn }, c.req.raw.signal);
-    return c.body(null, 200);
-  });
-  app.delete("/fleet/sign-on", async (c) => {
-    await backend.call("sign-on.set", {}, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-}
+export const signOnRoutes: readonly Route[] = [
+  route("GET /fleet/sign-on", "Show the single sign-on provider", {
+    dashboard: "operator",
+    serve: (c, { backend }) =>
+      read(c, backend, (view) => {
+        const { ClientSecret: _, ...shown } = clusterOf(view)?.SignOn ?? {};
+        return shown;
+      }),
+  }),
+  route("POST /fleet/sign-on", "Set the single sign-on provider", {
+    dashboard: "operator",
+    body: [SignOn, "single sign-on"],
+    async serve(c, { backend, body }) {
+      const signOn = body;
+      await backend.call("sign-on.set", { signOn }, c.req.raw.signal);
+      return c.body(null, 200);
+    },
+  }),
+  route("DELETE /fleet/sign-on", "Turn single sign-on off", {
+    dashboard: "operator",
+    async serve(c, { backend }) {
+      await backend.call("sign-on.set", {}, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+];

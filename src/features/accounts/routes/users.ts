@@ -1,4 +1,4 @@
-import type { Context, Hono } from "hono";
+import type { Context } from "hono";
 import { NS_PER_MS } from "../../../base/duration.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { updateArgs } from "../core/users.ts";
@@ -9,10 +9,11 @@ import type { ShownUser, User } from "../model/user.ts";
 import type { View } from "../../../model/view.ts";
 import { base36 } from "../../../base/ids.ts";
 import { hashOfToken, TOKEN_PREFIX } from "../../../api/access/identify.ts";
-import type { Passwords } from "./passwords.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { bodyOf } from "../../../api/routes/query.ts";
 import { read } from "../../../api/routes/read.ts";
+import type { Infer } from "../../../model/json.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
 
 const CreateBody = obj({
   Name: str,
@@ -27,21 +28,21 @@ const CreateBody = obj({
 });
 const PasswordBody = obj({ Password: opt(str) });
 /** `TTL` is in nanoseconds, like all durations in Docker's API. */
-const TokenBody = obj({ Name: str, TTL: int });
+export const TokenBody = obj({ Name: str, TTL: int });
 
 const TOKEN_BYTES = 32;
 /** The length of a generated password, not counting hyphens. This gives 124 random bits. */
 const PASSWORD_LENGTH = 24;
 const PASSWORD_BYTES = 16;
 
-/** Routes under /fleet/users that manage user accounts. Administrators only. */
-export function userRoutes(app: Hono, backend: Backend, passwords: Passwords): void {
-  const userOf = async (c: Context) =>
-    (await backend.read((view) => findUser(view, c.req.param("name") ?? ""))).value;
+const userOf = async (backend: Backend, c: Context) =>
+  (await backend.read((view) => findUser(view, c.req.param("name") ?? ""))).value;
 
-  app.get(
-    "/fleet/users",
-    (c) =>
+/** Routes under /fleet/users that manage user accounts. Administrators only. */
+export const userRoutes: readonly Route[] = [
+  route("GET /fleet/users", "List accounts", {
+    dashboard: "operator",
+    serve: (c, { backend }) =>
       read(
         c,
         backend,
@@ -49,50 +50,88 @@ export function userRoutes(app: Hono, backend: Backend, passwords: Passwords): v
           [...view.all("user")].sort((a, b) => a.Spec.Name < b.Spec.Name ? -1 : 1)
             .map((user) => shownUser(user)),
       ),
-  );
-  app.post("/fleet/users", async (c) => {
-    const { Name, Password, ...given } = await bodyOf(c, CreateBody, "user");
-    const spec = changedUserSpec({ Name, Role: "viewer" }, given);
-    const made = Password ?? newPassword();
-    const { id } = await backend.call("user.create", {
-      spec,
-      ...(made === "" ? {} : { password: await passwords.hash(made) }),
-    }, c.req.raw.signal);
-    return c.json({ ID: id, ...(Password === undefined ? { Password: made } : {}) }, 201);
-  });
-  app.post("/fleet/users/:name/update", async (c) => {
-    const change = await bodyOf(c, UserChange, "user");
-    await backend.call("user.update", updateArgs(await userOf(c), change), c.req.raw.signal);
-    return c.body(null, 200);
-  });
-  app.delete("/fleet/users/:name", async (c) => {
-    const { ID } = await userOf(c);
-    await backend.call("user.remove", { id: ID }, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-  app.post("/fleet/users/:name/password", async (c) => {
-    const { Password } = await bodyOf(c, PasswordBody, "password");
-    const { ID } = await userOf(c);
-    const made = Password ?? newPassword();
-    const password = await passwords.hash(made);
-    await backend.call("user.set-password", { id: ID, password }, c.req.raw.signal);
-    return c.json(Password === undefined ? { Password: made } : {});
-  });
-  app.post("/fleet/users/:name/tokens", async (c) => createToken(c, backend, (await userOf(c)).ID));
-  app.delete("/fleet/users/:name/tokens/:token", async (c) => {
-    const args = { id: (await userOf(c)).ID, token: c.req.param("token") };
-    await backend.call("user.remove-token", args, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-  app.delete("/fleet/users/:name/sessions", async (c) => {
-    await backend.call("user.end-sessions", { id: (await userOf(c)).ID }, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-}
+  }),
+  route("POST /fleet/users", "Create an account", {
+    dashboard: "operator",
+    body: [CreateBody, "user"],
+    async serve(c, { backend, passwords, body }) {
+      const { Name, Password, ...given } = body;
+      const spec = changedUserSpec({ Name, Role: "viewer" }, given);
+      const made = Password ?? newPassword();
+      const { id } = await backend.call("user.create", {
+        spec,
+        ...(made === "" ? {} : { password: await passwords.hash(made) }),
+      }, c.req.raw.signal);
+      return c.json({ ID: id, ...(Password === undefined ? { Password: made } : {}) }, 201);
+    },
+  }),
+  route("POST /fleet/users/:name/update", "Change an account", {
+    dashboard: "operator",
+    body: [UserChange, "user"],
+    async serve(c, { backend, body }) {
+      const change = body;
+      await backend.call(
+        "user.update",
+        updateArgs(await userOf(backend, c), change),
+        c.req.raw.signal,
+      );
+      return c.body(null, 200);
+    },
+  }),
+  route("DELETE /fleet/users/:name", "Remove an account", {
+    dashboard: "operator",
+    async serve(c, { backend }) {
+      const { ID } = await userOf(backend, c);
+      await backend.call("user.remove", { id: ID }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/users/:name/password", "Set an account's password", {
+    dashboard: "operator",
+    body: [PasswordBody, "password"],
+    async serve(c, { backend, passwords, body }) {
+      const { Password } = body;
+      const { ID } = await userOf(backend, c);
+      const made = Password ?? newPassword();
+      const password = await passwords.hash(made);
+      await backend.call("user.set-password", { id: ID, password }, c.req.raw.signal);
+      return c.json(Password === undefined ? { Password: made } : {});
+    },
+  }),
+  route("POST /fleet/users/:name/tokens", "Create an API token", {
+    dashboard: "operator",
+    body: [TokenBody, "token"],
+    serve: async (c, { backend, body }) =>
+      createToken(c, backend, (await userOf(backend, c)).ID, body),
+  }),
+  route("DELETE /fleet/users/:name/tokens/:token", "Revoke an API token", {
+    dashboard: "operator",
+    async serve(c, { backend }) {
+      const args = { id: (await userOf(backend, c)).ID, token: c.req.param("token") };
+      await backend.call("user.remove-token", args, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("DELETE /fleet/users/:name/sessions", "End an account's sessions", {
+    dashboard: "operator",
+    async serve(c, { backend }) {
+      await backend.call(
+        "user.end-sessions",
+        { id: (await userOf(backend, c)).ID },
+        c.req.raw.signal,
+      );
+      return c.body(null, 204);
+    },
+  }),
+];
 
 /** Creates a token and responds with its text. This is the only time the text is revealed. */
-export async function createToken(c: Context, backend: Backend, id: string): Promise<Response> {
-  const { Name, TTL } = await bodyOf(c, TokenBody, "token");
+export async function createToken(
+  c: Context,
+  backend: Backend,
+  id: string,
+  { Name, TTL }: Infer<typeof TokenBody>,
+) {
   const random = crypto.getRandomValues(new Uint8Array(TOKEN_BYTES));
   const text = TOKEN_PREFIX + random.toBase64({ alphabet: "base64url", omitPadding: true });
   const args = { id, name: Name, hash: await hashOfToken(text), ttlMs: TTL / NS_PER_MS };

@@ -1,4 +1,4 @@
-import type { Context, Hono } from "hono";
+import type { Context } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { textOf } from "../../../base/http/answer.ts";
 import { authorityOf } from "../model/certificate.ts";
@@ -9,8 +9,9 @@ import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { answerOfNode } from "../../../api/node_answer.ts";
-import { bodyOf } from "../../../api/routes/query.ts";
 import { read } from "../../../api/routes/read.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
 
 const SettingsBody = obj({
   Email: opt(str),
@@ -22,40 +23,60 @@ const SettingsBody = obj({
 const MAX_ANSWER_BYTES = 16 * 1024;
 const CertificateBody = obj({ Chain: str, Key: str });
 
-/** Routes under /fleet/domains, for the domain names of services and for their certificates. */
-export function domainRoutes(app: Hono, backend: Backend): void {
-  const hostOf = (c: Context) => hostName(c.req.param("host") ?? "");
+const hostOf = (c: Context) => hostName(c.req.param("host") ?? "");
 
-  app.get("/fleet/domains", (c) => read(c, backend, (view) => listDomains(view, Date.now())));
-  app.get("/fleet/domains/settings", (c) => read(c, backend, settings));
-  app.post("/fleet/domains/settings", async (c) => {
-    const changed = await bodyOf(c, SettingsBody, "settings");
-    if (changed.Config) await checkConfig(backend, changed.Config, c.req.raw.signal);
-    await backend.call("web.update", { settings: changed }, c.req.raw.signal);
-    return c.body(null, 200);
-  });
+/** Routes under /fleet/domains, for the domain names of services and for their certificates. */
+export const domainRoutes: readonly Route[] = [
+  route("GET /fleet/domains", "List domains", {
+    right: "see",
+    dashboard: "read-only",
+    serve: (c, { backend }) => read(c, backend, (view) => listDomains(view, Date.now())),
+  }),
+  route("GET /fleet/domains/settings", "Show the settings of domains", {
+    serve: (c, { backend }) => read(c, backend, settings),
+  }),
+  route("POST /fleet/domains/settings", "Change the settings of domains", {
+    body: [SettingsBody, "settings"],
+    async serve(c, { backend, body }) {
+      const changed = body;
+      if (changed.Config) await checkConfig(backend, changed.Config, c.req.raw.signal);
+      await backend.call("web.update", { settings: changed }, c.req.raw.signal);
+      return c.body(null, 200);
+    },
+  }),
   /** The root certificate of the cluster's own authority, for import into browsers. */
-  app.get("/fleet/domains/root", async (c) => {
-    const { value } = await backend.read((view) => clusterOf(view)?.Web?.RootCert);
-    if (value !== undefined) {
-      return c.body(value, 200, { "content-type": "application/x-pem-file" });
-    }
-    throw new FleetError("not-found", "no domain has needed a certificate of the cluster yet");
-  });
-  app.put("/fleet/domains/:host/certificate", async (c) => {
-    const { Chain: chain, Key: key } = await bodyOf(c, CertificateBody, "certificate");
-    await backend.call("certificate.bring", { name: hostOf(c), chain, key }, c.req.raw.signal);
-    return c.body(null, 200);
-  });
-  app.delete("/fleet/domains/:host/certificate", async (c) => {
-    await backend.call("certificate.remove", { name: hostOf(c) }, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-  app.post("/fleet/domains/:host/retry", async (c) => {
-    await backend.call("certificate.retry", { name: hostOf(c) }, c.req.raw.signal);
-    return c.body(null, 202);
-  });
-}
+  route("GET /fleet/domains/root", "Get the cluster's root certificate", {
+    right: "see",
+    async serve(c, { backend }) {
+      const { value } = await backend.read((view) => clusterOf(view)?.Web?.RootCert);
+      if (value !== undefined) {
+        return c.body(value, 200, { "content-type": "application/x-pem-file" });
+      }
+      throw new FleetError("not-found", "no domain has needed a certificate of the cluster yet");
+    },
+  }),
+  route("PUT /fleet/domains/:host/certificate", "Set a domain's certificate", {
+    body: [CertificateBody, "certificate"],
+    async serve(c, { backend, body }) {
+      const { Chain: chain, Key: key } = body;
+      await backend.call("certificate.bring", { name: hostOf(c), chain, key }, c.req.raw.signal);
+      return c.body(null, 200);
+    },
+  }),
+  route("DELETE /fleet/domains/:host/certificate", "Remove a domain's certificate", {
+    async serve(c, { backend }) {
+      await backend.call("certificate.remove", { name: hostOf(c) }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/domains/:host/retry", "Request a certificate again", {
+    dashboard: "operator",
+    async serve(c, { backend }) {
+      await backend.call("certificate.retry", { name: hostOf(c) }, c.req.raw.signal);
+      return c.body(null, 202);
+    },
+  }),
+];
 
 function settings(view: View) {
   const { Web = {} } = clusterOf(view) ?? {};

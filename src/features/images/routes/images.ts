@@ -1,4 +1,3 @@
-import type { Hono } from "hono";
 import { kindOf, messageOf } from "../../../base/errors.ts";
 import { resultOf } from "../../../base/http/result_lines.ts";
 import { listImages, lookUpImage, unneededImages } from "../core/listing.ts";
@@ -9,6 +8,8 @@ import type { Backend } from "../../../api/backend.ts";
 import { answerOfNode } from "../../../api/node_answer.ts";
 import { looseBoolean } from "../../../api/routes/query.ts";
 import { read } from "../../../api/routes/read.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
 
 /**
  * Images younger than this are not pruned. A deployment stores its images before it creates its
@@ -18,40 +19,55 @@ const SPARED_MS = 10 * 60_000;
 const SWEEP_TIMEOUT_MS = 60_000;
 
 /** Routes under /fleet/images for the images that the cluster stores. */
-export function imageRoutes(app: Hono, backend: Backend): void {
-  app.get("/fleet/images", (c) => read(c, backend, listImages));
-  app.get("/fleet/images/:reference{.+}", (c) =>
-    read(c, backend, (view) => {
-      const { image } = lookUpImage(view, c.req.param("reference"));
-      const row = listImages(view).find(({ ID }) => ID === image.ID);
-      return { ...image, ...row };
-    }));
-  app.delete("/fleet/images/:reference{.+}", async (c) => {
-    const reference = c.req.param("reference");
-    const { value } = await backend.read((view) => lookUpImage(view, reference));
-    const tag = value.tag === undefined ? {} : { tag: value.tag };
-    const args = { id: value.image.ID, ...tag, force: looseBoolean(c, "force") };
-    await backend.call("image.remove", args, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-  app.post("/fleet/images/prune", async (c) => {
-    const all = looseBoolean(c, "all");
-    const { value: unneeded } = await backend.read((view) =>
-      unneededImages(view, all, Date.now() - SPARED_MS)
-    );
-    const Removed: ListedImage[] = [];
-    for (const image of unneeded) {
-      try {
-        await backend.call("image.remove", { id: image.ID, force: false }, c.req.raw.signal);
-        Removed.push(image);
-      } catch (error) {
-        // Skip the image if, in the meantime, it was removed or a service started to use it.
-        if (!["not-found", "conflict"].includes(kindOf(error))) throw error;
+export const imageRoutes: readonly Route[] = [
+  route("GET /fleet/images", "List the cluster's images", {
+    right: "see",
+    dashboard: "read-only",
+    serve: (c, { backend }) => read(c, backend, listImages),
+  }),
+  route("GET /fleet/images/:reference{.+}", "Show an image", {
+    right: "see",
+    serve: (c, { backend }) =>
+      read(c, backend, (view) => {
+        const { image } = lookUpImage(view, c.req.param("reference"));
+        const row = listImages(view).find(({ ID }) => ID === image.ID);
+        return { ...image, ...row };
+      }),
+  }),
+  route("DELETE /fleet/images/:reference{.+}", "Remove an image", {
+    dashboard: "operator",
+    query: { force: looseBoolean },
+    async serve(c, { backend, query }) {
+      const reference = c.req.param("reference");
+      const { value } = await backend.read((view) => lookUpImage(view, reference));
+      const tag = value.tag === undefined ? {} : { tag: value.tag };
+      const args = { id: value.image.ID, ...tag, force: query.force };
+      await backend.call("image.remove", args, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/images/prune", "Remove unused images", {
+    dashboard: "operator",
+    query: { all: looseBoolean },
+    async serve(c, { backend, query }) {
+      const all = query.all;
+      const { value: unneeded } = await backend.read((view) =>
+        unneededImages(view, all, Date.now() - SPARED_MS)
+      );
+      const Removed: ListedImage[] = [];
+      for (const image of unneeded) {
+        try {
+          await backend.call("image.remove", { id: image.ID, force: false }, c.req.raw.signal);
+          Removed.push(image);
+        } catch (error) {
+          // Skip the image if, in the meantime, it was removed or a service started to use it.
+          if (!["not-found", "conflict"].includes(kindOf(error))) throw error;
+        }
       }
-    }
-    return c.json({ Removed, ...await sweep(backend, c.req.raw.signal) });
-  });
-}
+      return c.json({ Removed, ...await sweep(backend, c.req.raw.signal) });
+    },
+  }),
+];
 
 /** Tells all ready nodes that store images to delete the files that no image needs. */
 async function sweep(backend: Backend, caller: AbortSignal) {

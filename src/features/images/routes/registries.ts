@@ -1,13 +1,11 @@
-import type { Hono } from "hono";
 import { obj, opt, str } from "../../../model/json.ts";
 import { clusterOf } from "../../../model/view.ts";
-import type { Backend } from "../../../api/backend.ts";
-import type { EngineFetch } from "../../../api/engine_fetch.ts";
 import { targetOf } from "../../../api/engine_fetch.ts";
-import { bodyOf } from "../../../api/routes/query.ts";
 import { read } from "../../../api/routes/read.ts";
 import { checkHelper } from "./credential_helper.ts";
 import { askWithLogins, lookupLogins } from "../../../api/routes/services/lookup_logins.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
 
 const LoginBody = obj({ Server: str, Username: opt(str), Password: opt(str), Helper: opt(str) });
 
@@ -16,34 +14,43 @@ const LoginBody = obj({ Server: str, Username: opt(str), Password: opt(str), Hel
  * `/distribution/{image}/json`, which uses the cluster's login if the client's login is missing or
  * fails.
  */
-export function registryRoutes(app: Hono, backend: Backend, engine: EngineFetch): void {
-  app.get(
-    "/fleet/registries",
-    (c) =>
+export const registryRoutes: readonly Route[] = [
+  route("GET /fleet/registries", "List registry logins", {
+    serve: (c, { backend }) =>
       read(
         c,
         backend,
         (view) => (clusterOf(view)?.RegistryLogins ?? []).map(({ Password: _, ...login }) => login),
       ),
-  );
-  app.post("/fleet/registries", async (c) => {
-    const login = await bodyOf(c, LoginBody, "login");
-    if (login.Helper !== undefined) await checkHelper(backend, login.Helper, c.req.raw.signal);
-    await backend.call("registry.login", { login }, c.req.raw.signal);
-    return c.body(null, 200);
-  });
-  app.delete("/fleet/registries/:server", async (c) => {
-    await backend.call("registry.logout", { server: c.req.param("server") }, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-  app.get("/distribution/:image{.+}/json", async (c) => {
-    const { signal } = c.req.raw;
-    const response = await askWithLogins(
-      c.req.param("image"),
-      lookupLogins(backend, c.req.header("x-registry-auth"), signal),
-      (headers) => engine(targetOf(c), { method: "GET", headers, signal }),
-    );
-    const headers = { "content-type": response.headers.get("content-type") ?? "application/json" };
-    return new Response(await response.arrayBuffer(), { status: response.status, headers });
-  });
-}
+  }),
+  route("POST /fleet/registries", "Store a registry login", {
+    body: [LoginBody, "login"],
+    async serve(c, { backend, body }) {
+      const login = body;
+      if (login.Helper !== undefined) await checkHelper(backend, login.Helper, c.req.raw.signal);
+      await backend.call("registry.login", { login }, c.req.raw.signal);
+      return c.body(null, 200);
+    },
+  }),
+  route("DELETE /fleet/registries/:server", "Remove a registry login", {
+    async serve(c, { backend }) {
+      await backend.call("registry.logout", { server: c.req.param("server") }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("GET /distribution/:image{.+}/json", "Ask a registry about an image", {
+    right: "files",
+    async serve(c, { backend, engine }) {
+      const { signal } = c.req.raw;
+      const response = await askWithLogins(
+        c.req.param("image"),
+        lookupLogins(backend, c.req.header("x-registry-auth"), signal),
+        (headers) => engine(targetOf(c), { method: "GET", headers, signal }),
+      );
+      const headers = {
+        "content-type": response.headers.get("content-type") ?? "application/json",
+      };
+      return new Response(await response.arrayBuffer(), { status: response.status, headers });
+    },
+  }),
+];

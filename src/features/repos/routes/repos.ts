@@ -1,12 +1,12 @@
-import type { Hono } from "hono";
 import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
 import { FORGES, repoTroubles } from "../model/repo.ts";
 import type { Repo } from "../model/repo.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { lookUp } from "../../../api/routes/lookup.ts";
-import { bodyOf } from "../../../api/routes/query.ts";
 import { read } from "../../../api/routes/read.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
 
 const DEFAULT_EVERY_MS = 2 * 60_000;
 const HOOK_BYTES = 24;
@@ -29,53 +29,59 @@ const RepoBody = obj({
 });
 const LookBody = obj({ All: opt(bool), Approved: opt(str), Stacks: opt(list(str)) });
 
-/** Routes under /fleet/repos, for the Git repositories that stacks are deployed from. */
-export function repoRoutes(app: Hono, backend: Backend): void {
-  const idOf = async (reference: string) =>
-    (await backend.read((view) => lookUp(view, "repo", reference).ID)).value;
+const idOf = async (backend: Backend, reference: string) =>
+  (await backend.read((view) => lookUp(view, "repo", reference).ID)).value;
 
-  app.get("/fleet/repos", (c) => read(c, backend, (view) => listed(view)));
-  app.get(
-    "/fleet/repos/:name",
-    (c) => read(c, backend, (view) => shown(lookUp(view, "repo", c.req.param("name")))),
-  );
-  app.post("/fleet/repos", async (c) => {
-    const { Token, Key, AgeKey, Hook, EveryMs = DEFAULT_EVERY_MS, ...spec } = await bodyOf(
-      c,
-      RepoBody,
-      "repo",
-    );
-    const hook = Hook ? crypto.getRandomValues(new Uint8Array(HOOK_BYTES)).toHex() : undefined;
-    const secrets = Object.fromEntries(
-      Object.entries({ Token, Key, AgeKey, Hook: hook }).flatMap(([kind, text]) =>
-        text === undefined ? [] : [[kind, new TextEncoder().encode(text).toBase64()]]
-      ),
-    );
-    const args = { spec: { ...spec, EveryMs }, secrets };
-    const { id } = await backend.call("repo.create", args, c.req.raw.signal);
-    return c.json({ ID: id, ...(hook === undefined ? {} : { Hook: hook }) }, 201);
-  });
-  app.post("/fleet/repos/:name/look", async (c) => {
-    const { All: all = false, Approved: approved, Stacks: stacks } = await bodyOf(
-      c,
-      LookBody,
-      "look",
-    );
-    const id = await idOf(c.req.param("name"));
-    const args = {
-      ...{ id, all },
-      ...(approved === undefined ? {} : { approved }),
-      ...(stacks === undefined ? {} : { stacks }),
-    };
-    const { wish: Wish } = await backend.call("repo.look", args, c.req.raw.signal);
-    return c.json({ Wish }, 202);
-  });
-  app.delete("/fleet/repos/:name", async (c) => {
-    const id = await idOf(c.req.param("name"));
-    await backend.call("repo.remove", { id }, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-}
+/** Routes under /fleet/repos, for the Git repositories that stacks are deployed from. */
+export const repoRoutes: readonly Route[] = [
+  route("GET /fleet/repos", "List Git repositories", {
+    right: "see",
+    dashboard: "read-only",
+    serve: (c, { backend }) => read(c, backend, (view) => listed(view)),
+  }),
+  route("GET /fleet/repos/:name", "Show a Git repository", {
+    right: "see",
+    serve: (c, { backend }) =>
+      read(c, backend, (view) => shown(lookUp(view, "repo", c.req.param("name")))),
+  }),
+  route("POST /fleet/repos", "Add a Git repository", {
+    body: [RepoBody, "repo"],
+    async serve(c, { backend, body }) {
+      const { Token, Key, AgeKey, Hook, EveryMs = DEFAULT_EVERY_MS, ...spec } = body;
+      const hook = Hook ? crypto.getRandomValues(new Uint8Array(HOOK_BYTES)).toHex() : undefined;
+      const secrets = Object.fromEntries(
+        Object.entries({ Token, Key, AgeKey, Hook: hook }).flatMap(([kind, text]) =>
+          text === undefined ? [] : [[kind, new TextEncoder().encode(text).toBase64()]]
+        ),
+      );
+      const args = { spec: { ...spec, EveryMs }, secrets };
+      const { id } = await backend.call("repo.create", args, c.req.raw.signal);
+      return c.json({ ID: id, ...(hook === undefined ? {} : { Hook: hook }) }, 201);
+    },
+  }),
+  route("POST /fleet/repos/:name/look", "Look for commits, or approve one", {
+    dashboard: "operator",
+    body: [LookBody, "look"],
+    async serve(c, { backend, body }) {
+      const { All: all = false, Approved: approved, Stacks: stacks } = body;
+      const id = await idOf(backend, c.req.param("name"));
+      const args = {
+        ...{ id, all },
+        ...(approved === undefined ? {} : { approved }),
+        ...(stacks === undefined ? {} : { stacks }),
+      };
+      const { wish: Wish } = await backend.call("repo.look", args, c.req.raw.signal);
+      return c.json({ Wish }, 202);
+    },
+  }),
+  route("DELETE /fleet/repos/:name", "Remove a Git repository", {
+    async serve(c, { backend }) {
+      const id = await idOf(backend, c.req.param("name"));
+      await backend.call("repo.remove", { id }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+];
 
 const listed = (view: View) =>
   [...view.all("repo")].sort((a, b) => a.Spec.Name < b.Spec.Name ? -1 : 1).map(shown);

@@ -1,4 +1,3 @@
-import type { Hono } from "hono";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { checkNewPassword } from "../core/control/volume_backups.ts";
 import { backupTrouble, goodBackup } from "../../../core/data/backup_state.ts";
@@ -10,10 +9,12 @@ import type { View } from "../../../model/view.ts";
 import { checkRepository, KeepRules, shownUrl } from "../../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../../../model/volume_backup.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { bodyOf } from "../../../api/routes/query.ts";
+import { plainText } from "../../../api/routes/query.ts";
 import { learnOf } from "./learn.ts";
 import { askRepository, chosenSnapshot, repositoryNodes, snapshotsOf } from "./repository.ts";
-import { nodeIdOf, restoreRoutes } from "./restores.ts";
+import { nodeIdOf } from "./restores.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
 
 const PASSWORD_BYTES = 24;
 
@@ -26,110 +27,128 @@ const PlanBody = obj({
   ExecLabel: opt(str),
 });
 
+const ask = (
+  backend: Backend,
+  nodeId: string,
+  what: string,
+  request: object,
+  signal: AbortSignal,
+) => askRepository(backend, { nodeId, what, request }, signal);
+
 /** Routes for the backup repository, and for backups of volumes. */
-export function volumeBackupRoutes(app: Hono, backend: Backend): void {
-  const ask = (nodeId: string, what: string, request: object, signal: AbortSignal) =>
-    askRepository(backend, { nodeId, what, request }, signal);
-
-  app.get("/fleet/repository", async (c) => {
-    const { value } = await backend.read((view) => repositoryJson(view, Date.now()));
-    return c.json(value);
-  });
-
-  app.post("/fleet/repository", async (c) => {
-    const { URL: url, Password, Env: env = {} } = await bodyOf(c, RepositoryBody, "repository");
-    checkRepository(url, env);
-    const { signal } = c.req.raw;
-    const password = Password ??
-      crypto.getRandomValues(new Uint8Array(PASSWORD_BYTES)).toBase64({ alphabet: "base64url" });
-    const access: RepositoryAccess = { url, password, env };
-    const [first, ...others] = await repositoryNodes(backend);
-    const isNew = await ask(first!.id, "backup-open", { access }, signal).then(
-      () => false,
-      (error: unknown) => {
-        if (kindOf(error) === "not-found") return true;
-        if (Password !== undefined || kindOf(error) !== "unauthorized") throw error;
-        throw new FleetError(
-          "conflict",
-          `there is a repository at ${
-            shownUrl(url)
-          } already: give its password with --password-file`,
-        );
-      },
-    );
-    if (isNew) {
-      checkNewPassword(password);
-      await ask(first!.id, "backup-open", { access, create: true }, signal);
-    }
-    await backend.call("repository.set", { url, password, env }, signal);
-    const problems: string[] = [];
-    await Promise.all(others.map(async ({ id, name }) => {
-      await ask(id, "backup-open", { access }, signal)
-        .catch((error: unknown) => problems.push(`${name}: ${messageOf(error)}`));
-    }));
-    return c.json({
-      Created: isNew,
-      ...(Password === undefined ? { Password: password } : {}),
-      Problems: problems.sort(),
-    });
-  });
-
-  app.delete("/fleet/repository", async (c) => {
-    await backend.call("repository.remove", {}, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-
-  app.get("/fleet/repository/snapshots", async (c) => {
-    const name = c.req.query("volume") || undefined;
-    const found = await snapshotsOf(backend, name, c.req.raw.signal);
-    return c.json(found.filter(({ Volume }) => name === undefined || Volume === name));
-  });
-
-  app.post("/fleet/volumes/:name/backup", async (c) => {
-    const name = c.req.param("name");
-    const { signal } = c.req.raw;
-    const { Node } = await bodyOf(c, JobBody, "backup");
-    await learnOf(backend, name, signal);
-    const args = { name, kind: "backup", ...await nodeIdOf(backend, Node) } as const;
-    const { id } = await backend.call("volume.start-job", args, signal);
-    const { value: Names } = await backend.read((view) =>
-      [...view.all("volume")].filter(({ Job, LastBackup }) =>
-        Job?.ID === id || LastBackup?.ID === id
-      )
-        .map(({ ID }) => ID).sort()
-    );
-    return c.json({ ID: id, Names }, 201);
-  });
-
-  app.post("/fleet/volumes/:name/check", async (c) => {
-    const name = c.req.param("name");
-    const { signal } = c.req.raw;
-    const { Node, Snapshot: wanted = "" } = await bodyOf(c, JobBody, "check");
-    const where = await nodeIdOf(backend, Node);
-    const { value: from } = await backend.read((view) => {
-      const [volume, node] = [view.get("volume", name), view.get("node", where.nodeId ?? "")];
-      return volume && node && hasOwnHistories(view, volume) ? nodeName(node) : undefined;
-    });
-    const found = chosenSnapshot(await snapshotsOf(backend, name, signal), name, wanted, from);
-    const args = { name, kind: "check", snapshot: found.ID, ...where } as const;
-    const { id } = await backend.call("volume.start-job", args, signal);
-    return c.json({ ID: id, Snapshot: found }, 201);
-  });
-
-  restoreRoutes(app, backend);
-
-  app.post("/fleet/volumes/:name/cancel-job", async (c) => {
-    await backend.call("volume.cancel-job", { name: c.req.param("name") }, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-  app.post("/fleet/volumes/:name/plan-backups", async (c) => {
-    const plan = await bodyOf(c, PlanBody, "plan");
-    const args = { name: c.req.param("name"), plan };
-    await learnOf(backend, args.name, c.req.raw.signal);
-    await backend.call("volume.plan-backups", args, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-}
+export const volumeBackupRoutes: readonly Route[] = [
+  route("GET /fleet/repository", "Show the backup repository", {
+    async serve(c, { backend }) {
+      const { value } = await backend.read((view) => repositoryJson(view, Date.now()));
+      return c.json(value);
+    },
+  }),
+  route("POST /fleet/repository", "Set the backup repository", {
+    body: [RepositoryBody, "repository"],
+    async serve(c, { backend, body }) {
+      const { URL: url, Password, Env: env = {} } = body;
+      checkRepository(url, env);
+      const { signal } = c.req.raw;
+      const password = Password ??
+        crypto.getRandomValues(new Uint8Array(PASSWORD_BYTES)).toBase64({ alphabet: "base64url" });
+      const access: RepositoryAccess = { url, password, env };
+      const [first, ...others] = await repositoryNodes(backend);
+      const isNew = await ask(backend, first!.id, "backup-open", { access }, signal).then(
+        () => false,
+        (error: unknown) => {
+          if (kindOf(error) === "not-found") return true;
+          if (Password !== undefined || kindOf(error) !== "unauthorized") throw error;
+          throw new FleetError(
+            "conflict",
+            `there is a repository at ${
+              shownUrl(url)
+            } already: give its password with --password-file`,
+          );
+        },
+      );
+      if (isNew) {
+        checkNewPassword(password);
+        await ask(backend, first!.id, "backup-open", { access, create: true }, signal);
+      }
+      await backend.call("repository.set", { url, password, env }, signal);
+      const problems: string[] = [];
+      await Promise.all(others.map(async ({ id, name }) => {
+        await ask(backend, id, "backup-open", { access }, signal)
+          .catch((error: unknown) => problems.push(`${name}: ${messageOf(error)}`));
+      }));
+      return c.json({
+        Created: isNew,
+        ...(Password === undefined ? { Password: password } : {}),
+        Problems: problems.sort(),
+      });
+    },
+  }),
+  route("DELETE /fleet/repository", "Forget the backup repository", {
+    async serve(c, { backend }) {
+      await backend.call("repository.remove", {}, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("GET /fleet/repository/snapshots", "List snapshots", {
+    query: { volume: plainText },
+    async serve(c, { backend, query }) {
+      const name = query.volume || undefined;
+      const found = await snapshotsOf(backend, name, c.req.raw.signal);
+      return c.json(found.filter(({ Volume }) => name === undefined || Volume === name));
+    },
+  }),
+  route("POST /fleet/volumes/:name/backup", "Back up a volume", {
+    body: [JobBody, "backup"],
+    async serve(c, { backend, body }) {
+      const name = c.req.param("name");
+      const { signal } = c.req.raw;
+      const { Node } = body;
+      await learnOf(backend, name, signal);
+      const args = { name, kind: "backup", ...await nodeIdOf(backend, Node) } as const;
+      const { id } = await backend.call("volume.start-job", args, signal);
+      const { value: Names } = await backend.read((view) =>
+        [...view.all("volume")].filter(({ Job, LastBackup }) =>
+          Job?.ID === id || LastBackup?.ID === id
+        )
+          .map(({ ID }) => ID).sort()
+      );
+      return c.json({ ID: id, Names }, 201);
+    },
+  }),
+  route("POST /fleet/volumes/:name/check", "Check a snapshot", {
+    body: [JobBody, "check"],
+    async serve(c, { backend, body }) {
+      const name = c.req.param("name");
+      const { signal } = c.req.raw;
+      const { Node, Snapshot: wanted = "" } = body;
+      const where = await nodeIdOf(backend, Node);
+      const { value: from } = await backend.read((view) => {
+        const [volume, node] = [view.get("volume", name), view.get("node", where.nodeId ?? "")];
+        return volume && node && hasOwnHistories(view, volume) ? nodeName(node) : undefined;
+      });
+      const found = chosenSnapshot(await snapshotsOf(backend, name, signal), name, wanted, from);
+      const args = { name, kind: "check", snapshot: found.ID, ...where } as const;
+      const { id } = await backend.call("volume.start-job", args, signal);
+      return c.json({ ID: id, Snapshot: found }, 201);
+    },
+  }),
+  route("POST /fleet/volumes/:name/cancel-job", "Cancel a backup, check or restore", {
+    async serve(c, { backend }) {
+      await backend.call("volume.cancel-job", { name: c.req.param("name") }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/volumes/:name/plan-backups", "Schedule a volume's backups", {
+    body: [PlanBody, "plan"],
+    async serve(c, { backend, body }) {
+      const plan = body;
+      const args = { name: c.req.param("name"), plan };
+      await learnOf(backend, args.name, c.req.raw.signal);
+      await backend.call("volume.plan-backups", args, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+];
 
 /**
  * The repository without its secrets, plus the backup status of each volume that has a backup plan

@@ -1,4 +1,3 @@
-import type { Hono } from "hono";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import { resultOf } from "../../../base/http/result_lines.ts";
 import { dueCopies } from "../core/copies.ts";
@@ -12,7 +11,8 @@ import { isSpared, nameOfAside } from "../model/volume_list.ts";
 import type { AsideVolume } from "../model/volume_list.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { answerOfNode } from "../../../api/node_answer.ts";
-import { bodyOf } from "../../../api/routes/query.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
 
 /** `Named` says that a person has named the id, and so allows the deletion of a last copy. */
 const Chosen = obj({ Aside: list(obj({ ID: str, Node: str, Named: opt(bool) })) });
@@ -46,21 +46,26 @@ export function asideRows(
 }
 
 /** Routes that delete data that was set aside, except what running work needs. */
-export function leftoverRoutes(app: Hono, backend: Backend): void {
-  app.post("/fleet/volumes/prune", async (c) => {
-    return c.json(await prune(backend, (row) => !isSpared(row), c.req.raw.signal));
-  });
+export const leftoverRoutes: readonly Route[] = [
+  route("POST /fleet/volumes/prune", "Delete set-aside data", {
+    async serve(c, { backend }) {
+      return c.json(await prune(backend, (row) => !isSpared(row), c.req.raw.signal));
+    },
+  }),
   // A route of its own, because an older manager would ignore a list and delete everything.
-  app.post("/fleet/volumes/prune-listed", async (c) => {
-    const { Aside } = await bodyOf(c, Chosen, "prune");
-    const isChosen = (row: AsideVolume) =>
-      Aside.some(({ ID, Node, Named }) =>
-        ID === row.ID && Node === row.Node && (Named || !isSpared(row))
-      );
-    const nodes = Aside.map(({ Node }) => Node);
-    return c.json(await prune(backend, isChosen, c.req.raw.signal, nodes));
-  });
-}
+  route("POST /fleet/volumes/prune-listed", "Delete the listed set-aside data", {
+    body: [Chosen, "prune"],
+    async serve(c, { backend, body }) {
+      const { Aside } = body;
+      const isChosen = (row: AsideVolume) =>
+        Aside.some(({ ID, Node, Named }) =>
+          ID === row.ID && Node === row.Node && (Named || !isSpared(row))
+        );
+      const nodes = Aside.map(({ Node }) => Node);
+      return c.json(await prune(backend, isChosen, c.req.raw.signal, nodes));
+    },
+  }),
+];
 
 async function prune(
   backend: Backend,

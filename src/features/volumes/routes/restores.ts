@@ -1,4 +1,3 @@
-import type { Hono } from "hono";
 import { FleetError, kindOf } from "../../../base/errors.ts";
 import { resultOf } from "../../../base/http/result_lines.ts";
 import { nodesWithVolumes } from "../core/listing.ts";
@@ -11,8 +10,10 @@ import type { Snapshot } from "../../../model/volume_backup.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { answerOfNode } from "../../../api/node_answer.ts";
 import { lookUp } from "../../../api/routes/lookup.ts";
-import { bodyOf } from "../../../api/routes/query.ts";
+import { plainText } from "../../../api/routes/query.ts";
 import { chosenSnapshot, snapshotsOf } from "./repository.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
 
 const ASIDE_TIMEOUT_MS = 30_000;
 /** The id of set-aside data. A folder's name can contain `@`, too. */
@@ -21,6 +22,8 @@ const ASIDE = /^(.+)@(\d{4}-\d\d-\d\dT[\d:.]+Z|unfinished)$/;
 /** `Parts` and `Node` are those of one restore of a plan. */
 const RestoreBody = obj({ Node: opt(str), Snapshot: opt(str), Parts: opt(list(RestorePart)) });
 const Sizes = obj({ Aside: list(obj({ id: str })) });
+
+type Started = { ID: string; Snapshot?: Snapshot; Restore?: RestorePlan["restores"][number] };
 
 interface Wish {
   /** Empty for all data in the repository. */
@@ -39,41 +42,47 @@ export async function nodeIdOf(
 }
 
 /** Routes that plan and start restores. */
-export function restoreRoutes(app: Hono, backend: Backend): void {
-  app.get("/fleet/repository/restore-plan", async (c) => {
-    const names = namesIn(c.req.query("volumes") || "[]");
-    const where = await nodeIdOf(backend, c.req.query("node") || undefined);
-    const wish = { names, wanted: c.req.query("snapshot") ?? "", ...where };
-    const { restores, problems } = await planOf(backend, wish, c.req.raw.signal);
-    return c.json({ Restores: restores, Problems: problems.map(({ message }) => message) });
-  });
-
-  app.post("/fleet/volumes/:name/restore", async (c) => {
-    const { signal } = c.req.raw;
-    const { Node, Snapshot: wanted = "", Parts } = await bodyOf(c, RestoreBody, "restore");
-    const given = c.req.param("name");
-    const name = ASIDE.exec(given)?.[1] ?? given;
-    const where = await nodeIdOf(backend, Node);
-    const start = async (nodeId: string, parts: readonly RestorePart[]) => {
-      const args = { name, kind: "restore", nodeId, parts } as const;
-      // A leader of an older version reads only `snapshot`.
-      const snapshot = parts.length === 1 ? parts[0]!.Snapshot : undefined;
-      const all = { ...args, ...(snapshot === undefined ? {} : { snapshot }) };
-      return (await backend.call("volume.start-job", all, signal)).id;
-    };
-    if (Parts) {
-      if (where.nodeId === undefined) throw new FleetError("invalid", "Parts: name a Node, too");
-      return c.json({ ID: await start(where.nodeId, Parts) }, 201);
-    }
-    const plan = await planOf(backend, { names: [given], wanted, ...where }, signal);
-    const [restore] = plan.restores;
-    if (!restore) throw plan.problems[0];
-    const id = restore.Parts.find(({ Name }) => Name === name)?.Snapshot;
-    const found = plan.snapshots.find(({ ID, Volume }) => ID === id && Volume === name);
-    const ID = await start(restore.NodeID, restore.Parts);
-    return c.json({ ID, ...(found ? { Snapshot: found } : {}), Restore: restore }, 201);
-  });
-}
+export const restoreRoutes: readonly Route[] = [
+  route("GET /fleet/repository/restore-plan", "Plan restores", {
+    query: { volumes: plainText, node: plainText, snapshot: plainText },
+    async serve(c, { backend, query }) {
+      const names = namesIn(query.volumes || "[]");
+      const where = await nodeIdOf(backend, query.node || undefined);
+      const wish = { names, wanted: query.snapshot ?? "", ...where };
+      const { restores, problems } = await planOf(backend, wish, c.req.raw.signal);
+      return c.json({ Restores: restores, Problems: problems.map(({ message }) => message) });
+    },
+  }),
+  route("POST /fleet/volumes/:name/restore", "Restore a volume", {
+    body: [RestoreBody, "restore"],
+    async serve(c, { backend, body }) {
+      const { signal } = c.req.raw;
+      const { Node, Snapshot: wanted = "", Parts } = body;
+      const given = c.req.param("name");
+      const name = ASIDE.exec(given)?.[1] ?? given;
+      const where = await nodeIdOf(backend, Node);
+      const start = async (nodeId: string, parts: readonly RestorePart[]) => {
+        const args = { name, kind: "restore", nodeId, parts } as const;
+        // A leader of an older version reads only `snapshot`.
+        const snapshot = parts.length === 1 ? parts[0]!.Snapshot : undefined;
+        const all = { ...args, ...(snapshot === undefined ? {} : { snapshot }) };
+        return (await backend.call("volume.start-job", all, signal)).id;
+      };
+      if (Parts) {
+        if (where.nodeId === undefined) throw new FleetError("invalid", "Parts: name a Node, too");
+        const started: Started = { ID: await start(where.nodeId, Parts) };
+        return c.json(started, 201);
+      }
+      const plan = await planOf(backend, { names: [given], wanted, ...where }, signal);
+      const [restore] = plan.restores;
+      if (!restore) throw plan.problems[0];
+      const id = restore.Parts.find(({ Name }) => Name === name)?.Snapshot;
+      const found = plan.snapshots.find(({ ID, Volume }) => ID === id && Volume === name);
+      const ID = await start(restore.NodeID, restore.Parts);
+      return c.json({ ID, ...(found ? { Snapshot: found } : {}), Restore: restore }, 201);
+    },
+  }),
+];
 
 function namesIn(text: string): readonly string[] {
   try {

@@ -1,4 +1,3 @@
-import type { Hono } from "hono";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import { resultOf } from "../../../base/http/result_lines.ts";
 import { choosePlace, isAway } from "../core/control/volumes.ts";
@@ -23,9 +22,11 @@ import type { AsideVolume, ListedVolume } from "../model/volume_list.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { answerOfNode } from "../../../api/node_answer.ts";
 import { lookUp } from "../../../api/routes/lookup.ts";
-import { bodyOf, looseBoolean } from "../../../api/routes/query.ts";
+import { looseBoolean, plainText } from "../../../api/routes/query.ts";
 import { learnOf } from "./learn.ts";
-import { asideRows, leftoverRoutes, NodeLeftovers } from "./leftovers.ts";
+import { asideRows, NodeLeftovers } from "./leftovers.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
 
 /** How long a request to list volumes waits for the nodes to measure the volumes' sizes. */
 const SIZES_TIMEOUT_MS = 15_000;
@@ -43,177 +44,210 @@ interface NodeVolume {
   readonly createdAt: string;
 }
 
+const ask = async <T>(
+  backend: Backend,
+  nodeId: string,
+  path: string,
+  query: Readonly<Record<string, string>>,
+  signal: AbortSignal,
+) => {
+  const request = { taskId: "", nodeId, path: `${path}?${new URLSearchParams(query)}` };
+  return await resultOf<T>(await answerOfNode(backend, request, signal));
+};
+const find = async (backend: Backend, name: string) =>
+  (await backend.read((view) => foundVolume(view, name))).value;
+
 /**
  * Routes under /fleet/volumes, for the volumes of all nodes. `own` is the unrestricted backend. It
  * records the nodes' answers, which are no change by the person who reads.
  */
-export function volumeRoutes(app: Hono, backend: Backend, own: Backend = backend): void {
-  const ask = async <T>(
-    nodeId: string,
-    path: string,
-    query: Readonly<Record<string, string>>,
-    signal: AbortSignal,
-  ) => {
-    const request = { taskId: "", nodeId, path: `${path}?${new URLSearchParams(query)}` };
-    return await resultOf<T>(await answerOfNode(backend, request, signal));
-  };
-  const find = async (name: string) =>
-    (await backend.read((view) => foundVolume(view, name))).value;
-
-  app.get("/fleet/volumes", async (c) => {
-    const { value } = await backend.read((view) => ({
-      rows: listVolumes(view, Date.now()),
-      nodes: nodesWithVolumes(view),
-    }), c.req.raw.signal);
-    const signal = AbortSignal.any([c.req.raw.signal, AbortSignal.timeout(SIZES_TIMEOUT_MS)]);
-    const nodes = looseBoolean(c, "brief") ? [] : value.nodes;
-    const rows = new Map(value.rows.map((row) => [`${row.NodeID} ${row.Name}`, row]));
-    const aside: AsideVolume[] = [];
-    const problems: string[] = [];
-    await Promise.all(nodes.map(async ({ id, name }) => {
-      try {
-        let chars = 0;
-        const names = value.rows.filter(({ NodeID }) => NodeID === id).map(({ Name }) => Name)
-          .filter((each) => isFolder(each) && (chars += each.length) <= MAX_NAMES_CHARS);
-        const query = { names: JSON.stringify(names) };
-        const answer = await ask<{ Volumes: NodeVolume[] }>(id, "volume-sizes", query, signal);
-        for (const volume of answer.Volumes) {
-          const key = `${id} ${volume.name}`;
-          const known = rows.get(key) ?? unused(volume.name, { id, name });
-          rows.set(key, {
-            ...known,
-            ...(volume.createdAt === "" ? {} : { CreatedAt: volume.createdAt }),
-            ...(volume.bytes === undefined ? {} : { Bytes: volume.bytes }),
-          });
+export const volumeRoutes: readonly Route[] = [
+  route("GET /fleet/volumes", "List the volumes of all nodes", {
+    right: "see",
+    dashboard: "read-only",
+    query: { brief: looseBoolean },
+    async serve(c, { backend, query }) {
+      const { value } = await backend.read((view) => ({
+        rows: listVolumes(view, Date.now()),
+        nodes: nodesWithVolumes(view),
+      }), c.req.raw.signal);
+      const signal = AbortSignal.any([c.req.raw.signal, AbortSignal.timeout(SIZES_TIMEOUT_MS)]);
+      const nodes = query.brief ? [] : value.nodes;
+      const rows = new Map(value.rows.map((row) => [`${row.NodeID} ${row.Name}`, row]));
+      const aside: AsideVolume[] = [];
+      const problems: string[] = [];
+      await Promise.all(nodes.map(async ({ id, name }) => {
+        try {
+          let chars = 0;
+          const names = value.rows.filter(({ NodeID }) => NodeID === id).map(({ Name }) => Name)
+            .filter((each) => isFolder(each) && (chars += each.length) <= MAX_NAMES_CHARS);
+          const query = { names: JSON.stringify(names) };
+          const answer = await ask<{ Volumes: NodeVolume[] }>(
+            backend,
+            id,
+            "volume-sizes",
+            query,
+            signal,
+          );
+          for (const volume of answer.Volumes) {
+            const key = `${id} ${volume.name}`;
+            const known = rows.get(key) ?? unused(volume.name, { id, name });
+            rows.set(key, {
+              ...known,
+              ...(volume.createdAt === "" ? {} : { CreatedAt: volume.createdAt }),
+              ...(volume.bytes === undefined ? {} : { Bytes: volume.bytes }),
+            });
+          }
+          const left = decodeFromNode(NodeLeftovers, answer, "volume-sizes");
+          if (left.Aside.length === 0) return;
+          aside.push(...(await backend.read((view) => asideRows(view, { id, name }, left))).value);
+        } catch (error) {
+          problems.push(`${name}: ${messageOf(error)}`);
         }
-        const left = decodeFromNode(NodeLeftovers, answer, "volume-sizes");
-        if (left.Aside.length === 0) return;
-        aside.push(...(await backend.read((view) => asideRows(view, { id, name }, left))).value);
-      } catch (error) {
-        problems.push(`${name}: ${messageOf(error)}`);
-      }
-    }));
-    const order = ({ Name, Node }: ListedVolume) => `${Name} ${Node}`;
-    return c.json({
-      Volumes: [...rows.values()].sort((a, b) => order(a) < order(b) ? -1 : 1),
-      Aside: aside.sort((a, b) => a.ID < b.ID ? -1 : 1),
-      Problems: problems.sort(),
-    });
-  });
-
+      }));
+      const order = ({ Name, Node }: ListedVolume) => `${Name} ${Node}`;
+      return c.json({
+        Volumes: [...rows.values()].sort((a, b) => order(a) < order(b) ? -1 : 1),
+        Aside: aside.sort((a, b) => a.ID < b.ID ? -1 : 1),
+        Problems: problems.sort(),
+      });
+    },
+  }),
   /**
    * Returns the volume from the managers' store. The nodes are queried only if the store does not
    * know the volume. This keeps the route cheap, because clients poll it during a move.
    */
-  app.get("/fleet/volumes/:name", async (c) => {
-    const name = c.req.param("name");
-    await learnOf(own, name, c.req.raw.signal);
-    const { value } = await backend.read((view) => ({
-      volume: foundVolume(view, name),
-      Data: listVolumes(view, Date.now()).filter((row) => row.Name === name),
-      Services: servicesWith(view, name),
-      With: othersWith(view, foundVolume(view, name)),
-      ...takeOverNotes(view, foundVolume(view, name)),
-    }), c.req.raw.signal);
-    const { volume, ...rest } = value;
-    return c.json({ ...volume, Name: name, ...rest });
-  });
-
-  app.post("/fleet/volumes/:name/move", async (c) => {
-    await learnOf(backend, c.req.param("name"), c.req.raw.signal);
-    const { From, To } = await bodyOf(c, MoveBody, "move");
-    const { value } = await backend.read((view) => ({
-      ...(To === undefined ? {} : { to: lookUp(view, "node", To).ID }),
-      ...(From === undefined ? {} : { from: lookUp(view, "node", From).ID }),
-    }));
-    const args = { name: c.req.param("name"), ...value };
-    const { id, to } = await backend.call("volume.move", args, c.req.raw.signal);
-    const { value: answer } = await backend.read((view) => {
-      const moving = [...view.all("volume")].filter(({ Move, LastMove }) =>
-        (Move ?? LastMove)?.ID === id
+  route("GET /fleet/volumes/:name", "Show a volume", {
+    right: "see",
+    async serve(c, { backend, own }) {
+      const name = c.req.param("name");
+      await learnOf(own, name, c.req.raw.signal);
+      const { value } = await backend.read((view) => ({
+        volume: foundVolume(view, name),
+        Data: listVolumes(view, Date.now()).filter((row) => row.Name === name),
+        Services: servicesWith(view, name),
+        With: othersWith(view, foundVolume(view, name)),
+        ...takeOverNotes(view, foundVolume(view, name)),
+      }), c.req.raw.signal);
+      const { volume, ...rest } = value;
+      return c.json({ ...volume, Name: name, ...rest });
+    },
+  }),
+  route("POST /fleet/volumes/:name/move", "Move a volume", {
+    dashboard: "operator",
+    body: [MoveBody, "move"],
+    async serve(c, { backend, body }) {
+      await learnOf(backend, c.req.param("name"), c.req.raw.signal);
+      const { From, To } = body;
+      const { value } = await backend.read((view) => ({
+        ...(To === undefined ? {} : { to: lookUp(view, "node", To).ID }),
+        ...(From === undefined ? {} : { from: lookUp(view, "node", From).ID }),
+      }));
+      const args = { name: c.req.param("name"), ...value };
+      const { id, to } = await backend.call("volume.move", args, c.req.raw.signal);
+      const { value: answer } = await backend.read((view) => {
+        const moving = [...view.all("volume")].filter(({ Move, LastMove }) =>
+          (Move ?? LastMove)?.ID === id
+        );
+        const source = view.get("node", (moving[0]?.Move ?? moving[0]?.LastMove)?.From ?? "");
+        const With = moving.map(({ ID }) => ID).filter((name) => name !== args.name).sort();
+        const kept = source && hasDataLevel(source) &&
+          { Kept: { Node: nameOfNode(view, source.ID), ForMs: MOVED_KEPT_MS } };
+        return { ID: id, To: nameOfNode(view, to), ...(With.length > 0 ? { With } : {}), ...kept };
+      });
+      return c.json(answer, 201);
+    },
+  }),
+  route("POST /fleet/volumes/:name/cancel", "Cancel a move", {
+    async serve(c, { backend }) {
+      await backend.call("volume.cancel", { name: c.req.param("name") }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/volumes/:name/reset", "Let a volume start empty", {
+    async serve(c, { backend }) {
+      await backend.call("volume.reset", { name: c.req.param("name") }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/volumes/:name/update", "Plan a volume's copies", {
+    dashboard: "operator",
+    body: [UpdateBody, "volume"],
+    async serve(c, { backend, body }) {
+      await learnOf(backend, c.req.param("name"), c.req.raw.signal);
+      const { Copies, EveryMs, TakeOverMs } = body;
+      const plan = {
+        ...(Copies === undefined ? {} : { Count: Copies }),
+        ...(EveryMs === undefined ? {} : { EveryMs }),
+        ...(TakeOverMs === undefined ? {} : { TakeOverMs }),
+      };
+      await backend.call("volume.update", { name: c.req.param("name"), plan }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/volumes/:name/use-copy", "Replace a volume's data with a copy", {
+    async serve(c, { backend }) {
+      const name = c.req.param("name");
+      const { value: copy } = await backend.read((view) =>
+        copyToUse(view, foundVolume(view, name))
       );
-      const source = view.get("node", (moving[0]?.Move ?? moving[0]?.LastMove)?.From ?? "");
-      const With = moving.map(({ ID }) => ID).filter((name) => name !== args.name).sort();
-      const kept = source && hasDataLevel(source) &&
-        { Kept: { Node: nameOfNode(view, source.ID), ForMs: MOVED_KEPT_MS } };
-      return { ID: id, To: nameOfNode(view, to), ...(With.length > 0 ? { With } : {}), ...kept };
-    });
-    return c.json(answer, 201);
-  });
-  app.post("/fleet/volumes/:name/cancel", async (c) => {
-    await backend.call("volume.cancel", { name: c.req.param("name") }, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-  app.post("/fleet/volumes/:name/reset", async (c) => {
-    await backend.call("volume.reset", { name: c.req.param("name") }, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-  app.post("/fleet/volumes/:name/update", async (c) => {
-    await learnOf(backend, c.req.param("name"), c.req.raw.signal);
-    const { Copies, EveryMs, TakeOverMs } = await bodyOf(c, UpdateBody, "volume");
-    const plan = {
-      ...(Copies === undefined ? {} : { Count: Copies }),
-      ...(EveryMs === undefined ? {} : { EveryMs }),
-      ...(TakeOverMs === undefined ? {} : { TakeOverMs }),
-    };
-    await backend.call("volume.update", { name: c.req.param("name"), plan }, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-
-  app.post("/fleet/volumes/:name/use-copy", async (c) => {
-    const name = c.req.param("name");
-    const { value: copy } = await backend.read((view) => copyToUse(view, foundVolume(view, name)));
-    await backend.call("volume.take-over", { name, nodeId: copy.nodeId }, c.req.raw.signal);
-    const signal = AbortSignal.any([c.req.raw.signal, AbortSignal.timeout(ADOPT_TIMEOUT_MS)]);
-    for (;;) {
-      const volume = await find(name);
-      const place = placeOn(volume, copy.nodeId);
-      if (!place) {
-        throw new FleetError("unavailable", volume.CopyProblem ?? "the copy was given up");
+      await backend.call("volume.take-over", { name, nodeId: copy.nodeId }, c.req.raw.signal);
+      const signal = AbortSignal.any([c.req.raw.signal, AbortSignal.timeout(ADOPT_TIMEOUT_MS)]);
+      for (;;) {
+        const volume = await find(backend, name);
+        const place = placeOn(volume, copy.nodeId);
+        if (!place) {
+          throw new FleetError("unavailable", volume.CopyProblem ?? "the copy was given up");
+        }
+        if (!place.Adopting) return c.json({ At: copy.at });
+        if (signal.aborted) {
+          throw new FleetError(
+            "timeout",
+            `the copy of ${name} is not in place yet: see fleet volume ls`,
+          );
+        }
+        await new Promise((resolve) => setTimeout(resolve, ADOPT_LOOK_MS));
       }
-      if (!place.Adopting) return c.json({ At: copy.at });
-      if (signal.aborted) {
+    },
+  }),
+  route("DELETE /fleet/volumes/:name", "Remove a volume", {
+    dashboard: "operator",
+    query: { node: plainText, force: looseBoolean },
+    async serve(c, { backend, query }) {
+      const name = c.req.param("name");
+      const reference = query.node;
+      const { value } = await backend.read((view) => {
+        const volume = view.get("volume", name);
+        const removed = volume?.Places.find(({ NodeName }) => reference && NodeName === reference);
+        const nodeId = removed?.NodeID ??
+          (reference ? lookUp(view, "node", reference).ID : undefined);
+        const known = volume?.Places.length
+          ? choosePlace(view, volume, nodeId, "--node")
+          : undefined;
+        const place = known?.NodeID ?? nodeId;
+        // A person's folder is never deleted, and missing data cannot be. Only the record goes.
+        const isOnlyRecord = isFolder(name) || !!known?.GoneAt || !view.get("node", place ?? "");
+        return { place, isOnlyRecord, services: servicesWith(view, name) };
+      });
+      if (value.services.length > 0 && !query.force) {
         throw new FleetError(
-          "timeout",
-          `the copy of ${name} is not in place yet: see fleet volume ls`,
+          "conflict",
+          `${dataTitle(name)} belongs to ${
+            value.services.join(", ")
+          }: remove the service first, or use --force`,
         );
       }
-      await new Promise((resolve) => setTimeout(resolve, ADOPT_LOOK_MS));
-    }
-  });
-
-  app.delete("/fleet/volumes/:name", async (c) => {
-    const name = c.req.param("name");
-    const reference = c.req.query("node");
-    const { value } = await backend.read((view) => {
-      const volume = view.get("volume", name);
-      const removed = volume?.Places.find(({ NodeName }) => reference && NodeName === reference);
-      const nodeId = removed?.NodeID ??
-        (reference ? lookUp(view, "node", reference).ID : undefined);
-      const known = volume?.Places.length ? choosePlace(view, volume, nodeId, "--node") : undefined;
-      const place = known?.NodeID ?? nodeId;
-      // A person's folder is never deleted, and missing data cannot be. Only the record goes.
-      const isOnlyRecord = isFolder(name) || !!known?.GoneAt || !view.get("node", place ?? "");
-      return { place, isOnlyRecord, services: servicesWith(view, name) };
-    });
-    if (value.services.length > 0 && !looseBoolean(c, "force")) {
-      throw new FleetError(
-        "conflict",
-        `${dataTitle(name)} belongs to ${
-          value.services.join(", ")
-        }: remove the service first, or use --force`,
-      );
-    }
-    if (value.place === undefined) {
-      throw new FleetError("not-found", `no data of ${dataTitle(name)} is known: name its node`);
-    }
-    if (!value.isOnlyRecord) await ask(value.place, "volume-remove", { name }, c.req.raw.signal);
-    await backend.call("volume.forget", { name, nodeId: value.place }, c.req.raw.signal);
-    return c.body(null, 204);
-  });
-
-  leftoverRoutes(app, backend);
-}
+      if (value.place === undefined) {
+        throw new FleetError("not-found", `no data of ${dataTitle(name)} is known: name its node`);
+      }
+      if (!value.isOnlyRecord) {
+        await ask(backend, value.place, "volume-remove", { name }, c.req.raw.signal);
+      }
+      await backend.call("volume.forget", { name, nodeId: value.place }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+];
 
 /** The other volumes and folders that are moved and copied together with this one. */
 function othersWith(view: View, volume: Volume): string[] {

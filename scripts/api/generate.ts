@@ -1,0 +1,130 @@
+/** `deno task api` writes the OpenAPI file and the client's types from the route declarations. */
+import config from "../../client/deno.json" with { type: "json" };
+import { ACTIONS } from "../../src/api/access/actions.ts";
+import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
+import type { Route } from "../../src/api/routes/route.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
+import { routeTypes } from "./route_types.ts";
+import type { RouteTypes, Schema } from "./route_types.ts";
+
+type Described = Route & RouteTypes & { readonly params: string[] };
+
+const TEXT = { type: "string" };
+const MEDIA = { json: "application/json", text: "*/*", bytes: "application/octet-stream" };
+const content = (format: keyof typeof MEDIA, schema: Schema) => ({
+  content: { [MEDIA[format]]: { schema } },
+});
+
+function operation(
+  { summary, right, params, query, required, takes, body, status, format, answer }: Described,
+): object {
+  const sent = takes === "file" ? content("bytes", {}) : body && content("json", body);
+  const action = ACTIONS.find(({ name }) => name === right);
+  return {
+    summary,
+    description: action ? `Right: ${action.what}.` : "Administrators only.",
+    parameters: [
+      ...params.map((name) => ({ name, in: "path", required: true, schema: TEXT })),
+      ...Object.entries(query).map(([name, schema]) => ({
+        name,
+        in: "query",
+        required: required.includes(name),
+        schema,
+      })),
+      ...takes
+        ? [{
+          name: "fleet-passphrase",
+          in: "header",
+          required: true,
+          schema: { ...TEXT, contentEncoding: "base64" },
+        }]
+        : [],
+    ],
+    requestBody: sent && { required: true, ...sent },
+    responses: {
+      [status]: { description: "Success", ...format === "none" ? {} : content(format, answer) },
+      default: { $ref: "#/components/responses/Error" },
+    },
+  };
+}
+
+/** One line for each path, which keeps the file and its diffs short. */
+function openApi(routes: readonly Described[]): string {
+  const error = { type: "object", properties: { message: TEXT }, required: ["message"] };
+  const head = JSON.stringify({
+    openapi: "3.1.0",
+    info: { title: "fleet", version: config.version },
+    components: { responses: { Error: { description: "Failure", ...content("json", error) } } },
+  });
+  const paths = [...Map.groupBy(routes, ({ path }) => path)].map(([path, all]) => {
+    const methods = Object.fromEntries(
+      all.map((one) => [one.method.toLowerCase(), operation(one)]),
+    );
+    return `"${path}":${JSON.stringify(methods)}`;
+  });
+  return `${head.slice(0, -1)},"paths":{\n${paths.join(",\n")}\n}}\n`;
+}
+
+function typeText(schema: Schema): string {
+  if (schema.anyOf) return schema.anyOf.map(typeText).join(" | ");
+  if (schema.enum) return schema.enum.map((value) => JSON.stringify(value)).join(" | ");
+  if (schema.items) return `ReadonlyArray<${typeText(schema.items)}>`;
+  if (schema.additionalProperties) {
+    return `Record<string, ${typeText(schema.additionalProperties)}>`;
+  }
+  if (!schema.properties) return schema.type ?? "unknown";
+  const fields = Object.entries(schema.properties).map(([name, field]) =>
+    `${/^\w+$/.test(name) ? name : `"${name}"`}${schema.required?.includes(name) ? "" : "?"}: ${
+      typeText(field)
+    }`
+  );
+  return fields.length > 0 ? `{ ${fields.join("; ")} }` : "Record<string, never>";
+}
+
+function clientEntry(
+  { method, path, summary, params, query, required, takes, body, format, answer }: Described,
+): string {
+  const input = [
+    params.length > 0 && `params: { ${params.map((name) => `${name}: string`).join("; ")} }`,
+    Object.keys(query).length > 0 &&
+    `query${required.length > 0 ? "" : "?"}: ${typeText({ properties: query, required })}`,
+    takes && "passphrase: string",
+    takes === "file" ? "body: Uint8Array" : body && `body: ${typeText(body)}`,
+  ].filter(Boolean).join("; ");
+  const output = format === "none"
+    ? "undefined"
+    : format === "bytes"
+    ? "Uint8Array"
+    : typeText(answer);
+  return `  /** ${summary}. */\n  "${method} ${path}": { input: ${
+    input ? `{ ${input} }` : "object"
+  }; answer: ${output} };\n`;
+}
+
+/** The text of each generated file, by its path in the repository. */
+export function generatedFiles(): Record<string, string> {
+  const types = routeTypes();
+  const routes = fleetRoutes(FEATURES).filter(({ path }) => path.startsWith("/fleet/")).map(
+    (route): Described => {
+      const own = types.get(`${route.method} ${route.path}`);
+      if (!own) {
+        throw new Error(`${route.path} has no types: declare it with route() and a literal path`);
+      }
+      const params = [...route.path.matchAll(/:(\w+)/g)].map(([, name]) => name!);
+      return { ...route, ...own, params, path: route.path.replace(/:(\w+)[^/]*/g, "{$1}") };
+    },
+  );
+  return {
+    "docs/openapi.json": openApi(routes),
+    "client/routes.ts":
+      "// deno-fmt-ignore-file\n// Generated by `deno task api`. Do not edit.\n\n" +
+      "/** The input and the answer of each route under `/fleet`. */\n" +
+      `export interface FleetRoutes {\n${routes.map(clientEntry).join("")}}\n`,
+  };
+}
+
+if (import.meta.main) {
+  for (const [path, text] of Object.entries(generatedFiles())) {
+    await Deno.writeTextFile(new URL(`../../${path}`, import.meta.url), text);
+  }
+}

@@ -1,0 +1,32 @@
+import type { Route, RouteFeature } from "./route.ts";
+import { nodeRequestRoutes } from "./nodes/node_requests.ts";
+import { infoRoutes } from "./cluster/system.ts";
+import { networkKeyRoutes } from "./networks/networks.ts";
+import { fileDataRoutes } from "./services/file_objects.ts";
+import { stackRoutes } from "./services/stacks.ts";
+import { policyRoutes } from "./cluster/policy.ts";
+import { tokenRoutes } from "./cluster/tokens.ts";
+import { uiRoutes } from "./cluster/ui.ts";
+import { auditRoutes } from "./cluster/audit.ts";
+import { backupRoutes } from "./cluster/backup.ts";
+import { doctorRoutes } from "./cluster/doctor.ts";
+
+/** The declared routes of the kernel and of `features`. */
+export const fleetRoutes = (
+  features: readonly RouteFeature[],
+): readonly Route[] => [
+  ...nodeRequestRoutes("self"),
+  ...nodeRequestRoutes("nodes/:id"),
+  ...infoRoutes,
+  ...networkKeyRoutes,
+  ...fileDataRoutes("secret"),
+  ...fileDataRoutes("config"),
+  ...stackRoutes,
+  ...policyRoutes,
+  ...tokenRoutes,
+  ...uiRoutes,
+  ...auditRoutes,
+  ...backupRoutes,
+  ...doctorRoutes,
+  ...features.flatMap(({ routes = [] }) => routes),
+];

@@ -1,0 +1,50 @@
+import type { Continued, LinkedAccount, UiRole } from "../ui/sessions.ts";
+import type { Hono } from "hono";
+import type { Backend } from "../backend.ts";
+import type { Passwords } from "../../features/accounts/routes/passwords.ts";
+import type { ComposeReader } from "../stacks/compose_reader.ts";
+import type { EngineFetch } from "../engine_fetch.ts";
+import type { EventHistory } from "../events/event_history.ts";
+import type { LocalNetworks } from "../local_networks.ts";
+import type { Person } from "../../model/person.ts";
+
+/** Connects to a port. Returns `open`, or the reason why the connection failed. */
+export type ProbePort = (
+  address: string,
+  port: number,
+  signal: AbortSignal,
+) => Promise<"open" | "refused" | "silent" | "unreachable">;
+
+/** Creates links that log in to the dashboard. */
+export interface UiLinks {
+  /** The dashboard's URL for browsers, without any login credentials. */
+  readonly url: string;
+  create(role: UiRole, user: string, continued?: Continued, account?: LinkedAccount): string;
+}
+
+/** What a declared route can use. Unlike `own`, `backend` has only the person's rights. */
+export interface RouteParts extends SharedParts {
+  readonly app: Hono;
+  readonly backend: Backend;
+  readonly own: Backend;
+  readonly engine: EngineFetch;
+}
+
+export interface SharedParts {
+  /** The name under which the audit log records the user. */
+  readonly actor: string;
+  /** The user's account; users without an account may do everything. */
+  readonly person?: Person | undefined;
+  readonly passwords: Passwords;
+  /**
+   * The most recent cluster events, going back no further than this node's start. All users share
+   * this history.
+   */
+  readonly history: EventHistory;
+  /** Returns undefined when no dashboard is served. */
+  readonly uiLinks: () => UiLinks | undefined;
+  readonly probe: ProbePort;
+  readonly reader?: ComposeReader;
+  /** Returns undefined outside a cluster. */
+  readonly networks: () => LocalNetworks | undefined;
+}
