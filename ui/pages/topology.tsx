@@ -103,43 +103,44 @@ export function Topology() {
           />
         </label>
       </div>
-      <NeedsAttention />
-      {store.tables.service.size === 0 && <FirstSteps />}
-      {nodes.length === 0
-        ? (
-          <Empty title={text ? "No node matches" : "No nodes yet"}>
-            Change the filter to see more.
-          </Empty>
-        )
-        : (
-          <div class="columns">
-            {homeless.some(isShown) && (
-              <NodeColumn
-                node={NOWHERE}
-                tasks={homeless}
-                isShown={filter.tasks}
-                small={small}
-                first
-                leader={false}
-                reachable={undefined}
-                silent={false}
-              />
-            )}
-            {nodes.map((node, i) => (
-              <NodeColumn
-                key={node.id}
-                node={node}
-                tasks={store.tasksByNode.get(node.id) ?? NO_TASKS}
-                isShown={filter.tasks}
-                small={small}
-                first={i < FIRST_NODES}
-                leader={store.cluster?.leader === node.id}
-                reachable={members.get(node.id)}
-                silent={store.cluster?.silent.includes(node.id) ?? false}
-              />
-            ))}
-          </div>
-        )}
+      <NeedsAttention>
+        {store.tables.service.size === 0 && <FirstSteps />}
+        {nodes.length === 0
+          ? (
+            <Empty title={text ? "No node matches" : "No nodes yet"}>
+              Change the filter to see more.
+            </Empty>
+          )
+          : (
+            <div class="columns">
+              {homeless.some(isShown) && (
+                <NodeColumn
+                  node={NOWHERE}
+                  tasks={homeless}
+                  isShown={filter.tasks}
+                  small={small}
+                  first
+                  leader={false}
+                  reachable={undefined}
+                  silent={false}
+                />
+              )}
+              {nodes.map((node, i) => (
+                <NodeColumn
+                  key={node.id}
+                  node={node}
+                  tasks={store.tasksByNode.get(node.id) ?? NO_TASKS}
+                  isShown={filter.tasks}
+                  small={small}
+                  first={i < FIRST_NODES}
+                  leader={store.cluster?.leader === node.id}
+                  reachable={members.get(node.id)}
+                  silent={store.cluster?.silent.includes(node.id) ?? false}
+                />
+              ))}
+            </div>
+          )}
+      </NeedsAttention>
     </>
   );
 }

@@ -6,6 +6,9 @@ import { inLocalTime, plain } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
 import { readLogLines } from "../log_frames.ts";
 import type { ProblemList } from "../../src/model/problem.ts";
+import type { Loaded } from "../loading.ts";
+import { useEffect, useState } from "preact/hooks";
+import type { ComponentChildren } from "preact";
 
 /** Maximum number of problems shown at once. */
 const MAX_PROBLEMS = 12;
@@ -15,6 +18,7 @@ const MAX_PLACES = 12;
 const MAX_LOGS = 4;
 const MAX_WAYS = 3;
 const EVERY_MS = 2_000;
+const MAX_WAIT_MS = 1_500;
 const LAST_LINES = 5;
 /**
  * Maps each role to a function that returns true if the logged-in user has that role's rights on
@@ -27,10 +31,25 @@ const MAY: Readonly<Record<Role, (stack: string) => boolean>> = {
   administrator: isOperator,
 };
 
-/** Shows the current problems and how to fix them. Renders nothing if there are no problems. */
-export function NeedsAttention() {
+/** Shows the current problems above `children`. These wait a moment, or they would jump down. */
+export function NeedsAttention({ children }: { children: ComponentChildren }) {
   const load = (signal: AbortSignal) => getJson<ProblemList>("/api/fleet/problems", signal);
   const list = useLoaded("", load, EVERY_MS);
+  const [isLate, setLate] = useState(false);
+  useEffect(() => {
+    const timer = setTimeout(() => setLate(true), MAX_WAIT_MS);
+    return () => clearTimeout(timer);
+  }, []);
+  if (list.kind === "loading" && !isLate) return null;
+  return (
+    <>
+      <Problems list={list} />
+      {children}
+    </>
+  );
+}
+
+function Problems({ list }: { list: Loaded<ProblemList> }) {
   if (list.kind === "failed") return <p class="soft">Problems are not checked: {list.message}</p>;
   const problems = needsAttention(list.kind === "there" ? list.value.Problems : []);
   if (problems.length === 0) return null;
