@@ -1,0 +1,96 @@
+/** The only manager of each release, with autolock: its upgrade, and its backup on both versions. */
+import assert from "node:assert/strict";
+import { until } from "../../support/until.ts";
+import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
+import type { FleetLab } from "../support/fleet_lab.ts";
+import { stopUpgraded } from "../support/old_cluster.ts";
+import { loadProxyImage } from "../support/proxy_image.ts";
+import { releasedBinary } from "../support/released.ts";
+import type { Release } from "../support/released.ts";
+
+const UI = "127.0.0.1:2380";
+const AGENT_ARGS = ["--ui-addr", UI];
+
+const FILL = `
+old init --autolock --advertise-addr $ADDRESS
+old unlock-key -q >key
+echo hush | old secret create word -
+old service create -q --no-resolve-image --stop-grace-period 1s --name web --secret word $DOMAIN \\
+  --mount source=www,target=/www busybox httpd -f -h /www
+old exec web.1 -- sh -c 'echo hello >/www/index.html'
+[ "$DOMAIN" ] || exit 0
+printf '{"name":"ann","password":"%s"}' "$(old user add -q ann)" >login
+old user token create --name script ann >token`;
+
+const CHECK = `
+[ "$(old exec web.1 -- cat /run/secrets/word /www/index.html | xargs)" = "hush hello" ]
+old unlock-key -q | cmp key
+old doctor
+[ "$DOMAIN" ] || exit 0
+get() { curl -fsSm5 --noproxy '*' "$@"; }
+[ -s root ] || old domain root >root
+get --cacert root --resolve web.lan:443:$ADDRESS https://web.lan/ | grep hello
+get -H "Authorization: Bearer $(cat token)" ${UI}/api/nodes
+get -H 'Origin: http://${UI}' --json @login ${UI}/session`;
+
+for (const release of ["3cc8c55", "ee5c4e6"] as const) {
+  Deno.test(`the only manager of release ${release} is upgraded and goes back`, (t) =>
+    withFleetLab("single", 1, (lab) => walk(t, lab, release)));
+}
+
+async function walk(t: Deno.TestContext, lab: FleetLab, release: Release): Promise<void> {
+  const host = lab.host("h1");
+  const isFirst = release === "3cc8c55";
+  const old = await releasedBinary(release);
+  const folder = await Deno.makeTempDir({ dir: host.layout.folder });
+  const head = `cd "${folder}"; old() { "${old}" "$@"; }; new() { "${BINARY}" "$@"; }
+export FLEET_BACKUP_PASSPHRASE='a long passphrase'
+ADDRESS=${host.address} DOMAIN='${isFirst ? "" : "--domain web.lan:80"}'\n`;
+  const attempt = (script: string) =>
+    host.exec(["sh", "-exc", head + script], { timeoutMs: 120_000 });
+  const run = async (script: string) => {
+    const { code, stdout, stderr } = await attempt(script);
+    assert.equal(code, 0, stdout + stderr);
+  };
+  // The last attempt shows which line fails.
+  const works = () =>
+    until("all works", async () => (await attempt(CHECK)).code === 0, 30_000, 500)
+      .catch(() => run(CHECK));
+  const install = async () => {
+    await host.stop("agent");
+    await stopUpgraded(host.layout.dataDir);
+    await run(`cp -f "${old}" fleet`);
+    await host.startAgent([`${folder}/fleet`], AGENT_ARGS, {
+      FLEET_RELEASE_KEY_FILE: `${folder}/no-key.pem`,
+    });
+  };
+
+  await install();
+  if (!isFirst) await loadProxyImage([host]);
+  await run(FILL);
+  await works();
+  await run("old backup old.backup");
+
+  await t.step("the old command line upgrades and unlocks it, and containers stay", async () => {
+    const before = await host.docker(["ps", "-aq"]);
+    await run(`old upgrade --yes ${isFirst ? "" : "--unsigned"} --from "${BINARY}"`);
+    await run("old unlock <key");
+    await works();
+    await run("new doctor");
+    assert.equal((await host.docker(["ps", "-aq"])).stdout, before.stdout);
+  });
+
+  await t.step("the new version restores the old backup", async () => {
+    await run("new leave --force --yes; new restore --yes old.backup");
+    await works();
+  });
+
+  await t.step("only the backup leads back", async () => {
+    const back = await lab.try("h1", "upgrade", "--yes", "--allow-downgrade", "--from", old);
+    assert.match(back.stderr, /lacks levels .*backup/);
+    await run("new leave --force --yes");
+    await install();
+    await run("old restore --yes old.backup");
+    await works();
+  });
+}
