@@ -1,7 +1,7 @@
 import { NS_PER_MS } from "../../src/base/duration.ts";
 import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { absolutePath } from "../../src/core/stack/paths.ts";
-import type { ApiNode } from "../api_types.ts";
+import type { ApiInfo, ApiNode } from "../api_types.ts";
 import { ApiError, ConnectError } from "../client.ts";
 import type { Query } from "../client.ts";
 import { confirm } from "../confirm.ts";
@@ -82,7 +82,16 @@ function absoluteSource(env: CliEnvironment, source: string): string {
   return absolutePath(source, { folder: env.cwd(), home: env.variable("HOME") ?? "/root" });
 }
 
-async function upgradeHere({ client, env, print, warn }: VerbContext, flags: Flags, query: Query) {
+async function warnOfAutolock({ client, warn }: VerbContext): Promise<void> {
+  const info = await client.get<ApiInfo>("/info").catch(noAnswer);
+  if (!info?.Swarm?.Cluster?.Spec?.EncryptionConfig?.AutoLockManagers) return;
+  warn(
+    'Warning: autolock is on, so each manager waits after its restart: run "fleet unlock" on it',
+  );
+}
+
+async function upgradeHere(context: VerbContext, flags: Flags, query: Query) {
+  const { client, env, print, warn } = context;
   const here = askNode(client, undefined);
   const plan = await here.upgrade({ ...query, check: true });
   print(
@@ -91,6 +100,7 @@ async function upgradeHere({ client, env, print, warn }: VerbContext, flags: Fla
     }.`,
   );
   if (plan.From === plan.To) return print("It is up to date.");
+  await warnOfAutolock(context);
   if (flags.dryRun) return print("Nothing was changed.");
   await confirm(env, "Upgrade it now? Containers keep running.", flags.yes);
   const { from, to, warning } = await begin(env, here, query, plan.To);
@@ -128,6 +138,7 @@ async function upgradeAll(context: VerbContext, flags: Flags, query: Query) {
   }
   if (todo.length === 0) return print("\nEvery node is up to date.");
   if (away.length > 0) print(`\nUnreachable, and skipped: ${unknown}.`);
+  if (todo.some((node) => node.ManagerStatus)) await warnOfAutolock(context);
   if (flags.dryRun) return print("\nNothing was changed.");
   await confirm(env, "\nUpgrade them in this order? Containers keep running.", flags.yes);
   for (const node of flags.allowDowngrade ? todo.toReversed() : []) {

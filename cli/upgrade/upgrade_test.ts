@@ -184,8 +184,8 @@ Deno.test("a failed upgrade names the remaining nodes and how to continue", asyn
 
 Deno.test("upgrade --from resolves a relative path in the working directory, and keeps a server's address", async () => {
   const sources: unknown[] = [];
-  await using agent = new FakeAgent(({ query }) => {
-    sources.push(query["source"]);
+  await using agent = new FakeAgent(({ method, query }) => {
+    if (method === "POST") sources.push(query["source"]);
     return { From: "1.0.0", To: "1.1.0" };
   });
   for (const from of ["./new/fleet", "/opt/fleet", "https://releases.example/fleet"]) {
@@ -198,4 +198,18 @@ Deno.test("upgrade --from resolves a relative path in the working directory, and
     "/opt/fleet",
     "https://releases.example/fleet",
   ]);
+});
+
+Deno.test("an upgrade says beforehand that managers with autolock must be unlocked", async () => {
+  await using cluster = new Upgradable();
+  for (const AutoLockManagers of [true, false]) {
+    const Swarm = { Cluster: { Spec: { EncryptionConfig: { AutoLockManagers } } } };
+    cluster.before = ({ path }) => path === "/info" ? { Swarm } : undefined;
+    for (const more of [[], ["--all"]]) {
+      const { err } = await runFleet(["upgrade", "--dry-run", ...more], {
+        host: cluster.agent.host,
+      });
+      assert.equal(err.includes("fleet unlock"), AutoLockManagers, err);
+    }
+  }
 });
