@@ -7,6 +7,7 @@ import type { EventFeature } from "../api/events/cluster_event.ts";
 import type { DashboardFeature } from "../api/ui/dashboard_feature.ts";
 import type { ReaderJobs } from "../wiring/file_reader.ts";
 import type { RouteFeature } from "../api/routes/route.ts";
+import type { AccessFeature } from "../api/access/feature.ts";
 
 /** What a feature adds to the kernel. `src/wiring/features.ts` lists the features. */
 export interface Feature<Own extends object = object>
@@ -17,6 +18,7 @@ export interface Feature<Own extends object = object>
     WatchedFeature,
     EventFeature,
     RouteFeature,
+    AccessFeature,
     DashboardFeature,
     NodeFeature<Own> {
   readonly readerJobs?: Partial<ReaderJobs>;

@@ -13,6 +13,8 @@ import type { NodeCalls } from "../roles/exchange/node_calls.ts";
 import type { Leader } from "../roles/manager/cluster_work.ts";
 import type { Manager } from "../roles/manager/manager.ts";
 import type { FleetNode } from "../roles/node/fleet_node.ts";
+import type { OpenLogins } from "../api/ui/logins.ts";
+import type { FeatureParts } from "../api/routes/parts.ts";
 
 export type RunningTasks = Pick<Agent, "worker"> & Pick<DockerExecutor, "fetchImage">;
 
@@ -34,6 +36,8 @@ export interface Ports
   extends
     Partial<Pick<Backend, "findPerson" | "registryLogin">>,
     Pick<DockerExecutorOptions, "imageSources" | "imageSupport" | "volumeSupport"> {
+  readonly logins?: OpenLogins;
+  readonly routeParts?: FeatureParts;
   readonly dialRegistry?: () => Promise<Duplex>;
   readonly listVolumes?: ListVolumes;
   readonly witnessDoor?: () => WitnessDoor;

@@ -1,5 +1,6 @@
 import { globMatcher } from "../base/glob.ts";
 import type { Role } from "./roles.ts";
+import { FleetError } from "../base/errors.ts";
 
 /** A person who has an account, together with the account's rights. */
 export interface Person {
@@ -32,4 +33,14 @@ export interface FoundPerson {
   readonly unrecorded?: string;
   /** Name of the token that the client presented. */
   readonly token?: string;
+}
+
+/**
+ * Returns `person`, or throws if the request was authenticated with a token. A token must not be
+ * able to create a login that outlives the token.
+ * @throws FleetError forbidden
+ */
+export function ownLogin(person: Person, what: string): Person {
+  if (!person.byToken) return person;
+  throw new FleetError("forbidden", `a token cannot ${what}: log in as ${person.name}`);
 }

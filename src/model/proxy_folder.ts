@@ -11,3 +11,5 @@ export const PROXY_CONFIG = `${PROXY_FOLDER}/haproxy.cfg`;
 /** Whether a container runs with the proxy's configuration. */
 export const readsProxyFolder = (spec: ContainerSpec | undefined): boolean =>
   spec?.Args?.includes(PROXY_CONFIG) ?? false;
+
+export const PROXY_NAME = "fleet-proxy";

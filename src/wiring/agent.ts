@@ -29,8 +29,6 @@ import { findRemoteTask } from "../api/routes/containers/remote_containers.ts";
 import { remoteExchange } from "../api/routes/containers/remote_exchange.ts";
 import { admit, hasTokens } from "../api/access/admit.ts";
 import { whileStanding } from "../api/access/standing.ts";
-import { Passwords } from "../features/accounts/routes/passwords.ts";
-import { ScryptHasher } from "../features/accounts/adapters/password_hasher.ts";
 import { serveConnection } from "../api/front/front.ts";
 import type { FrontOptions } from "../api/front/front.ts";
 import type { Needs } from "../adapters/upgrade/going_back.ts";
@@ -40,6 +38,7 @@ import { answering } from "../roles/exchange/node_calls.ts";
 import type { OwnAnswers } from "../roles/exchange/node.ts";
 import { fleetRoutes } from "../api/routes/fleet_routes.ts";
 import { FEATURES } from "./features.ts";
+import { assert } from "../base/assert.ts";
 
 /**
  * The time limit for shutting down. After this time, the process exits even if some components are
@@ -93,20 +92,21 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     logger.log("error", messageOf(error));
     stopped.resolve(1);
   });
-  const passwords = new Passwords(new ScryptHasher(), realClock);
-  const api = apiByUser(node, engine, {
-    passwords,
-    uiLinks: () => ui?.links,
-    networks: () => local.networks?.state(),
-    meter: figures.meter,
-    tracer: local.tracer,
-  });
   const features: OpenFeatures = openFeatures({
     ...parts,
     env,
     node,
-    api,
+    api: (user) => api(user),
     tasks: () => local.tasks,
+  });
+  const { logins, routeParts } = features.ports;
+  assert(logins && routeParts, "the feature accounts is missing");
+  const api = apiByUser(node, engine, {
+    ...routeParts,
+    uiLinks: () => ui?.links,
+    networks: () => local.networks?.state(),
+    meter: figures.meter,
+    tracer: local.tracer,
   });
   const ownCalls = kernelCalls({
     ...parts,
@@ -118,7 +118,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     uiLinks: () => ui?.links,
   });
   const calls = answering([ownCalls, ...features.nodeCalls]);
-  const ui = await startUi(options, node, api, passwords);
+  const ui = await startUi(options, node, api, logins);
   const metrics = figures.serve(node);
   const dialEngine = () => engine.dial();
   const askEngine: EngineFetch = (target, init) => engine.raw(target, init);

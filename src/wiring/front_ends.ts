@@ -2,7 +2,6 @@ import type { AgentOptions } from "../../cli/environment.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import { probePort } from "../adapters/host/tcp_probe.ts";
 import { createApp } from "../api/app.ts";
-import type { Passwords } from "../features/accounts/routes/passwords.ts";
 import type { Backend } from "../api/backend.ts";
 import { requestRoute } from "../api/request_route.ts";
 import type { Meter } from "../base/meter.ts";
@@ -15,6 +14,8 @@ import type { Person } from "../model/person.ts";
 import { FEATURES } from "./features.ts";
 import { fleetRoutes } from "../api/routes/fleet_routes.ts";
 import type { AppOptions } from "../api/app.ts";
+import type { OpenLogins } from "../api/ui/logins.ts";
+import type { FeatureParts } from "../api/routes/parts.ts";
 
 export type Api = (user: string, person?: Person) => (request: Request) => Promise<Response>;
 
@@ -28,7 +29,7 @@ const MAX_USERS = 64;
 export function apiByUser(
   backend: Backend,
   engine: Engine,
-  { meter, tracer, ...shown }: Pick<AppOptions, "uiLinks" | "networks" | "passwords"> & {
+  { meter, tracer, ...shown }: Pick<AppOptions, "uiLinks" | "networks"> & FeatureParts & {
     readonly meter: Meter | undefined;
     readonly tracer: Tracer | undefined;
   },
@@ -76,7 +77,7 @@ export async function startUi(
   { uiAddr, uiCert, uiKey }: AgentOptions,
   backend: Backend,
   api: Api,
-  passwords: Passwords,
+  logins: OpenLogins,
 ): Promise<RunningUi | undefined> {
   if (!uiAddr) return undefined;
   const { serveUi } = await import("./ui.ts");
@@ -86,7 +87,7 @@ export async function startUi(
     ...(uiKey ? { keyFile: uiKey } : {}),
     backend,
     api,
-    passwords,
+    logins,
   });
   backend.log("info", `the dashboard is on ${ui.url}: fleet ui logs you in`);
   return ui;

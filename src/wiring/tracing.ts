@@ -24,7 +24,12 @@ type Handler = (request: Request) => Promise<Response>;
  * Routes that start this node's background loops. The loops run forever, so they must not become
  * part of the trace of the request that started them.
  */
-const STARTS_LOOPS = new Set(["/swarm/init", "/swarm/join", "/swarm/unlock", "/fleet/restore"]);
+const STARTS_LOOPS = new Set([
+  "/swarm/init",
+  "/swarm/join",
+  "/swarm/unlock",
+  "/fleet/backup/restore",
+]);
 
 /**
  * Records a span for each request. The span belongs to the caller's trace if the request has a

@@ -3,15 +3,13 @@ import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { createUi } from "../api/ui/app.ts";
 import { UiSessions } from "../api/ui/sessions.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
-import type { BegunLogin } from "../features/accounts/adapters/open_id.ts";
-import type { Passwords } from "../features/accounts/routes/passwords.ts";
 import type { Backend } from "../api/backend.ts";
-import type { SignOnProvider } from "../features/accounts/routes/sign_on_page.ts";
 import { composeReaderOf } from "./file_reader.ts";
 import { loadUiAssets } from "./ui_assets.ts";
 import type { Person } from "../model/person.ts";
 import { FEATURES } from "./features.ts";
 import type { UiLinks } from "../api/routes/parts.ts";
+import type { OpenLogins } from "../api/ui/logins.ts";
 
 export interface ServeUiOptions {
   readonly address: string;
@@ -23,7 +21,7 @@ export interface ServeUiOptions {
   readonly keyFile?: string;
   readonly backend: Backend;
   readonly api: (user: string, person?: Person) => (request: Request) => Promise<Response>;
-  readonly passwords: Passwords;
+  readonly logins: OpenLogins;
 }
 
 export interface RunningUi {
@@ -56,9 +54,8 @@ export async function serveUi(options: ServeUiOptions): Promise<RunningUi> {
     secure: tls !== undefined,
     asset: (path) => assets.get(path),
     api: options.api,
-    passwords: options.passwords,
+    logins: options.logins,
     readerOf: composeReaderOf,
-    signOn: lazySignOn(),
     upgrade: (request, { protocol }) => Deno.upgradeWebSocket(request, { protocol }),
   });
   const server = serveHttp({
@@ -84,19 +81,6 @@ export async function serveUi(options: ServeUiOptions): Promise<RunningUi> {
       ui.close();
       await server.close();
     },
-  };
-}
-
-/** The provider of single sign-on; its code is loaded at the first login. */
-function lazySignOn(): SignOnProvider<BegunLogin> {
-  let loaded: Promise<SignOnProvider<BegunLogin>> | undefined;
-  const provider = () =>
-    loaded ??= import("../features/accounts/adapters/open_id.ts").then(({ OpenIdProvider }) =>
-      new OpenIdProvider()
-    );
-  return {
-    begin: async (...args) => await (await provider()).begin(...args),
-    finish: async (...args) => await (await provider()).finish(...args),
   };
 }
 

@@ -71,7 +71,7 @@ Deno.test("only a feature reads its tables and calls its methods", async () => {
     if (file.endsWith("_test.ts")) continue;
     const text = await Deno.readTextFile(fromRoot(file));
     const uses =
-      /\b(?:(?:view|tx|store)\.\w+\(|lookUp\(\w+, |table === |(?:call|perform)\()\s*"([\w.-]+)"/g;
+      /\b(?:(?:view|tx|store)\.\w+\(|lookUp\(\w+, |table [=!]== |(?:call|perform)\()\s*"([\w.-]+)"/g;
     for (const [, used = ""] of text.matchAll(uses)) {
       const owner = FEATURES.find(({ tables, methods = {} }) => used in tables || used in methods);
       // The rules on data are the kernel's.

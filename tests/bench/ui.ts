@@ -15,6 +15,7 @@ import { launchBrowser } from "../browser/support/browser.ts";
 import { fakePasswords, noSignOn } from "../support/fake_access.ts";
 import { FakeCluster } from "../support/fake_cluster.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
+import { logins } from "../../src/features/accounts/routes/log_in.ts";
 
 const TASKS = 5_000;
 const NODES = 100;
@@ -57,8 +58,7 @@ async function serveFakeUi(tasks: number, port: number) {
     secure: false,
     asset: (path) => assets.get(path),
     api: () => () => Promise.resolve(Response.json({}, { status: 404 })),
-    passwords: fakePasswords(),
-    signOn: noSignOn,
+    logins: logins(fakePasswords(), noSignOn),
     upgrade: (request, { protocol }) => Deno.upgradeWebSocket(request, { protocol }),
   });
   const server = serveHttp({

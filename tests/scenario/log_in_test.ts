@@ -14,6 +14,7 @@ import { ManualClock } from "../support/manual_clock.ts";
 import { api } from "./cluster_api.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
+import { logins } from "../../src/features/accounts/routes/log_in.ts";
 
 const HOST = "fleet.test:2380";
 const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };
@@ -48,8 +49,7 @@ async function world() {
       secure: false,
       asset: () => undefined,
       api: made.appOf,
-      passwords: made.passwords,
-      signOn: noSignOn,
+      logins: logins(made.passwords, noSignOn),
       upgrade: () => {
         const socket = new FakeSocket();
         sockets.push(socket);

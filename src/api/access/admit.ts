@@ -12,6 +12,7 @@ import { clientOfCertificate, clientOfToken, isStanding, tokenIn } from "./ident
 import type { Client } from "./identify.ts";
 import type { Person } from "../../model/person.ts";
 import type { Access } from "./actions.ts";
+import { accessFeatures } from "./feature.ts";
 
 type App = (request: Request) => Promise<Response>;
 
@@ -99,6 +100,6 @@ async function clientOf(
  */
 export async function hasTokens(backend: Backend): Promise<boolean> {
   if (!backend.localState().manager) return false;
-  const look = (view: View) => [...view.all("user")].some(({ Tokens }) => Tokens.length > 0);
+  const look = (view: View) => accessFeatures(view).some((one) => one.hasTokens?.(view));
   return await backend.read(look).then(({ value }) => value, () => false);
 }

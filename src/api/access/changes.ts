@@ -11,6 +11,7 @@ import { isUpkeep } from "./upkeep.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
 import { coversStack } from "../../model/person.ts";
 import type { Person } from "../../model/person.ts";
+import { accessFeatures } from "./feature.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 type Check<M extends ControlMethod> = (view: View, person: Person, args: ControlArgs<M>) => void;
@@ -63,10 +64,6 @@ const CHECKS: { readonly [M in ControlMethod]?: Check<M> } = {
   "config.remove": (view, person, args) => checkFile(view, person, "config", args),
   "config.rotate": (view, person, { id, labels }) =>
     checkRotation(view, person, "config", id, labels),
-  "user.set-password": checkSelf,
-  "user.create-token": checkSelf,
-  "user.remove-token": checkSelf,
-  "user.end-sessions": checkSelf,
 };
 
 /**
@@ -81,6 +78,9 @@ export function checkChange<M extends ControlMethod>(
   args: ControlArgs<M>,
 ): void {
   if (person.role === "administrator") return;
+  if (accessFeatures(view).some((one) => one.ownMethods?.includes(method))) {
+    return checkSelf(view, person, args as { id: string });
+  }
   const check = CHECKS[method] as Check<M> | undefined;
   if (!check) throw refusal(person, `ask for ${method}`);
   check(view, person, args);

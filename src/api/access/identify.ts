@@ -1,6 +1,7 @@
 import { FleetError, kindOf } from "../../base/errors.ts";
 import type { Backend } from "../backend.ts";
 import type { FoundPerson, Person } from "../../model/person.ts";
+import { accessFeatures } from "./feature.ts";
 
 /** A client of the API: its name in the audit log, and its account if it has one. */
 export interface Client {
@@ -70,7 +71,10 @@ function clientOf({ person, disabled }: FoundPerson, way: string): Required<Clie
 /** Records that a token was used, at most once a day per token. Failures are ignored. */
 function recordUse(backend: Backend, { person, unrecorded }: FoundPerson): void {
   if (unrecorded === undefined) return;
-  void backend.call("user.token-used", { id: person.id, token: unrecorded }).catch(() => {});
+  const use = { id: person.id, token: unrecorded };
+  void backend.read(accessFeatures)
+    .then(({ value }) => Promise.all(value.map((one) => one.recordTokenUse?.(backend, use))))
+    .catch(() => {});
 }
 
 export async function hashOfToken(token: string): Promise<string> {

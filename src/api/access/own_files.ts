@@ -1,5 +1,4 @@
 import { FleetError } from "../../base/errors.ts";
-import { PROXY_NAME } from "../../features/domains/core/proxy_service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { AUTHOR_LABEL, VERSION_LABEL } from "../../model/stack_version.ts";
 import type { View } from "../../model/view.ts";
@@ -8,6 +7,7 @@ import { deployersReachHosts, hostAccessOf } from "./host_access.ts";
 import { stackOf } from "./uses.ts";
 import { coversStack } from "../../model/person.ts";
 import type { Person } from "../../model/person.ts";
+import { PROXY_NAME } from "../../model/proxy_folder.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 type Named = { readonly Name?: string; readonly Labels?: Labels };
@@ -26,7 +26,9 @@ export function checkName(person: Person, { Name = "", Labels }: Named, kind: st
       "forbidden",
       `the name ${Name} belongs to ${owner}: choose another name for the ${kind}`,
     );
-  if (Name.toLowerCase() === PROXY_NAME) throw taken("fleet");
+  if (Name.toLowerCase() === PROXY_NAME) {
+    throw taken("fleet");
+  }
   if (stacks === undefined || stacks.includes("*")) return;
   if (kind === "config" && isKept(Labels) && Name.startsWith(`${keptName(stack)}.`)) return;
   if (!isNameOf(stack, Name)) {

@@ -8,13 +8,12 @@ import type { Service } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { View } from "../../model/view.ts";
 import { volumesToMark } from "./added_volumes.ts";
-import { checkDomains, checkTakeOver } from "../../features/domains/routes/rights.ts";
 import { addedHostAccess, deployersReachHosts, hostAccessOf } from "./host_access.ts";
-import { checkImages } from "../../features/images/routes/rights.ts";
 import { withoutRotations } from "./rotated_files.ts";
 import { isUpkeep } from "./upkeep.ts";
 import { checkUses, stackOf } from "./uses.ts";
 import type { Person } from "../../model/person.ts";
+import { accessFeatures } from "./feature.ts";
 
 const reachesHosts = (view: View, { role }: Person): boolean =>
   role === "deployer" && deployersReachHosts(view);
@@ -28,9 +27,10 @@ function checkResult(view: View, person: Person, spec: ServiceSpec, before?: Ser
     ? person
     : { ...person, stacks: [stack] };
   checkUses(view, giver, spec, before);
-  checkImages(view, giver, spec, before);
-  checkDomains(view, person, spec, before);
-  checkTakeOver(view, person, spec, before);
+  for (const { useChecks = [], specChecks = [] } of accessFeatures(view)) {
+    for (const check of useChecks) check(view, giver, spec, before);
+    for (const check of specChecks) check(view, person, spec, before);
+  }
 }
 
 /** The service's spec without the container labels that nodes ignore. They give no access. */

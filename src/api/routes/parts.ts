@@ -1,7 +1,6 @@
 import type { Continued, LinkedAccount, UiRole } from "../ui/sessions.ts";
 import type { Hono } from "hono";
 import type { Backend } from "../backend.ts";
-import type { Passwords } from "../../features/accounts/routes/passwords.ts";
 import type { ComposeReader } from "../stacks/compose_reader.ts";
 import type { EngineFetch } from "../engine_fetch.ts";
 import type { EventHistory } from "../events/event_history.ts";
@@ -30,12 +29,15 @@ export interface RouteParts extends SharedParts {
   readonly engine: EngineFetch;
 }
 
-export interface SharedParts {
+/** What features make for their own routes. They add their fields with `declare module`. */
+// deno-lint-ignore no-empty-interface
+export interface FeatureParts {}
+
+export interface SharedParts extends FeatureParts {
   /** The name under which the audit log records the user. */
   readonly actor: string;
   /** The user's account; users without an account may do everything. */
   readonly person?: Person | undefined;
-  readonly passwords: Passwords;
   /**
    * The most recent cluster events, going back no further than this node's start. All users share
    * this history.

@@ -1,5 +1,4 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { findImage } from "../../features/images/core/catalogue.ts";
 import type { PlannedFile } from "../../core/stack/apply_plan.ts";
 import type { DesiredStack } from "../../core/stack/desired.ts";
 import { checkStackName, STACK_LABEL } from "../../core/stack/naming.ts";
@@ -21,6 +20,7 @@ import { refusalsOf } from "./refusals.ts";
 import { stackWarnings } from "../../core/stack/warnings.ts";
 import { clusterImage } from "../../model/cluster_image.ts";
 import type { Person } from "../../model/person.ts";
+import { accessFeatures } from "../access/feature.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -138,7 +138,9 @@ function missingImages(view: View, { services }: StackPlan): string[] {
   return services.flatMap(({ name, spec, current }) => {
     const image = clusterImage(imageOf(spec));
     if (!image || imageOf(spec) === imageOf(current?.Spec)) return [];
-    if (findImage(view, image.name, image.reference)) return [];
+    if (accessFeatures(view).some((one) => one.hasImage?.(view, image.name, image.reference))) {
+      return [];
+    }
     return [
       `service ${name}: its image has not been built: use fleet stack deploy where its sources are, or take build: out of the file`,
     ];

@@ -6,7 +6,6 @@ import { isPlainPath } from "../../base/plain_path.ts";
 import type { Random } from "../../base/random.ts";
 import { noteRefusedRequest } from "../access/refusals.ts";
 import { standingStream } from "../access/standing.ts";
-import type { Passwords } from "../../features/accounts/routes/passwords.ts";
 import { asActor } from "../actor.ts";
 import type { Backend } from "../backend.ts";
 import { errorResponse } from "../error_status.ts";
@@ -22,7 +21,6 @@ import { checkForwarded, checkPlan } from "./rights.ts";
 import { isSameOrigin, securityHeaders } from "./security.ts";
 import { crossSite, sessionRoutes } from "./session_routes.ts";
 import type { Variables } from "./session_routes.ts";
-import type { SignOnProvider } from "../../features/accounts/routes/sign_on_page.ts";
 import type { UiSession, UiSessions } from "./sessions.ts";
 import type { ComposeReader } from "../stacks/compose_reader.ts";
 import { stackPlan } from "../stacks/plan.ts";
@@ -36,6 +34,7 @@ import type { Person } from "../../model/person.ts";
 import type { DashboardFeature } from "./dashboard_feature.ts";
 import { fleetRoutes } from "../routes/fleet_routes.ts";
 import type { RouteFeature } from "../routes/route.ts";
+import type { OpenLogins } from "./logins.ts";
 
 /** A static file of the dashboard, already compressed. */
 export interface UiAsset {
@@ -59,8 +58,7 @@ export interface UiOptions {
    * (`person`), the account's permissions apply.
    */
   readonly api: (user: string, person?: Person) => (request: Request) => Promise<Response>;
-  readonly passwords: Passwords;
-  readonly signOn: SignOnProvider;
+  readonly logins: OpenLogins;
   readonly upgrade: WebSocketUpgrade;
   readonly readerOf?: (user: string) => ComposeReader;
 }
@@ -113,14 +111,8 @@ export function createUi(options: UiOptions): {
     });
   }
 
-  sessionRoutes(app, options);
-  const forgetUsers = backend.watch((changes) => {
-    for (const { table, op, object } of changes) {
-      if (table !== "user") continue;
-      const known = op === "remove" || object.Spec.Disabled ? [] : object.Sessions;
-      sessions.keepOnly(object.ID, new Set(known.map(({ ID }) => ID)));
-    }
-  });
+  const logins = options.logins(options);
+  sessionRoutes(app, options, logins);
 
   app.get("/live/snapshot", async (c) => compressed(c, await feed.snapshot()));
   app.get("/live/history/:service", (c) => c.json(feed.history(c.req.param("service"))));
@@ -281,7 +273,7 @@ export function createUi(options: UiOptions): {
   return {
     fetch: async (request, address = "") => await app.fetch(request, { address }),
     close: () => {
-      forgetUsers();
+      logins.close();
       feed.close();
     },
   };

@@ -9,6 +9,7 @@ import { MAX_STREAMS } from "./event_stream.ts";
 import { LINK_LIFE_MS, SESSION_LIFE_MS, UiSessions } from "./sessions.ts";
 import type { UiRole } from "./sessions.ts";
 import { FEATURES } from "../../wiring/features.ts";
+import { logins } from "../../features/accounts/routes/log_in.ts";
 
 const HOST = "fleet.test:2380";
 const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };
@@ -38,8 +39,7 @@ function setUp(
       const headers = { "content-type": contentType() };
       return Promise.resolve(new Response('{"ok":true}', { headers }));
     },
-    passwords: fakePasswords(),
-    signOn: noSignOn,
+    logins: logins(fakePasswords(), noSignOn),
     upgrade: () => {
       throw new Error("no socket in this test");
     },

@@ -1,17 +1,11 @@
 import type { Context, Hono } from "hono";
-import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
 import { parseJson } from "../../base/parse_json.ts";
 import { clientOfToken, isStanding, tokenIn } from "../access/identify.ts";
-import type { Passwords } from "../../features/accounts/routes/passwords.ts";
-import type { Backend } from "../backend.ts";
 import { bodyText } from "./body.ts";
-import { LogIn } from "../../features/accounts/routes/log_in.ts";
-import type { Origin } from "../../features/accounts/routes/log_in.ts";
 import { cookiesOf, endedCookie, isSameOrigin, pageSecretOf, sessionCookie } from "./security.ts";
-import type { UiSession, UiSessions } from "./sessions.ts";
-import { SignOns } from "../../features/accounts/routes/sign_on_page.ts";
-import type { SignOnProvider } from "../../features/accounts/routes/sign_on_page.ts";
+import type { UiSession } from "./sessions.ts";
+import type { LoginParts, Logins, Origin } from "./logins.ts";
 
 export interface Variables {
   Variables: {
@@ -27,12 +21,7 @@ export interface Variables {
   };
 }
 
-interface SessionOptions {
-  readonly backend: Backend;
-  readonly sessions: UiSessions;
-  readonly clock: Clock;
-  readonly passwords: Passwords;
-  readonly signOn: SignOnProvider;
+interface SessionOptions extends LoginParts {
   /** Whether browsers use https. */
   readonly secure: boolean;
 }
@@ -54,10 +43,8 @@ const COOKIE_ALONE =
  * The routes that begin and end sessions, and the middleware that guards all routes that need a
  * session.
  */
-export function sessionRoutes(app: Hono<Variables>, options: SessionOptions): void {
-  const { backend, sessions, clock, passwords, signOn, secure } = options;
-  const logIn = new LogIn({ backend, sessions, passwords, nowMs: () => clock.now() });
-  const signOns = new SignOns(backend, clock, signOn);
+export function sessionRoutes(app: Hono<Variables>, options: SessionOptions, logIn: Logins): void {
+  const { backend, sessions, clock, secure } = options;
 
   const about = ({ role, user, person, csrf, expiresAtMs }: UiSession) => ({
     role,
@@ -74,9 +61,7 @@ export function sessionRoutes(app: Hono<Variables>, options: SessionOptions): vo
     const origin: Origin = { address: c.env?.address ?? "", signal: c.req.raw.signal };
     const { link, name, password, answer } = textsIn(await bodyText(c.req.raw, MAX_LOG_IN_BYTES));
     if (link !== undefined) return await logIn.byLink(link, origin);
-    if (answer !== undefined) {
-      return await logIn.of(await signOns.finish(answer, origin.signal), origin);
-    }
+    if (answer !== undefined) return await logIn.bySignOn(answer, origin);
     if (name !== undefined && password !== undefined) {
       return await logIn.byPassword(name, password, origin);
     }
@@ -97,16 +82,10 @@ export function sessionRoutes(app: Hono<Variables>, options: SessionOptions): vo
     c.header("set-cookie", sessionCookie(session, othersIn(c), { secure, nowMs: clock.now() }));
     return c.json(about(session));
   });
-  /** Lists the login methods that the login page should offer. */
-  app.get("/log-in", async (c) => {
-    const { value: passwords } = await backend.read((view) =>
-      [...view.all("user")].some(({ Password }) => Password !== undefined)
-    );
-    return c.json({ passwords, signOn: await signOns.name() ?? null });
-  });
+  app.get("/log-in", async (c) => c.json(await logIn.ways()));
   app.post("/log-in/sign-on", async (c) => {
     if (!isSameOrigin(c.req.raw)) throw crossSite();
-    return c.json(await signOns.begin(`${new URL(c.req.header("origin")!).origin}/`));
+    return c.json(await logIn.beginSignOn(`${new URL(c.req.header("origin")!).origin}/`));
   });
 
   const guard = async (c: Context<Variables>, next: () => Promise<void>) => {

@@ -6,6 +6,7 @@ import { fakePasswords, noSignOn } from "../../../tests/support/fake_access.ts";
 import { createUi } from "./app.ts";
 import { UiSessions } from "./sessions.ts";
 import { FEATURES } from "../../wiring/features.ts";
+import { logins } from "../../features/accounts/routes/log_in.ts";
 
 /** Deno's WebSocket constructor also accepts headers. */
 const Socket = WebSocket as unknown as new (
@@ -44,8 +45,7 @@ async function serve(text: string) {
       const headers = { "content-type": "application/vnd.docker.raw-stream" };
       return Promise.resolve(new Response(body, { headers }));
     },
-    passwords: fakePasswords(),
-    signOn: noSignOn,
+    logins: logins(fakePasswords(), noSignOn),
     upgrade: (request, { protocol }) => Deno.upgradeWebSocket(request, { protocol }),
   });
   const server = Deno.serve(

@@ -6,6 +6,7 @@ import { realClock } from "../../adapters/host/real_clock.ts";
 import { userRoutes } from "./routes/users.ts";
 import { accountRoutes } from "./routes/account.ts";
 import { signOnRoutes } from "./routes/sign_on.ts";
+import { ports } from "./wiring/ports.ts";
 
 export const accounts: Feature<Accounts> = {
   name: "accounts",
@@ -21,6 +22,9 @@ export const accounts: Feature<Accounts> = {
     });
     return own;
   },
-  ports: (own) => ({ findPerson: (proof) => own.find(proof) }),
+  ports,
   managerCalls: (table, manager) => registerAccountRoute(table, manager, realClock),
+  ownMethods: ["user.set-password", "user.create-token", "user.remove-token", "user.end-sessions"],
+  hasTokens: (view) => [...view.all("user")].some(({ Tokens }) => Tokens.length > 0),
+  recordTokenUse: (backend, use) => backend.call("user.token-used", use),
 };

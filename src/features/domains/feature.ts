@@ -8,6 +8,7 @@ import { domainTools } from "./wiring/tools.ts";
 import { startDomains } from "./leader/leader_domains.ts";
 import { problems } from "./core/problems.ts";
 import { domainRoutes } from "./routes/domains.ts";
+import { checkDomains, checkTakeOver } from "./routes/rights.ts";
 
 export const domains: Feature<OwnProxy> = {
   name: "domains",
@@ -24,4 +25,5 @@ export const domains: Feature<OwnProxy> = {
   ports: (own) => ({ beginProxy: (taskFolder) => own.begin(taskFolder) }),
   nodeCalls: (own) => own.calls(),
   lead: (leader) => startDomains(leader.group, { ...leader, tools: domainTools }),
+  specChecks: [checkDomains, checkTakeOver],
 };

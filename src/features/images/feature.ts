@@ -6,6 +6,8 @@ import { dialLoopback } from "./adapters/loopback.ts";
 import { registerImageRoute } from "./leader/route.ts";
 import { imageRoutes } from "./routes/images.ts";
 import { registryRoutes } from "./routes/registries.ts";
+import { checkImages } from "./routes/rights.ts";
+import { findImage } from "./core/catalogue.ts";
 
 export const images: Feature<OwnImages> = {
   name: "images",
@@ -23,4 +25,6 @@ export const images: Feature<OwnImages> = {
   nodeCalls: (own) => own.calls(),
   managerCalls: (table, manager, own) => registerImageRoute(table, () => own.leaderOn(manager())),
   lead: (leader, own) => own.lead(leader),
+  useChecks: [checkImages],
+  hasImage: (view, name, reference) => findImage(view, name, reference) !== undefined,
 };

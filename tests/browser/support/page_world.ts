@@ -21,6 +21,7 @@ import { loadUiAssets } from "../../../src/wiring/ui_assets.ts";
 import { api } from "../../scenario/cluster_api.ts";
 import { cuttablePort } from "./cuttable_port.ts";
 import { FEATURES } from "../../../src/wiring/features.ts";
+import { logins } from "../../../src/features/accounts/routes/log_in.ts";
 
 export interface WorldOptions {
   readonly nodes?: readonly string[];
@@ -172,8 +173,7 @@ export async function pageWorld(
       if (request.method !== "GET") converge();
       return response;
     },
-    passwords: made.passwords,
-    signOn: new OpenIdProvider(),
+    logins: logins(made.passwords, new OpenIdProvider()),
     upgrade: (request, { protocol }) => Deno.upgradeWebSocket(request, { protocol }),
   });
   const server = Deno.serve(

@@ -1,9 +1,9 @@
 import { FleetError } from "../../../base/errors.ts";
 import { obj, opt, str } from "../../../model/json.ts";
 import { LINK_LIFE_MS } from "../../ui/sessions.ts";
-import { ownLogin } from "../../../features/accounts/routes/account.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
+import { ownLogin } from "../../../model/person.ts";
 
 /**
  * `POST /fleet/ui/links` creates links to the dashboard. A client on the Unix socket may choose any

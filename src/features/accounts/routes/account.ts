@@ -5,6 +5,7 @@ import { createToken, findUser, shownUser, TokenBody } from "./users.ts";
 import type { Person } from "../../../model/person.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
+import { ownLogin } from "../../../model/person.ts";
 
 const PasswordBody = obj({ Old: str, New: str });
 
@@ -84,13 +85,3 @@ export const accountRoutes: readonly Route[] = [
     },
   }),
 ];
-
-/**
- * Returns `person`, or throws if the request was authenticated with a token. A token must not be
- * able to create a login that outlives the token.
- * @throws FleetError forbidden
- */
-export function ownLogin(person: Person, what: string): Person {
-  if (!person.byToken) return person;
-  throw new FleetError("forbidden", `a token cannot ${what}: log in as ${person.name}`);
-}

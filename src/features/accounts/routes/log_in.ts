@@ -3,29 +3,47 @@ import { isCurrent, personOf } from "../model/user.ts";
 import type { User } from "../model/user.ts";
 import type { View } from "../../../model/view.ts";
 import type { Passwords } from "./passwords.ts";
-import type { Backend } from "../../../api/backend.ts";
 import { SESSION_LIFE_MS } from "../../../api/ui/sessions.ts";
-import type { Link, UiRole, UiSession, UiSessions } from "../../../api/ui/sessions.ts";
+import type { Link, UiRole, UiSession } from "../../../api/ui/sessions.ts";
+import type { LoginParts, Logins, OpenLogins, Origin } from "../../../api/ui/logins.ts";
+import { SignOns } from "./sign_on_page.ts";
+import type { SignOnProvider } from "./sign_on_page.ts";
 
-export interface Origin {
-  /** The browser's address. */
-  readonly address: string;
-  readonly signal: AbortSignal;
-}
+export const logins = (passwords: Passwords, provider: SignOnProvider): OpenLogins => (parts) =>
+  new LogIn({ ...parts, passwords }, provider);
 
-export interface LogInOptions {
-  readonly backend: Backend;
-  readonly sessions: UiSessions;
-  readonly passwords: Passwords;
-  readonly nowMs: () => number;
-}
+type Options = LoginParts & { readonly passwords: Passwords };
 
-/** Begins, checks and ends sessions of the dashboard. */
-export class LogIn {
-  readonly #options: LogInOptions;
+class LogIn implements Logins {
+  readonly close: () => void;
+  readonly #options: Options;
+  readonly #signOns: SignOns<unknown>;
 
-  constructor(options: LogInOptions) {
-    this.#options = options;
+  constructor(options: Options, provider: SignOnProvider) {
+    const { backend, sessions, clock } = this.#options = options;
+    this.#signOns = new SignOns(backend, clock, provider);
+    this.close = backend.watch((changes) => {
+      for (const { table, op, object } of changes) {
+        if (table !== "user") continue;
+        const known = op === "remove" || object.Spec.Disabled ? [] : object.Sessions;
+        sessions.keepOnly(object.ID, new Set(known.map(({ ID }) => ID)));
+      }
+    });
+  }
+
+  async ways(): ReturnType<Logins["ways"]> {
+    const { value: passwords } = await this.#options.backend.read((view) =>
+      [...view.all("user")].some(({ Password }) => Password !== undefined)
+    );
+    return { passwords, signOn: await this.#signOns.name() ?? null };
+  }
+
+  beginSignOn(redirectUri: string): ReturnType<Logins["beginSignOn"]> {
+    return this.#signOns.begin(redirectUri);
+  }
+
+  async bySignOn(answer: string, origin: Origin): Promise<UiSession> {
+    return await this.of(await this.#signOns.finish(answer, origin.signal), origin);
   }
 
   /** @throws FleetError unauthorized */
@@ -67,19 +85,21 @@ export class LogIn {
    * changed
    */
   async of(user: User, { address, signal }: Origin): Promise<UiSession> {
-    const { backend, nowMs } = this.#options;
+    const { backend, clock } = this.#options;
     const args = { id: user.ID, lifeMs: SESSION_LIFE_MS, from: address };
     const actor = `${user.Spec.Name} (dashboard)`;
     const { session } = await backend.call("user.log-in", args, signal, actor);
     // The account's rights and password may have changed since `user` was read.
     const { value: now } = await backend.read((view) => view.get("user", user.ID));
-    if (!now || now.Password !== user.Password || !hasSession(now, session, nowMs())) throw ended();
+    if (!now || now.Password !== user.Password || !hasSession(now, session, clock.now())) {
+      throw ended();
+    }
     return this.#open(now, session);
   }
 
   /** Resumes a session that was started on another manager. */
   #continue(user: User, session: string, link: Link): UiSession {
-    if (!hasSession(user, session, this.#options.nowMs())) throw ended();
+    if (!hasSession(user, session, this.#options.clock.now())) throw ended();
     return this.#open(user, session, link);
   }
 
@@ -93,10 +113,10 @@ export class LogIn {
   /** @throws FleetError unauthorized when the person's session was ended anywhere in the cluster */
   async confirm({ id, person }: UiSession): Promise<void> {
     if (!person) return;
-    const { backend, sessions, nowMs } = this.#options;
+    const { backend, sessions, clock } = this.#options;
     const look = (view: View) => {
       const user = view.get("user", person.id);
-      return user !== undefined && hasSession(user, person.session ?? "", nowMs());
+      return user !== undefined && hasSession(user, person.session ?? "", clock.now());
     };
     if ((await backend.read(look)).value) return;
     sessions.end(id);

@@ -169,3 +169,9 @@ function networkOf(address: string): string {
   const zeros = Array<string>(Math.max(0, 8 - before.length - after.length)).fill("0");
   return [...before, ...zeros, ...after].slice(0, 4).join(":");
 }
+
+declare module "../../../api/routes/parts.ts" {
+  interface FeatureParts {
+    readonly passwords: Passwords;
+  }
+}

@@ -10,10 +10,11 @@ import { clusterOf } from "../../../model/view.ts";
 import type { ControlContext } from "../../../core/control/context.ts";
 import { ensureIngress } from "../../../core/control/networks.ts";
 import { checkPublishedPorts } from "../../../core/control/published_ports.ts";
-import { PROXY_NAME, proxySpec } from "./proxy_service.ts";
+import { proxySpec } from "./proxy_service.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { ownLabel } from "../../../model/own_labels.ts";
 import type { Settled } from "../../../core/control/feature.ts";
+import { PROXY_NAME } from "../../../model/proxy_folder.ts";
 
 type Context = Pick<ControlContext, "tx" | "newId">;
 

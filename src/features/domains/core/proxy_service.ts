@@ -1,9 +1,13 @@
 import { NS_PER_MS } from "../../../base/duration.ts";
-import { PROXY_CONFIG, PROXY_FOLDER, PROXY_SOCKETS } from "../../../model/proxy_folder.ts";
+import {
+  PROXY_CONFIG,
+  PROXY_FOLDER,
+  PROXY_NAME,
+  PROXY_SOCKETS,
+} from "../../../model/proxy_folder.ts";
 import { WEB_PORTS } from "../../../model/service_domains.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 
-export const PROXY_NAME = "fleet-proxy";
 /** Long-term release of May 2025, maintained until 2030. */
 const IMAGE = "haproxy:3.2-alpine";
 const STOP_MS = 10_000;

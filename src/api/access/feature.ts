@@ -1,0 +1,23 @@
+import type { ControlMethod } from "../../core/control/methods.ts";
+import type { StoredFeature } from "../../model/objects.ts";
+import type { Person } from "../../model/person.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
+import type { View } from "../../model/view.ts";
+import type { Backend } from "../backend.ts";
+
+/** @throws FleetError forbidden if `spec` adds something that the person may not give */
+type SpecCheck = (view: View, person: Person, spec: ServiceSpec, before?: ServiceSpec) => void;
+
+/** What a feature adds to the checks of requests. */
+export interface AccessFeature extends StoredFeature {
+  /** Checks the objects that a service uses. A maintainer has only the service's stack here. */
+  readonly useChecks?: readonly SpecCheck[];
+  readonly specChecks?: readonly SpecCheck[];
+  /** Methods that everybody may call with the `id` of their own account. */
+  readonly ownMethods?: readonly ControlMethod[];
+  hasImage?(view: View, name: string, reference: string): boolean;
+  hasTokens?(view: View): boolean;
+  recordTokenUse?(backend: Backend, use: { id: string; token: string }): Promise<unknown>;
+}
+
+export const accessFeatures = (view: View): readonly AccessFeature[] => view.features;

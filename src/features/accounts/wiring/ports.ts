@@ -1,0 +1,28 @@
+import { realClock } from "../../../adapters/host/real_clock.ts";
+import type { Ports } from "../../node_part.ts";
+import type { BegunLogin } from "../adapters/open_id.ts";
+import { ScryptHasher } from "../adapters/password_hasher.ts";
+import type { Accounts } from "../node/accounts.ts";
+import { logins } from "../routes/log_in.ts";
+import { Passwords } from "../routes/passwords.ts";
+import type { SignOnProvider } from "../routes/sign_on_page.ts";
+
+export function ports(accounts: Accounts): Ports {
+  const passwords = new Passwords(new ScryptHasher(), realClock);
+  return {
+    findPerson: (proof) => accounts.find(proof),
+    logins: logins(passwords, lazySignOn()),
+    routeParts: { passwords },
+  };
+}
+
+/** The provider of single sign-on; its code is loaded at the first login. */
+function lazySignOn(): SignOnProvider<BegunLogin> {
+  let loaded: Promise<SignOnProvider<BegunLogin>> | undefined;
+  const provider = () =>
+    loaded ??= import("../adapters/open_id.ts").then(({ OpenIdProvider }) => new OpenIdProvider());
+  return {
+    begin: async (...args) => await (await provider()).begin(...args),
+    finish: async (...args) => await (await provider()).finish(...args),
+  };
+}
