@@ -58,6 +58,8 @@ Deno.test("Node can install and use the packed client", async () => {
       "package/mod.d.ts",
       "package/mod.js",
       "package/package.json",
+      "package/routes.d.ts",
+      "package/routes.js",
       "package/types.d.ts",
       "package/types.js",
     ]);
