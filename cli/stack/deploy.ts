@@ -1,4 +1,4 @@
-import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
+import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { applyPlan } from "../../src/core/stack/apply_plan.ts";
 import type { Deployment } from "../../src/core/stack/apply_plan.ts";
 import { planStack, pruneProblem, withResolvedImage } from "../../src/core/stack/plan.ts";
@@ -13,7 +13,8 @@ import type { Policy } from "../../src/model/cluster.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { pinnedSpec } from "../../src/model/pinned_image.ts";
 import type { Distribution } from "../../src/model/pinned_image.ts";
-import { checkHostAccess, devicesOf, isPrivileged } from "../../src/model/host_access.ts";
+import { applicantsOf } from "../../src/core/stack/applicants.ts";
+import { policyRefusal } from "../../src/model/host_access.ts";
 import { parseDuration } from "../../src/base/duration.ts";
 import { ApiError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
@@ -165,18 +166,10 @@ async function keepFile({ client, warn }: VerbContext, stack: string, File: stri
  * @throws FleetError forbidden
  */
 async function checkPolicy(client: ApiClient, plan: StackPlan): Promise<void> {
-  let policy: Policy | undefined;
-  for (const { name, spec, step } of plan.services) {
-    const container = spec.TaskTemplate?.ContainerSpec ?? {};
-    const asks = isPrivileged(container) || devicesOf(container).length > 0;
-    if (step === "none" || !asks) continue;
-    policy ??= await client.get<Policy>("/fleet/policy");
-    try {
-      checkHostAccess(container, policy);
-    } catch (error) {
-      throw new FleetError(kindOf(error), `service ${name}: ${messageOf(error)}`);
-    }
-  }
+  const applicants = applicantsOf(plan);
+  if (applicants.length === 0) return;
+  const refusal = policyRefusal(applicants, await client.get<Policy>("/fleet/policy"));
+  if (refusal !== undefined) throw new FleetError("forbidden", refusal);
 }
 
 /** Applies the plan through the agent's API, and returns the services by name. */

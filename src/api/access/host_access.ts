@@ -28,7 +28,7 @@ export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined 
   return accessesOf(view, spec).find(({ isEngines }) => !isEngines)?.what;
 }
 
-/** Describes an access to the host that `spec` has and `before` lacks, if there is any. */
+/** Describes all access to the host that `spec` has and `before` lacks, if there is any. */
 export function addedHostAccess(
   view: View,
   spec: ServiceSpec,
@@ -36,7 +36,8 @@ export function addedHostAccess(
 ): string | undefined {
   const text = (access: HostAccess) => JSON.stringify(trimmed(access));
   const had = new Set(accessesOf(view, before).map(text));
-  return accessesOf(view, spec).find((access) => !had.has(text(access)))?.what;
+  const added = accessesOf(view, spec).filter((access) => !had.has(text(access)));
+  return [...new Set(added.map(({ what }) => what))].join(", ") || undefined;
 }
 
 function* accessesOf(view: View, spec: ServiceSpec): Generator<HostAccess, undefined> {

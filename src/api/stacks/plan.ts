@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError } from "../../base/errors.ts";
 import type { PlannedFile } from "../../core/stack/apply_plan.ts";
 import type { DesiredStack } from "../../core/stack/desired.ts";
 import { checkStackName, STACK_LABEL } from "../../core/stack/naming.ts";
@@ -6,7 +6,8 @@ import { planStack, pruneProblem } from "../../core/stack/plan.ts";
 import type { ObservedStack, StackPlan } from "../../core/stack/plan.ts";
 import { referencesOf } from "../../core/stack/references.ts";
 import { planLines } from "../../core/stack/plan_text.ts";
-import { checkHostAccess } from "../../model/host_access.ts";
+import { applicantsOf } from "../../core/stack/applicants.ts";
+import { policyRefusal } from "../../model/host_access.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import { clusterOf } from "../../model/view.ts";
@@ -100,8 +101,7 @@ export async function prepareStack(
       ...files.flatMap((file) => missingData(file)),
       ...missingObjects(view, desired),
       ...missingImages(view, plan),
-      ...refusedAccess(view, plan),
-    ];
+    ].concat(policyRefusal(applicantsOf(plan), clusterOf(view)?.Policy) ?? []);
     const refused = person ? refusalsOf(view, person, stack, { plan, files }) : [];
     const warnings = stackWarnings(desired, plan, clusterOf(view)?.Policy);
     return { plan, files, missing, refused, warnings };
@@ -144,23 +144,6 @@ function missingImages(view: View, { services }: StackPlan): string[] {
     return [
       `service ${name}: its image has not been built: use fleet stack deploy where its sources are, or take build: out of the file`,
     ];
-  });
-}
-
-/**
- * Returns a message for each service that the cluster's policy refuses. The policy is checked
- * before any change is made, so that a deployment does not stop halfway.
- */
-function refusedAccess(view: View, { services }: StackPlan): string[] {
-  const policy = clusterOf(view)?.Policy;
-  return services.flatMap(({ name, spec, step }) => {
-    if (step === "none") return [];
-    try {
-      checkHostAccess(spec.TaskTemplate?.ContainerSpec ?? {}, policy);
-      return [];
-    } catch (error) {
-      return [`service ${name}: ${messageOf(error)}`];
-    }
   });
 }
 

@@ -1,0 +1,13 @@
+import { policyNeeds } from "../../model/host_access.ts";
+import type { Applicant } from "../../model/host_access.ts";
+import type { StackPlan } from "./plan.ts";
+
+/**
+ * The plan's new and changed services that need something from the cluster's policy. The policy is
+ * checked before any change is made, so that a deployment does not stop halfway.
+ */
+export function applicantsOf({ services }: StackPlan): Applicant[] {
+  return services.filter(({ step }) => step !== "none")
+    .map(({ name, spec }) => ({ service: name, container: spec.TaskTemplate?.ContainerSpec ?? {} }))
+    .filter(({ container }) => !policyNeeds(container).next().done);
+}
