@@ -37,6 +37,8 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...set(["service", "container"], "io.fleet.backup.user", "io.fleet.backup.stop"),
   ...set(["container"], "fleet.privileged", "fleet.devices"),
   ...set(["secret", "config", "network"], "fleet.stacks"),
+  ...set(["service"], "fleet.resume"),
+  ...set(["container"], "fleet.unhealthy"),
   ...set(["node"], "fleet.ssh"),
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
   ...written(["service"], "io.fleet.plain-volumes"),

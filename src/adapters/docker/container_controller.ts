@@ -22,6 +22,7 @@ import type { Limited } from "./limiter.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
 import { checkVolumes } from "./volume_check.ts";
 import type { WantedMount } from "./volume_check.ts";
+import { keepsUnhealthy } from "../../model/task_health.ts";
 
 const DEFAULT_GRACE_MS = 10_000;
 /**
@@ -190,6 +191,7 @@ export class ContainerController implements Controller {
     let isKnown = false;
     await this.#until(signal, (now) => {
       if (!now) throw new Error("container was removed while it started");
+      if (this.#keepsUnhealthy) return true;
       const health = now.State.Health?.Status;
       if (health === undefined || health === "none" || health === "healthy") return true;
       if (hasEnded(now)) throw new Error(exitSentence(exitOf(now)));
@@ -249,14 +251,16 @@ export class ContainerController implements Controller {
     runs?: (facts: TaskFacts) => void,
   ): Promise<Exit & { readonly restarts?: true }> {
     let last: Inspection | undefined;
-    let startedAt: string | undefined;
+    let told: string | undefined;
     let sick: string | undefined;
     await this.#until(signal, async (now) => {
       last = now;
       if (!now || hasEnded(now)) return true;
-      if (now.State.StartedAt !== startedAt) runs?.(factsOf(now));
-      startedAt = now.State.StartedAt;
-      if (now.State.Health?.Status !== "unhealthy") return false;
+      const facts = this.#factsOf(now);
+      const news = `${now.State.StartedAt} ${facts.health?.state}`;
+      if (news !== told) runs?.(facts);
+      told = news;
+      if (this.#keepsUnhealthy || now.State.Health?.Status !== "unhealthy") return false;
       sick = unhealthySentence(now);
       await this.#stopQuietly();
       last = await this.#inspect(signal);
@@ -311,7 +315,20 @@ export class ContainerController implements Controller {
 
   async facts(): Promise<TaskFacts> {
     const container = await this.#inspect(AbortSignal.timeout(FACTS_TIMEOUT_MS));
-    return container ? factsOf(container) : {};
+    return container ? this.#factsOf(container) : {};
+  }
+
+  get #keepsUnhealthy(): boolean {
+    return keepsUnhealthy(this.#task.Spec.ContainerSpec);
+  }
+
+  #factsOf(container: Inspection): TaskFacts {
+    const facts = factsOf(container);
+    if (!this.#keepsUnhealthy || hasEnded(container)) return facts;
+    const state = container.State.Health?.Status;
+    if (state === "starting") return { ...facts, health: { state } };
+    if (state !== "unhealthy") return facts;
+    return { ...facts, health: { state, reason: unhealthySentence(container) } };
   }
 
   #graceMs(): number {

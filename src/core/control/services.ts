@@ -25,6 +25,8 @@ import { otherSpelling } from "../../model/own_labels.ts";
 import { serviceWarnings } from "../../model/service_warnings.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { checkManagersKnow } from "./manager_versions.ts";
+import { keepsSpecOfRun } from "../../model/task_endings.ts";
+import { makesSameTasks } from "../../model/significant_spec.ts";
 
 /** Creates a service, with a generated name if it has none. The orchestrator creates its tasks. */
 export function createService(
@@ -121,6 +123,11 @@ export function updateService(
       `the update of ${spec.Name} stays paused, because this change does not affect its tasks: change the tasks' spec, roll back, or continue with "service update ${spec.Name}"`,
     );
   }
+  if (appliesFromNextRun(tx, service, spec)) {
+    warnings.push(
+      `the current run of ${spec.Name} keeps its old settings: to start it again with the new ones, use "fleet service update --force ${spec.Name}"`,
+    );
+  }
   const scaling = workingScaling(spec);
   if (scaling && replicasOf(settled) !== replicasOf(spec)) {
     warnings.push(
@@ -142,6 +149,13 @@ export function updateService(
   }
   warnings.push(...storeNewSpec(context, { ...service, ...checked }, spec, args.order));
   return { warnings };
+}
+
+function appliesFromNextRun(view: View, service: Service, spec: ServiceSpec): boolean {
+  if (!workingSchedule(spec) || makesSameTasks(service.Spec, spec)) return false;
+  return [...view.tasksOfService(service.ID)].some((task) =>
+    task.Status.State === "running" && keepsSpecOfRun({ ...service, Spec: spec }, task)
+  );
 }
 
 export function removeService({ tx }: ControlContext, args: ControlArgs<"service.remove">): null {

@@ -1,4 +1,3 @@
-import { restartPolicyOf } from "../../model/defaults.ts";
 import { isPaused, isRollingOut, modeOf } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import { nodeName } from "../../model/node.ts";
@@ -8,6 +7,7 @@ import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { PlacementGroup } from "./group.ts";
 import { isBooked, NodeInfo } from "./node_info.ts";
+import { runsAtMostOnce } from "../../model/task_endings.ts";
 
 /** A task that should move to another node. */
 export interface Move {
@@ -55,7 +55,7 @@ export function planRebalance(view: View, scope: RebalanceScope): Move[] {
     if (isPaused(service)) continue;
     // Skip a service whose restart condition is `none`. Its tasks must run only once, and a move
     // would start them again on another node.
-    if (restartPolicyOf(service.Spec).Condition === "none") continue;
+    if (runsAtMostOnce(service.Spec)) continue;
     for (;;) {
       const move = moves.length < MAX_MOVES
         ? bestMove(view, infos, byId, service, scope)

@@ -62,20 +62,6 @@ export function checkReferences(file: StackFile, fail: Fail, note: Note): void {
 }
 
 /**
- * Warns that `restart: no` has no effect. As with Docker's client, a service with that setting gets
- * the cluster's default restart policy, so its containers do restart after exiting.
- */
-export function noteRestarts(file: StackFile, note: Note): void {
-  for (const [service, { restart, deploy }] of Object.entries(file.services)) {
-    if (restart !== "no" || deploy?.restart_policy || deploy?.mode?.endsWith("job")) continue;
-    note(
-      ["services", service, "restart"],
-      '"no" has no effect, so the container starts again when it ends: set deploy.restart_policy.condition to none',
-    );
-  }
-}
-
-/**
  * Placeholder for a stack name that is not known yet. It is short, so that it never pushes a
  * service name over the length limit.
  */

@@ -17,6 +17,9 @@ import { convertMounts } from "./convert_mounts.ts";
 import { builtImage, IMAGE_LABEL, networkName, runsBuiltImage, STACK_LABEL } from "./naming.ts";
 import type { Deploy, Rollout, ServiceEntry, StackFile } from "./stack_file.ts";
 import { ownLabel } from "../../model/own_labels.ts";
+import { RESUME_LABEL } from "../../model/task_endings.ts";
+import { UNHEALTHY_LABEL } from "../../model/task_health.ts";
+import { convertRestart, resumeValue, unhealthyValue } from "./convert_life_cycle.ts";
 
 /**
  * Converts an entry to a service spec as Docker's client does, but also applies keys that Docker's
@@ -39,6 +42,7 @@ export function convertService(
     Name: `${stack}_${name}`,
     Labels: {
       ...unlessSet(deploy.labels, DOMAIN_LABEL, entry["x-domains"]?.join(" ")),
+      ...unlessSet(deploy.labels, RESUME_LABEL, resumeValue(name, entry, file)),
       ...deploy.labels,
       ...dependencyLabel(stack, entry, file),
       [IMAGE_LABEL]: entry.image ?? "",
@@ -74,7 +78,7 @@ function convertTask(
   file: StackFile,
 ): TaskSpec {
   const { deploy = {}, logging } = entry;
-  const restart = convertRestart(entry);
+  const restart = convertRestart(name, entry, file);
   const networks = convertNetworks(stack, name, entry, file);
   return {
     ContainerSpec: convertContainer(stack, entry, file),
@@ -107,7 +111,7 @@ function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): 
   });
   return dropEmpty<ContainerSpec>({
     Image: taggedImage(entry.image ?? ""),
-    Labels: { ...hostAccessLabels(entry), ...entry.labels, [STACK_LABEL]: stack },
+    Labels: { ...hostAccessLabels(entry), ...unlessSet(entry.labels, UNHEALTHY_LABEL, unhealthyValue(entry, file)), ...entry.labels, [STACK_LABEL]: stack },
     Command: entry.entrypoint,
     Args: entry.command,
     Hostname: entry.hostname,
@@ -185,30 +189,6 @@ function convertHealthcheck({ healthcheck: check }: ServiceEntry): ContainerSpec
     StartInterval: check.start_interval,
     Retries: check.retries,
   });
-}
-
-const ON_FAILURE = "on-failure";
-
-/**
- * Converts `deploy.restart_policy`, falling back to `restart`. The cluster's default policy applies
- * if neither key is set, or if the fallback is `restart: no`.
- */
-function convertRestart({ deploy, restart }: ServiceEntry): TaskSpec["RestartPolicy"] {
-  const policy = deploy?.restart_policy;
-  if (policy) {
-    return {
-      ...(policy.condition === undefined ? {} : { Condition: policy.condition }),
-      ...(policy.delay === undefined ? {} : { Delay: policy.delay }),
-      ...(policy.max_attempts === undefined ? {} : { MaxAttempts: policy.max_attempts }),
-      ...(policy.window === undefined ? {} : { Window: policy.window }),
-    };
-  }
-  if (restart === "always" || restart === "unless-stopped") return { Condition: "any" };
-  if (!restart?.startsWith(ON_FAILURE)) return undefined;
-  return {
-    Condition: ON_FAILURE,
-    MaxAttempts: Number(restart.slice(ON_FAILURE.length + 1) || 0),
-  };
 }
 
 function convertResources(resources: Deploy["resources"]): NonNullable<TaskSpec["Resources"]> {

@@ -1,5 +1,5 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { checkReferences, checkSpecs, noteRestarts } from "./check_stack.ts";
+import { checkReferences, checkSpecs } from "./check_stack.ts";
 import { Cursor, noRemarks } from "./cursor.ts";
 import type { Remarks } from "./cursor.ts";
 import { parseDotEnv, parseEnvFile, readDifferently } from "./env_file.ts";
@@ -90,7 +90,6 @@ async function loadWith(
   const merged = await loader.readAll(texts);
   const file = { ...merged, services: active(merged.services, options.profiles ?? []) };
   checkReferences(file, loader.fail, loader.note);
-  noteRestarts(file, loader.note);
   // List the unset variables for the messages below. Check the specs only if interpolation is on:
   // without interpolation, the specs are incomplete.
   const unset = [...loader.unset].sort().join(", ");

@@ -239,16 +239,6 @@ Deno.test("keys without a meaning on a cluster cause a remark with their place",
   match(remarks.notes.join(), /^a\.yml:5:5: services\.web\.container_name: ignored: /);
 });
 
-Deno.test("restart: no causes a remark, except with a restart policy and in jobs", async () => {
-  const remark = async (deploy: string) => {
-    const { remarks } = await load(web(`    restart: "no"\n    deploy: {${deploy}}`));
-    return remarks.notes.join();
-  };
-  match(await remark("replicas: 1"), /^a\.yml:4:5: services\.web\.restart: "no" has no effect/);
-  strictEqual(await remark("restart_policy: {condition: none}"), "");
-  strictEqual(await remark("mode: replicated-job"), "");
-});
-
 Deno.test("stack config reads back as the same stack", async () => {
   const text = Deno.readTextFileSync(
     new URL("../../../cli/testdata/stack/full.yaml", import.meta.url),
