@@ -39,7 +39,7 @@ export function stepProgress(
   const mode = seen.service.Spec.Mode;
   if (mode?.ReplicatedJob || mode?.GlobalJob) {
     if (restsUntilDue(seen.service)) {
-      const run = seen.service.Schedule?.Runs.findLast(({ Index }) => Index !== undefined);
+      const run = seen.service.Schedule?.Runs.findLast(({ StartedAt }) => StartedAt);
       const wasWatched = state.lines.length > 0;
       if (wasWatched && run?.State === "failed") return paused(state, `the run failed: ${run.Err}`);
       const next = seen.service.Schedule?.Next ?? "never";

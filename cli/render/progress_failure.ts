@@ -13,7 +13,12 @@ export function knownFailure({ service, tasks, activeNodes }: Observation): stri
   // A rollout has its own verdict, and a schedule has its next run.
   if (isRollingOut(service) || Schedule) return undefined;
   const run = JobStatus?.JobIteration.Index ?? 0;
-  const failed = failedForGood(Spec, tasks.filter((task) => (task.JobIteration?.Index ?? 0) === run));
+  const failed = failedForGood(
+    Spec,
+    tasks.filter((task) => (task.JobIteration?.Index ?? 0) === run),
+  );
   return failed &&
-    `${failed.Status.Err ?? "a task failed"}, and its restart policy allows no other try: mend the cause, then use "fleet service update --force ${Spec.Name}"`;
+    `${
+      failed.Status.Err ?? "a task failed"
+    }, and its restart policy allows no other try: mend the cause, then use "fleet service update --force ${Spec.Name}"`;
 }

@@ -98,7 +98,8 @@ function rankOf(task: ApiTask): number | undefined {
 }
 
 function isRunning(task: ApiTask): boolean {
-  return !isPastRunning(task.DesiredState) && task.Status.State === "running" && !poorHealth(task.Status);
+  return !isPastRunning(task.DesiredState) && task.Status.State === "running" &&
+    !poorHealth(task.Status);
 }
 
 /**

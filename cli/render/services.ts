@@ -51,6 +51,7 @@ function replicasText(service: ApiService): string {
   if (mode?.GlobalJob) {
     return `${count} (${CompletedTasks}/${DesiredTasks + CompletedTasks} completed)`;
   }
+  if (CompletedTasks > 0) return `${count} (${CompletedTasks} completed)`;
   return most > 0 && !mode?.Global ? `${count} (max ${most} per node)` : count;
 }
 

@@ -39,6 +39,7 @@ import type { AwaitedService } from "./wait.ts";
 import { stackWarnings } from "../../src/core/stack/warnings.ts";
 import { hasReplicasWithData } from "../../src/model/data_warnings.ts";
 import { warningOnce } from "../warning_once.ts";
+import { withRestarts } from "../../src/core/stack/plan_restarts.ts";
 
 export interface DeployFlags extends ComposeFlags {
   readonly build?: boolean;
@@ -285,5 +286,5 @@ async function withImages(
         : service,
     );
   }
-  return { ...plan, services };
+  return withRestarts({ ...plan, services });
 }

@@ -15,6 +15,7 @@ import { filtersText, segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
 import { changedNetworks } from "./changed_networks.ts";
 import type { FileContext } from "./file_context.ts";
+import { failedForGood } from "../../src/model/task_endings.ts";
 
 export function stackFilter(stack: string): Record<string, readonly string[]> {
   return { label: [`${STACK_LABEL}=${stack}`] };
@@ -44,16 +45,11 @@ export async function observeStack(
   const filters = filtersText([], stackFilter(desired.name));
   const [services, tasks, networks] = await Promise.all([
     client.get<ApiService[]>("/services", { query: { filters } }),
-    client.get<ApiTask[]>("/tasks", {
-      query: {
-        filters: filtersText([], { ...stackFilter(desired.name), "desired-state": ["running"] }),
-      },
-    }),
+    client.get<ApiTask[]>("/tasks", { query: { filters } }),
     client.get<ApiNetwork[]>("/networks"),
   ]);
   checkExternalNetworks(desired, networks);
-  const count = new Map<string, number>();
-  for (const { ServiceID = "" } of tasks) count.set(ServiceID, (count.get(ServiceID) ?? 0) + 1);
+  const byService = Map.groupBy(tasks, ({ ServiceID }) => ServiceID);
   const clusterWide = networks.filter(({ Scope }) => Scope === "swarm");
   for (const sentence of changedNetworks(desired, clusterWide)) warn(sentence);
   return {
@@ -61,7 +57,9 @@ export async function observeStack(
       ID: service.ID,
       Version: service.Version,
       Spec: service.Spec,
-      tasks: count.get(service.ID) ?? 0,
+      tasks: byService.get(service.ID)?.filter((task) => task.DesiredState === "running").length ??
+        0,
+      hasFailed: failedForGood(service.Spec, byService.get(service.ID) ?? []) !== undefined,
     })),
     networks: new Set(clusterWide.map(({ Name }) => Name)),
     networkNames: new Map(networks.map(({ Id, Name }) => [Id, Name])),

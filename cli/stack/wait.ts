@@ -8,6 +8,8 @@ import type { ProgressState } from "../render/progress_state.ts";
 import type { VerbContext } from "../verb.ts";
 import { lastLogLines } from "./last_lines.ts";
 import { stackFilter } from "./observe.ts";
+import { applyKnownOutcomes } from "./known_outcomes.ts";
+import type { Look } from "./known_outcomes.ts";
 
 const POLL_MS = 300;
 /**
@@ -62,6 +64,7 @@ export async function waitForStack(
       try {
         const look = await lookAt(context, stack, unchanged, controller.signal);
         for (const id of open()) step(context, id, look, states, said, quiet);
+        applyKnownOutcomes(states, look);
         failures = 0;
       } catch (error) {
         const passing = error instanceof ConnectError ||
@@ -78,12 +81,6 @@ export async function waitForStack(
     stopListening();
   }
   return await conclude(context, services, states, quiet, stack, timeoutMs);
-}
-
-interface Look {
-  readonly services: ReadonlyMap<string, ApiService>;
-  readonly tasks: readonly ApiTask[];
-  readonly activeNodes: ReadonlySet<string>;
 }
 
 async function lookAt(

@@ -37,3 +37,9 @@ export function dependenciesOf(spec: ServiceSpec): ServiceDependency[] {
     return name !== "" && condition ? [{ name, condition }] : [];
   });
 }
+
+/** Service label: the dependencies with `restart: true`, separated by commas. */
+export const RESTARTS_WITH_LABEL = "io.fleet.restarts-with";
+
+export const restartsWith = (spec: ServiceSpec): string[] =>
+  spec.Labels?.[RESTARTS_WITH_LABEL]?.split(",") ?? [];

@@ -41,7 +41,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...set(["container"], "fleet.unhealthy"),
   ...set(["node"], "fleet.ssh"),
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
-  ...written(["service"], "io.fleet.plain-volumes"),
+  ...written(["service"], "io.fleet.plain-volumes", "io.fleet.restarts-with"),
   ...written(["secret", "config"], "io.fleet.superseded-by"),
   ...written(["config"], "io.fleet.stack-version", "io.fleet.stack-author"),
   ...written([], "io.fleet.node", "io.fleet.network", `io.fleet.attachment.ID`),

@@ -141,7 +141,7 @@ export function isJobMode(mode: ModeName): boolean {
 }
 
 /** Whether an update or a rollback is in progress. */
-export function isRollingOut({ UpdateStatus: status }: Service): boolean {
+export function isRollingOut({ UpdateStatus: status }: Pick<Service, "UpdateStatus">): boolean {
   return status?.State === "updating" || status?.State === "rollback_started";
 }
 

@@ -29,7 +29,10 @@ export const mayFinish = (spec: ServiceSpec): boolean => restartPolicyOf(spec).C
  */
 export function lastTasks(spec: ServiceSpec, tasks: Iterable<Task>): Task[] {
   if (!mayFinish(spec) && restartPolicyOf(spec).MaxAttempts === 0) return [];
-  const kept = [...tasks].filter(({ DesiredState }) => DesiredState !== "remove");
+  const all = [...tasks].filter(({ DesiredState }) => DesiredState !== "remove");
+  const runOf = (task: Task) => task.JobIteration?.Index ?? 0;
+  const run = all.reduce((newest, task) => Math.max(newest, runOf(task)), 0);
+  const kept = all.filter((task) => runOf(task) === run);
   return [...Map.groupBy(kept, ({ Slot, NodeID }) => Slot ?? NodeID).values()]
     .filter((slot) => slot.every(({ DesiredState }) => DesiredState === "shutdown"))
     .map((slot) => slot.reduce((a, b) => a.CreatedAt > b.CreatedAt ? a : b));

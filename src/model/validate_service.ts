@@ -7,6 +7,7 @@ import { checkTemplates } from "./task_template.ts";
 import { checkSources } from "./port_source.ts";
 import { checkName, hasControlCharacters, isContainerPath, isVolumeName } from "./names.ts";
 import type { PortConfig, ServiceSpec, TaskSpec, UpdateConfig } from "./service_spec.ts";
+import { checkUnhealthyLabel } from "./task_health.ts";
 
 const MIN_NANO_CPUS = 1_000_000;
 const MIN_MEMORY = 4 * 1024 * 1024;
@@ -97,6 +98,7 @@ function validateContainer(container: ContainerSpec): void {
       "ContainerSpec.Privileges.CredentialSpec: credential specs are for Windows containers; fleet runs Linux ones",
     );
   }
+  checkUnhealthyLabel(container);
   isPrivileged(container);
   devicesOf(container);
   validateMounts(container.Mounts ?? []);

@@ -22,6 +22,8 @@ import { stackWarnings } from "../../core/stack/warnings.ts";
 import { clusterImage } from "../../model/cluster_image.ts";
 import type { Person } from "../../model/person.ts";
 import { accessFeatures } from "../access/feature.ts";
+import { failedForGood } from "../../model/task_endings.ts";
+import { withRestarts } from "../../core/stack/plan_restarts.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -96,7 +98,7 @@ export async function prepareStack(
     const files = desired.files.map((file) =>
       withLabelStep(view, stack, plannedFile(view, file, person))
     );
-    const plan = planStack(desired, observe(view, stack, files), "changed");
+    const plan = withRestarts(planStack(desired, observe(view, stack, files), "changed"));
     const missing = [
       ...files.flatMap((file) => missingData(file)),
       ...missingObjects(view, desired),
@@ -159,6 +161,7 @@ function observe(view: View, stack: string, files: readonly PlannedFile[]): Obse
         Spec: serviceSpecJson(service.Spec) as ServiceSpec,
         tasks: [...view.tasksOfService(service.ID)]
           .filter(({ DesiredState }) => !isTerminal(DesiredState)).length,
+        hasFailed: failedForGood(service.Spec, view.tasksOfService(service.ID)) !== undefined,
       })),
     networks: new Set(networks.map(({ Spec }) => Spec.Name ?? "")),
     networkNames: new Map(networks.map(({ ID, Spec }) => [ID, Spec.Name ?? ID])),

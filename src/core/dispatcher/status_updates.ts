@@ -85,7 +85,8 @@ function trimmed(status: TaskStatus): TaskStatus {
 /** Whether the reported status `a` adds nothing to the stored status `b`. */
 export function isKnown(a: TaskStatus, b: TaskStatus): boolean {
   const isSameMessage = a.Message === b.Message || !a.Message?.startsWith(PULLING);
-  return a.State === b.State && isSameMessage && a.Err === b.Err && poorHealth(a) === poorHealth(b) &&
+  return a.State === b.State && isSameMessage && a.Err === b.Err &&
+    poorHealth(a) === poorHealth(b) &&
     a.ContainerStatus?.ContainerID === b.ContainerStatus?.ContainerID &&
     a.ContainerStatus?.PID === b.ContainerStatus?.PID &&
     (a.PortStatus === b.PortStatus ||

@@ -12,6 +12,7 @@ import { PlacementGroup } from "./group.ts";
 import type { Placed } from "./group.ts";
 import { isBooked, isNodeFailure, NodeInfo, versionKey } from "./node_info.ts";
 import { NodeQueue } from "./node_queue.ts";
+import { poorHealth } from "../../model/task_health.ts";
 
 /** The result of one scheduling pass. */
 export interface Schedule {
@@ -74,7 +75,8 @@ export class Scheduler {
         else this.#setTask(task, previous);
         const frees = previous ? isBooked(previous) && !isBooked(task) : isBooked(task);
         if (frees || task.Status.State === "pending") look = true;
-        if (this.#dependent && task.Status.State !== previous?.Status.State) look = true;
+        look ||= this.#dependent && (task.Status.State !== previous?.Status.State ||
+          poorHealth(task.Status) !== poorHealth(previous.Status));
       } else if (change.table === "service") {
         look ||= this.#dependent || (this.#pending.size > 0 && hasMounts(change.object));
       } else if (change.table === "volume" || change.table === "cluster") {

@@ -43,8 +43,11 @@ export function convertRestart(
 }
 
 /** `restart: "no"` is about the program's own end. Unlike Swarm's `none`, it lets a task move. */
-export const resumeValue = (name: string, entry: ServiceEntry, file: StackFile): string | undefined =>
-  restartOf(name, entry, file) === "no" ? "true" : undefined;
+export const resumeValue = (
+  name: string,
+  entry: ServiceEntry,
+  file: StackFile,
+): string | undefined => restartOf(name, entry, file) === "no" ? "true" : undefined;
 
 /** Who writes `update_config` wants updates that wait for healthy tasks, which Compose lacks. */
 export const unhealthyValue = ({ deploy }: ServiceEntry, file: StackFile): string | undefined =>

@@ -1,7 +1,7 @@
 import { createCapabilities } from "../../model/capabilities.ts";
 import { DOMAIN_LABEL } from "../../model/service_domains.ts";
 import { DEVICES_LABEL, PRIVILEGED_LABEL } from "../../model/host_access.ts";
-import { dependenciesText, DEPENDS_LABEL } from "../../model/dependencies.ts";
+import { dependenciesText, DEPENDS_LABEL, RESTARTS_WITH_LABEL } from "../../model/dependencies.ts";
 import type { ContainerSpec } from "../../model/container_spec.ts";
 import type {
   EndpointSpec,
@@ -67,8 +67,12 @@ function dependencyLabel(
 ): Record<string, string> {
   const list = Object.entries(entry.depends_on ?? {})
     .filter(([name]) => Object.hasOwn(file.services, name))
-    .map(([name, { condition }]) => ({ name: `${stack}_${name}`, condition }));
-  return list.length > 0 ? { [DEPENDS_LABEL]: dependenciesText(list) } : {};
+    .map(([name, dependency]) => ({ name: `${stack}_${name}`, ...dependency }));
+  const restarts = list.filter(({ restart }) => restart).map(({ name }) => name).sort().join(",");
+  return {
+    ...(list.length > 0 ? { [DEPENDS_LABEL]: dependenciesText(list) } : {}),
+    ...(restarts ? { [RESTARTS_WITH_LABEL]: restarts } : {}),
+  };
 }
 
 function convertTask(
@@ -111,7 +115,12 @@ function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): 
   });
   return dropEmpty<ContainerSpec>({
     Image: taggedImage(entry.image ?? ""),
-    Labels: { ...hostAccessLabels(entry), ...unlessSet(entry.labels, UNHEALTHY_LABEL, unhealthyValue(entry, file)), ...entry.labels, [STACK_LABEL]: stack },
+    Labels: {
+      ...hostAccessLabels(entry),
+      ...unlessSet(entry.labels, UNHEALTHY_LABEL, unhealthyValue(entry, file)),
+      ...entry.labels,
+      [STACK_LABEL]: stack,
+    },
     Command: entry.entrypoint,
     Args: entry.command,
     Hostname: entry.hostname,

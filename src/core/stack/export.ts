@@ -1,5 +1,10 @@
 import type { ContainerSpec, Mount } from "../../model/container_spec.ts";
-import { dependenciesOf, DEPENDS_LABEL } from "../../model/dependencies.ts";
+import {
+  dependenciesOf,
+  DEPENDS_LABEL,
+  RESTARTS_WITH_LABEL,
+  restartsWith,
+} from "../../model/dependencies.ts";
 import { modeOf } from "../../model/service.ts";
 import type { ServiceSpec, TaskSpec, UpdateConfig } from "../../model/service_spec.ts";
 import { dropEmpty } from "./convert_service.ts";
@@ -112,7 +117,13 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
   const container = task.ContainerSpec ?? {};
   const credentials = container.Privileges?.CredentialSpec;
   const depends = dependenciesOf(spec)
-    .map(({ name, condition }) => [shortName(stack, name), { condition, required: true }] as const);
+    .map(({ name, condition }) =>
+      [shortName(stack, name), {
+        condition,
+        required: true,
+        ...(restartsWith(spec).includes(name) ? { restart: true as const } : {}),
+      }] as const
+    );
   return dropEmpty<ServiceEntry>({
     image: (runsLabelledImage(spec) && spec.Labels?.[IMAGE_LABEL]) || container.Image || "",
     command: copy(container.Args),
@@ -280,6 +291,7 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
     [
       IMAGE_LABEL,
       DEPENDS_LABEL,
+      RESTARTS_WITH_LABEL,
       REPO_LABEL,
       PLAIN_VOLUMES_LABEL,
       ...(spec.Labels?.[STACK_LABEL] === stack ? [STACK_LABEL] : []),

@@ -16,6 +16,8 @@ export interface ObservedService {
   readonly Spec: ServiceSpec;
   /** Number of tasks that should run now. */
   readonly tasks: number;
+  /** Whether a task has failed, and the restart policy does not replace it. */
+  readonly hasFailed?: boolean;
 }
 
 /** The objects in the cluster that are relevant to the stack. */

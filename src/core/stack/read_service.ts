@@ -246,10 +246,11 @@ function readDependencies(at: Cursor): Record<string, Dependency> {
   }
   for (const [name, each] of at.entries()) {
     const dependency: Dependency = { condition: "service_started", required: true };
-    const keys = { known: ["condition", "required"], unsupported: ["restart"] };
+    const keys = { known: ["condition", "required", "restart"] };
     for (const [key, value] of checkedEntries(each, keys)) {
       if (key === "condition") dependency.condition = value.word(...CONDITIONS);
-      else dependency.required = value.boolean();
+      else if (key === "required") dependency.required = value.boolean();
+      else if (value.boolean()) dependency.restart = true;
     }
     out[name] = dependency;
   }

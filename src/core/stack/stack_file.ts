@@ -103,6 +103,8 @@ export interface EnvFile {
 
 export interface Dependency {
   condition: Condition;
+  /** A deployment that replaces the dependency's tasks also replaces this service's. */
+  restart?: true;
   required: boolean;
 }
 

@@ -126,8 +126,8 @@ async function factsOf(controller: Controller): Promise<Partial<TaskStatus>> {
 
 function inStatus({ container, ports, health }: TaskFacts): Partial<TaskStatus> {
   return {
-...(health ? { Message: HEALTH_MESSAGES[health.state] } : {}),
-...(health?.reason ? { Err: health.reason } : {}),
+    ...(health ? { Message: HEALTH_MESSAGES[health.state] } : {}),
+    ...(health?.reason ? { Err: health.reason } : {}),
     ...(container ? { ContainerStatus: container } : {}),
     ...(ports ? { PortStatus: { Ports: ports } } : {}),
   };
