@@ -27,9 +27,11 @@ export async function readStackInput(
   flags: ComposeFlags & { readonly build?: boolean },
 ): Promise<StackInput> {
   if (name !== undefined) checkStackName(name);
-  const { lookup, texts, file: whole } = await readCompose(context, flags, { stack: name });
+  const { lookup, texts, file: whole, project } = await readCompose(context, flags, {
+    stack: name,
+  });
   const file = await withSources(context, whole, flags.build ?? true);
-  const stack = name ?? file.name ?? (lookup("COMPOSE_PROJECT_NAME") || undefined);
+  const stack = name ?? project ?? file.name ?? (lookup("COMPOSE_PROJECT_NAME") || undefined);
   if (stack === undefined) {
     throw new FleetError(
       "invalid",

@@ -7,6 +7,12 @@ import { counted, substituteLoosely } from "./interpolate.ts";
 const BAD_NAME = "the start of this line is not a variable name: write NAME=value";
 const BAD_LINE = "this line is not written as NAME=value";
 
+/** Drops a byte order mark, and converts a file whose lines end in CR alone. */
+function withLineFeeds(text: string): string {
+  const bare = text.replace(/^\uFEFF/, "");
+  return bare.trimEnd().includes("\n") ? bare : bare.replace(/\r\n?/g, "\n");
+}
+
 /**
  * Parses a service's `env_file` as `docker stack deploy` does: `NAME=value` is taken literally,
  * including quotes, and a bare `NAME` takes its value from `lookup`. @throws FleetError invalid
@@ -17,7 +23,7 @@ export function parseEnvFile(
   lookup: Lookup,
 ): Map<string, string | null> {
   const out = new Map<string, string | null>();
-  for (const [index, raw] of text.replace(/^\uFEFF/, "").split("\n").entries()) {
+  for (const [index, raw] of withLineFeeds(text).split("\n").entries()) {
     const line = raw.replace(/\r$/, "").trimStart();
     if (line === "" || line.startsWith("#")) continue;
     const at = line.indexOf("=");
@@ -47,7 +53,7 @@ const VARIABLE = /\$[$_{a-zA-Z]/;
  * fleet take each value literally.
  */
 export function readDifferently(text: string): string[] {
-  return text.replace(/^\uFEFF/, "").split("\n").flatMap((raw) => {
+  return withLineFeeds(text).split("\n").flatMap((raw) => {
     const [, name, value] = /^\s*([^\s=#]+)=(.*?)\r?$/.exec(raw) ?? [];
     return name !== undefined &&
         [QUOTED, COMMENTED, SPACED, VARIABLE].some((pattern) => pattern.test(value!))
@@ -72,7 +78,7 @@ export function parseDotEnv(
 ): Map<string, string> {
   const out = new Map<string, string>();
   const known = counted((variable) => lookup(variable) ?? out.get(variable), new Expansion());
-  const source = text.replace(/^\uFEFF/, "").replaceAll("\r\n", "\n");
+  const source = withLineFeeds(text).replaceAll("\r\n", "\n");
   let at = 0;
   let line = 1;
   const fail = (message: string) => new FleetError("invalid", `${name}:${line}: ${message}`);

@@ -22,6 +22,8 @@ import { folderOf } from "./paths.ts";
 import type { Places } from "./paths.ts";
 import { readService } from "./read_service.ts";
 import { readFileEntry, readNetwork, readVolume } from "./read_top_level.ts";
+import { RULES_KEY, rulesEntry } from "./rules.ts";
+import type { Rules } from "./rules.ts";
 import type { EnvFile, ServiceEntry, StackFile } from "./stack_file.ts";
 import { parseYaml } from "./yaml_source.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
@@ -51,6 +53,10 @@ export interface LoadOptions {
    * their profiles is selected.
    */
   readonly profiles?: readonly string[];
+  /** Services that are read even if none of their profiles is selected. */
+  readonly services?: readonly string[];
+  /** The rules for files that name none; Swarm's by default. */
+  readonly rules?: Rules | undefined;
 }
 
 export interface LoadedStack {
@@ -88,7 +94,12 @@ async function loadWith(
   options: LoadOptions,
 ): Promise<LoadedStack> {
   const merged = await loader.readAll(texts);
-  const file = { ...merged, services: active(merged.services, options.profiles ?? []) };
+  const named = (options.services ?? []).flatMap((name) => merged.services[name]?.profiles ?? []);
+  const file = {
+    ...merged,
+    services: active(merged.services, [...options.profiles ?? [], ...named]),
+    extensions: { ...merged.extensions, ...rulesEntry(loader.shared.rules) },
+  };
   checkReferences(file, loader.fail, loader.note);
   // List the unset variables for the messages below. Check the specs only if interpolation is on:
   // without interpolation, the specs are incomplete.
@@ -111,6 +122,7 @@ interface Shared {
   readonly expansion: Expansion;
   /** Number of included files so far. */
   included: number;
+  rules: Rules;
 }
 
 class Loader {
@@ -139,6 +151,7 @@ class Loader {
         variables: new Map(),
         expansion: new Expansion(),
         included: 0,
+        rules: options.rules ?? "swarm",
       };
     this.#trail = trail;
   }
@@ -150,6 +163,7 @@ class Loader {
    */
   async readAll(texts: readonly ComposeText[], cleared: readonly Path[] = []): Promise<StackFile> {
     const sources = texts.map(({ name, text }) => this.#source(name, text));
+    if (this.#trail.length === 0) { for (const source of sources) this.#takeRules(source); }
     let merged: StackFile | undefined;
     for (const [i, source] of sources.entries()) {
       // Before reading a compose file, drop the keys that a later file resets. Otherwise a file
@@ -159,6 +173,15 @@ class Loader {
       merged = merged ? mergeFiles([withoutPaths(merged, source.cleared), file]) : file;
     }
     return withSourceFolders(merged!, this.#options.places.folder);
+  }
+
+  #takeRules(source: Source): void {
+    const at = new Cursor(source, [], source.root, this.remarks).child(RULES_KEY);
+    if (at.isNull) return;
+    const word = at.text();
+    this.shared.rules = word === "compose" || word === "swarm"
+      ? word
+      : at.fail("must be compose or swarm");
   }
 
   async #read(source: Source, later: readonly Path[]): Promise<StackFile> {
@@ -392,6 +415,12 @@ class Loader {
         return this.#named.get(file)!.fail(`${path} cannot be read: ${messageOf(error)}`);
       }
       this.#named.get(file)!.expandsTo("characters", text.length);
+      if (this.shared.rules === "compose" && !file.raw) {
+        const known: Lookup = (name) => lookup(name) ?? all[name] ?? undefined;
+        const values = parseDotEnv(path, text, known, (name) => this.unset.add(name));
+        for (const [name, value] of values) all[name] = value;
+        continue;
+      }
       const kept = file.raw ? [] : readDifferently(text);
       if (kept.length > 0) this.#keptAsWritten(file, kept);
       for (const [name, value] of parseEnvFile(path, text, lookup)) all[name] = value;

@@ -5,6 +5,7 @@ import type { DesiredStack } from "./desired.ts";
 import { loadStack } from "./load.ts";
 import type { ComposeText, LoadedStack } from "./load.ts";
 import { builtImage, nameOf, runsBuiltImage } from "./naming.ts";
+import { RULES_KEY, rulesEntry, rulesOf } from "./rules.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
 
 /**
@@ -107,7 +108,7 @@ export async function withoutSecretValues(stack: string, text: string): Promise<
     entry.content === undefined ? entry : { name: nameOf(stack, key, entry), external: true },
   ]));
   // Leave out top-level `x-` fields: they have no effect, and may contain a secret's value.
-  return asWritten(configText({ ...file, secrets, extensions: {} }));
+  return asWritten(configText({ ...file, secrets, extensions: rulesEntry(rulesOf(file)) }));
 }
 
 /**
@@ -122,8 +123,11 @@ export async function keptText(
 ): Promise<string> {
   const [only, ...more] = texts;
   if (only && more.length === 0) {
-    const alone = await readPasted(stack, only.text).catch(() => undefined);
-    if (alone && meaning(alone.desired) === meaning(desiredStack(stack, file))) return only.text;
+    const text = rulesOf(file) === "compose" && !only.text.includes(RULES_KEY)
+      ? `${RULES_KEY}: compose\n${only.text}`
+      : only.text;
+    const alone = await readPasted(stack, text).catch(() => undefined);
+    if (alone && meaning(alone.desired) === meaning(desiredStack(stack, file))) return text;
   }
   // Leave out the keys that depend on the file's folder or on the options of this deployment.
   const complete = (name: string, entry: ServiceEntry): ServiceEntry => {

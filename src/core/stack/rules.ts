@@ -9,3 +9,8 @@ export const RULES_KEY = "x-fleet-rules";
 export function rulesOf({ extensions }: Pick<StackFile, "extensions">): Rules {
   return extensions[RULES_KEY] === "compose" ? "compose" : "swarm";
 }
+
+/** The top-level entries that make a file follow `rules`. */
+export function rulesEntry(rules: Rules): StackFile["extensions"] {
+  return rules === "compose" ? { [RULES_KEY]: rules } : {};
+}
