@@ -16,6 +16,7 @@ import type { VerbContext } from "../verb.ts";
 import { changedNetworks } from "./changed_networks.ts";
 import type { FileContext } from "./file_context.ts";
 import { failedForGood } from "../../src/model/task_endings.ts";
+import { standInName } from "../../src/core/stack/engine_networks.ts";
 
 export function stackFilter(stack: string): Record<string, readonly string[]> {
   return { label: [`${STACK_LABEL}=${stack}`] };
@@ -62,6 +63,9 @@ export async function observeStack(
       hasFailed: failedForGood(service.Spec, byService.get(service.ID) ?? []) !== undefined,
     })),
     networks: new Set(clusterWide.map(({ Name }) => Name)),
+    engineNetworks: new Set(
+      networks.filter(({ Scope }) => Scope !== "swarm").map(({ Name }) => Name),
+    ),
     networkNames: new Map(networks.map(({ Id, Name }) => [Id, Name])),
     files: new Map(files.map(({ kind, name, step }) => [`${kind} ${name}`, step])),
     fileIds: new Map(
@@ -76,17 +80,13 @@ const ENGINE_NETWORKS = ["bridge", "host", "none"];
 function checkExternalNetworks(desired: DesiredStack, networks: readonly ApiNetwork[]): void {
   for (const name of desired.externalNetworks) {
     if (ENGINE_NETWORKS.includes(name)) continue;
-    const found = networks.filter(({ Name, Id }) => Name === name || Id === name);
+    const found = networks.filter(({ Name, Id }) =>
+      [name, standInName(desired.name, name)].includes(Name) || Id === name
+    );
     if (found.length === 0) {
       throw new FleetError(
         "not-found",
         `network "${name}" is declared as external, but does not exist: create it first with "fleet network create ${name}"`,
-      );
-    }
-    if (!found.some(({ Scope }) => Scope === "swarm")) {
-      throw new FleetError(
-        "invalid",
-        `network "${name}" is declared as external, but exists only on this engine: a stack needs a cluster network ("fleet network create")`,
       );
     }
   }

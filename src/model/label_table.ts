@@ -39,6 +39,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...set(["secret", "config", "network"], "fleet.stacks"),
   ...set(["service"], "fleet.resume"),
   ...set(["container"], "fleet.unhealthy"),
+  ...set(["container"], "fleet.ports", "fleet.links"),
   ...set(["node"], "fleet.ssh"),
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
   ...written(["service"], "io.fleet.plain-volumes", "io.fleet.restarts-with"),

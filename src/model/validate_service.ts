@@ -8,6 +8,9 @@ import { checkSources } from "./port_source.ts";
 import { checkName, hasControlCharacters, isContainerPath, isVolumeName } from "./names.ts";
 import type { PortConfig, ServiceSpec, TaskSpec, UpdateConfig } from "./service_spec.ts";
 import { checkUnhealthyLabel } from "./task_health.ts";
+import { checkPortAddresses } from "./port_addresses.ts";
+import { checkEndpointOptions } from "./endpoint_options.ts";
+import { checkLinks } from "./links.ts";
 
 const MIN_NANO_CPUS = 1_000_000;
 const MIN_MEMORY = 4 * 1024 * 1024;
@@ -33,6 +36,9 @@ export function validateServiceSpec(spec: ServiceSpec): void {
   validateEndpoint(spec);
   checkTemplates(spec);
   checkSources(spec);
+  checkPortAddresses(spec);
+  checkEndpointOptions(spec);
+  checkLinks(spec.TaskTemplate);
 }
 
 function bad(message: string): never {

@@ -24,6 +24,7 @@ import type { Person } from "../../model/person.ts";
 import { accessFeatures } from "../access/feature.ts";
 import { failedForGood } from "../../model/task_endings.ts";
 import { withRestarts } from "../../core/stack/plan_restarts.ts";
+import { standInName } from "../../core/stack/engine_networks.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -118,13 +119,18 @@ function missingData({ kind, name, entry, step }: PlannedFile): string[] {
 }
 
 /** One message for each missing object that the stack uses but does not create. */
-function missingObjects(view: View, { files, externalNetworks, services }: DesiredStack): string[] {
+function missingObjects(
+  view: View,
+  { name: stack, files, externalNetworks, services }: DesiredStack,
+): string[] {
   const own = new Set(files.map(({ kind, name }) => `${kind} ${name}`));
   const uses = services.map(referencesOf);
   const names = (kind: "secret" | "config") =>
     [...new Set(uses.flatMap((use) => use[`${kind}s`]))]
       .filter((name) => !own.has(`${kind} ${name}`)).map((name) => [kind, name] as const);
-  const networks = externalNetworks.filter((name) => !ENGINE_NETWORKS.includes(name))
+  const networks = externalNetworks.filter((name) => !ENGINE_NETWORKS.includes(name)).filter((
+    name,
+  ) => !view.byName("network", standInName(stack, name)))
     .map((name) => ["network", name] as const);
   return [...names("secret"), ...names("config"), ...networks]
     .filter(([kind, name]) => !view.byName(kind, name))

@@ -20,6 +20,7 @@ import { ownLabel } from "../../model/own_labels.ts";
 import { RESUME_LABEL } from "../../model/task_endings.ts";
 import { UNHEALTHY_LABEL } from "../../model/task_health.ts";
 import { convertRestart, resumeValue, unhealthyValue } from "./convert_life_cycle.ts";
+import { attachmentOptions, distinctPorts, networkLabels } from "./convert_networks.ts";
 
 /**
  * Converts an entry to a service spec as Docker's client does, but also applies keys that Docker's
@@ -118,6 +119,7 @@ function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): 
     Labels: {
       ...hostAccessLabels(entry),
       ...unlessSet(entry.labels, UNHEALTHY_LABEL, unhealthyValue(entry, file)),
+      ...networkLabels(entry, file),
       ...entry.labels,
       [STACK_LABEL]: stack,
     },
@@ -246,13 +248,14 @@ function convertNetworks(
   file: StackFile,
 ): NetworkAttachmentConfig[] {
   const uses = Object.keys(entry.networks ?? {}).length > 0 ? entry.networks! : { default: {} };
+  const names = new Set([entry.container_name || service, service]);
   return Object.entries(uses).map(([key, use]) => {
     const Target = networkName(stack, key, file);
-    const aliases = [...use.aliases ?? [], ...(PREDEFINED.has(Target) ? [] : [service])];
+    const aliases = [...use.aliases ?? [], ...(PREDEFINED.has(Target) ? [] : names)];
     return dropEmpty<NetworkAttachmentConfig>({
       Target,
       Aliases: aliases,
-      DriverOpts: use.driver_opts,
+      DriverOpts: attachmentOptions(entry, key),
     });
   }).sort((a, b) => (a.Target ?? "") < (b.Target ?? "") ? -1 : 1);
 }
@@ -285,7 +288,7 @@ function convertRollout(rollout: Rollout | undefined): UpdateConfig | undefined 
 function convertEndpoint({ deploy, ports = [] }: ServiceEntry): EndpointSpec {
   return dropEmpty<EndpointSpec>({
     Mode: deploy?.endpoint_mode,
-    Ports: ports
+    Ports: distinctPorts(ports)
       .map((port) => ({
         ...(port.name === undefined ? {} : { Name: port.name }),
         Protocol: port.protocol,

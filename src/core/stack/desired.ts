@@ -3,11 +3,15 @@ import type { FileRequest } from "./convert_files.ts";
 import { convertService, dropEmpty } from "./convert_service.ts";
 import { nameOf, networkName, STACK_LABEL } from "./naming.ts";
 import type { NetworkEntry, StackFile } from "./stack_file.ts";
+import { isBridge } from "./convert_networks.ts";
+import { KEPT_FOR, LAN_DRIVERS } from "../../model/node_networks.ts";
+import { inCidr } from "../../base/cidr.ts";
 
 /** The body of POST /networks/create. */
 export interface NetworkRequest {
   readonly Name: string;
   readonly Driver: string;
+  readonly Scope?: "swarm";
   readonly Internal: boolean;
   readonly Attachable: boolean;
   readonly EnableIPv6?: boolean;
@@ -15,6 +19,7 @@ export interface NetworkRequest {
   readonly Labels: Readonly<Record<string, string>>;
   readonly IPAM?: {
     readonly Driver?: string;
+    readonly Options?: Readonly<Record<string, string>>;
     readonly Config?: readonly Readonly<Record<string, unknown>>[];
   };
 }
@@ -61,11 +66,16 @@ export function desiredStack(stack: string, file: StackFile): DesiredStack {
 
 function networkRequest(stack: string, key: string, file: StackFile): NetworkRequest {
   const entry: NetworkEntry = file.networks[key] ?? {};
+  // As in the engine, an IPv6 subnet counts only with `enable_ipv6`.
+  const subnets = entry.ipam?.config?.filter(({ subnet }) =>
+    entry.enable_ipv6 || !subnet?.includes(":")
+  );
   return {
     Name: networkName(stack, key, file),
-    Driver: entry.driver ?? "overlay",
+    Driver: isBridge(key, file) ? "overlay" : entry.driver || "overlay",
+    ...(LAN_DRIVERS.includes(entry.driver ?? "") ? { Scope: "swarm" } : {}),
     Internal: entry.internal ?? false,
-    Attachable: entry.attachable ?? false,
+    Attachable: entry.attachable ?? isBridge(key, file),
     ...(entry.enable_ipv6 ? { EnableIPv6: true } : {}),
     ...(entry.driver_opts ? { Options: entry.driver_opts } : {}),
     Labels: { ...entry.labels, [STACK_LABEL]: stack },
@@ -73,18 +83,32 @@ function networkRequest(stack: string, key: string, file: StackFile): NetworkReq
       ? {
         IPAM: dropEmpty<NonNullable<NetworkRequest["IPAM"]>>({
           Driver: entry.ipam.driver,
-          Config: entry.ipam.config?.map((config) =>
+          Options: entry.ipam.options,
+          Config: subnets?.map((config) =>
             dropEmpty<Record<string, unknown>>({
               Subnet: config.subnet,
               IPRange: config.ip_range,
               Gateway: config.gateway,
-              AuxiliaryAddresses: config.aux_addresses,
+              AuxiliaryAddresses: {
+                ...config.aux_addresses,
+                ...keptAddresses(key, file, config.subnet),
+              },
             })
           ),
         }),
       }
       : {}),
   };
+}
+
+/** The fixed addresses in a subnet. Services that are created earlier must not get them. */
+function keptAddresses(key: string, file: StackFile, subnet = ""): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(file.services).flatMap(([name, { networks }]) => {
+      const address = networks?.[key]?.ipv4_address ?? "";
+      return inCidr(address, subnet) ? [[KEPT_FOR + name, address]] : [];
+    }),
+  );
 }
 
 /** Service names in dependency order. Validation has already rejected cycles. */

@@ -22,6 +22,9 @@ import type {
 } from "./stack_file.ts";
 import { PLAIN_VOLUMES_LABEL } from "../../model/plain_volumes.ts";
 import { REPO_LABEL } from "../../model/repo_names.ts";
+import { exportOptions, exportPorts } from "./export_networks.ts";
+import { PORTS_LABEL } from "../../model/port_addresses.ts";
+import { driverOptionsOf } from "../../model/endpoint_options.ts";
 
 /** The objects of a running stack. Networks are referred to by name, not by id. */
 export interface RunningStack {
@@ -129,7 +132,7 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
     command: copy(container.Args),
     entrypoint: copy(container.Command),
     environment: environment(container.Env),
-    labels: texts(without(container.Labels, [STACK_LABEL])),
+    labels: texts(without(container.Labels, [PORTS_LABEL, STACK_LABEL])),
     hostname: container.Hostname,
     user: container.User,
     group_add: copy(container.Groups),
@@ -166,13 +169,7 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
       ? dropEmpty({ file: credentials.File, registry: credentials.Registry })
       : undefined,
     networks: networks(stack, spec, keys),
-    ports: spec.EndpointSpec?.Ports?.map((port) => ({
-      ...(port.Name ? { name: port.Name } : {}),
-      mode: port.PublishMode ?? "ingress",
-      target: port.TargetPort ?? 0,
-      ...(port.PublishedPort ? { published: port.PublishedPort } : {}),
-      protocol: port.Protocol ?? "tcp",
-    })),
+    ports: exportPorts(spec),
     volumes: container.Mounts?.map((mount) => volumeUse(mount, keys)),
     secrets: container.Secrets?.map(({ File, SecretName = "" }) =>
       fileUse(File, keys.secret(SecretName))
@@ -228,11 +225,12 @@ function healthcheck(check: ContainerSpec["Healthcheck"]): ServiceEntry["healthc
  */
 function networks(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntry["networks"] {
   const own = shortName(stack, spec.Name);
-  const uses = (spec.TaskTemplate?.Networks ?? []).map(({ Target = "", Aliases, DriverOpts }) => [
+  const uses = (spec.TaskTemplate?.Networks ?? []).map(({ Target = "", Aliases, ...use }) => [
     keys.network(Target),
     dropEmpty<NonNullable<ServiceEntry["networks"]>[string]>({
       aliases: Aliases?.filter((alias) => alias !== own),
-      driver_opts: texts(DriverOpts),
+      driver_opts: driverOptionsOf(use),
+      ...exportOptions(use),
     }),
   ]);
   return Object.fromEntries(uses);

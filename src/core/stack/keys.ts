@@ -79,6 +79,7 @@ export const SERVICE_KEYS: Keys = {
     "cap_drop",
     "command",
     "configs",
+    "container_name",
     "credential_spec",
     "depends_on",
     "deploy",
@@ -90,6 +91,7 @@ export const SERVICE_KEYS: Keys = {
     "env_file",
     "environment",
     "extends",
+    "external_links",
     "extra_hosts",
     "group_add",
     "healthcheck",
@@ -98,7 +100,9 @@ export const SERVICE_KEYS: Keys = {
     "init",
     "isolation",
     "labels",
+    "links",
     "logging",
+    "mac_address",
     "networks",
     "oom_score_adj",
     "platform",
@@ -131,12 +135,9 @@ export const SERVICE_KEYS: Keys = {
     "develop",
     "device_cgroup_rules",
     "domainname",
-    "external_links",
     "gpus",
     "ipc",
     "label_file",
-    "links",
-    "mac_address",
     "mem_swappiness",
     "models",
     "network_mode",
@@ -155,7 +156,6 @@ export const SERVICE_KEYS: Keys = {
     "uts",
   ],
   ignored: {
-    container_name: "a service's containers are named after its tasks",
     expose: "services on the same network reach all ports of one another",
   },
   refused: {
@@ -198,6 +198,7 @@ export const NETWORK_KEYS: Keys = {
     "attachable",
     "driver",
     "driver_opts",
+    "enable_ipv4",
     "enable_ipv6",
     "external",
     "internal",
@@ -205,7 +206,6 @@ export const NETWORK_KEYS: Keys = {
     "labels",
     "name",
   ],
-  unsupported: ["enable_ipv4"],
 };
 
 export const VOLUME_KEYS: Keys = {

@@ -27,6 +27,8 @@ import type { Rules } from "./rules.ts";
 import type { EnvFile, ServiceEntry, StackFile } from "./stack_file.ts";
 import { parseYaml } from "./yaml_source.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
+import { withLinkOrder } from "./convert_networks.ts";
+import { checkNetworks } from "./check_networks.ts";
 
 /** The text of a compose file. `name` is the file's path, used as a prefix in error messages. */
 export interface ComposeText {
@@ -97,10 +99,11 @@ async function loadWith(
   const named = (options.services ?? []).flatMap((name) => merged.services[name]?.profiles ?? []);
   const file = {
     ...merged,
-    services: active(merged.services, [...options.profiles ?? [], ...named]),
+    services: active(withLinkOrder(merged.services), [...options.profiles ?? [], ...named]),
     extensions: { ...merged.extensions, ...rulesEntry(loader.shared.rules) },
   };
   checkReferences(file, loader.fail, loader.note);
+  checkNetworks(file, loader.fail, loader.note);
   // List the unset variables for the messages below. Check the specs only if interpolation is on:
   // without interpolation, the specs are incomplete.
   const unset = [...loader.unset].sort().join(", ");

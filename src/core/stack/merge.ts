@@ -57,10 +57,12 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
   dns_search: append,
   env_file: append,
   environment: spread,
+  external_links: append,
   extra_hosts: append,
   group_add: append,
   healthcheck: spread,
   labels: spread,
+  links: append,
   logging: (base, over) =>
     over.driver === undefined || base.driver === undefined || base.driver === over.driver
       ? { ...base, ...over, options: { ...base.options, ...over.options } }
@@ -68,11 +70,7 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
   networks: (base, over) => mergeMaps(base, over, spread),
   // A published port maps to only one target, so the published port is the merge key. For entries
   // without a published port, the target is the key.
-  ports: byKey((port: Port) =>
-    port.published === undefined
-      ? `target ${port.target}/${port.protocol}`
-      : `${port.published}/${port.protocol}`
-  ),
+  ports: mergePorts,
   secrets: byKey((use: FileUse) => use.source),
   sysctls: spread,
   tmpfs: byKey((text: string) => text.split(":", 1)[0] ?? ""),
@@ -106,6 +104,16 @@ export function mergeServices(base: ServiceEntry, over: ServiceEntry): ServiceEn
     out[key] = before === undefined || rule === undefined ? value : rule(before, value);
   }
   return out as ServiceEntry;
+}
+
+/** The later file's entries for a port replace all earlier ones, whichever addresses they have. */
+function mergePorts(base: Port[], over: Port[]): Port[] {
+  const keyOf = ({ published, target, protocol }: Port): string =>
+    `${published ?? `target ${target}`}/${protocol}`;
+  const merged = new Map([...Map.groupBy(base, keyOf), ...Map.groupBy(over, keyOf)]);
+  return [...merged.values()].flatMap((same) =>
+    byKey((port: Port) => port.host_ip ?? "")([], same)
+  );
 }
 
 function mergeDeploy(base: Deploy, over: Deploy): Deploy {

@@ -6,6 +6,7 @@ import type { DesiredStack, NetworkRequest } from "./desired.ts";
 import { specDifferences } from "./differences.ts";
 import type { FieldChange } from "./differences.ts";
 import { IMAGE_LABEL, runsLabelledImage } from "./naming.ts";
+import { withStandIns } from "./engine_networks.ts";
 
 /** When to ask the registry for the digest of an image. */
 export type ResolveImage = "always" | "changed" | "never";
@@ -25,6 +26,8 @@ export interface ObservedStack {
   readonly services: readonly ObservedService[];
   /** Names of all cluster networks. */
   readonly networks: ReadonlySet<string>;
+  /** Names of the networks that only the engine of the deploying node has. */
+  readonly engineNetworks?: ReadonlySet<string>;
   /** Maps each network's id to its name. Needed because stored specs refer to networks by id. */
   readonly networkNames: ReadonlyMap<string, string>;
   /** The planned action for each secret and config, keyed by `secret NAME` or `config NAME`. */
@@ -70,11 +73,12 @@ export interface StackPlan {
  * has these labels.
  */
 export function planStack(
-  desired: DesiredStack,
+  written: DesiredStack,
   observed: ObservedStack,
   resolveImage: ResolveImage,
   mark: Readonly<Record<string, string>> = {},
 ): StackPlan {
+  const desired = withStandIns(written, observed.networks, observed.engineNetworks);
   const isMarked = ({ Spec }: ObservedService) =>
     Object.entries(mark).every(([label, value]) => Spec.Labels?.[label] === value);
   const current = new Map(observed.services.map((service) => [service.Spec.Name ?? "", service]));

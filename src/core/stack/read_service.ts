@@ -12,6 +12,7 @@ import { readPorts } from "./read_ports.ts";
 import { readHosts, readPairs, readTexts } from "./read_texts.ts";
 import { readVolumes } from "./read_volumes.ts";
 import type { Dependency, EnvFile, FileUse, Healthcheck, ServiceEntry } from "./stack_file.ts";
+import { readLinks, readNetworks, readOption } from "./read_networks.ts";
 
 /** Reads one service into its long form, without `extends`. @throws FleetError invalid */
 export function readService(at: Cursor, places: Places): ServiceEntry {
@@ -77,6 +78,7 @@ function readKey(
     case "tty":
       out[key] = at.boolean();
       break;
+    case "container_name":
     case "hostname":
     case "image":
     case "isolation":
@@ -112,6 +114,13 @@ function readKey(
       break;
     case "networks":
       out.networks = readNetworks(at);
+      break;
+    case "links":
+    case "external_links":
+      out[key] = readLinks(at);
+      break;
+    case "mac_address":
+      out[key] = readOption(key, at);
       break;
     case "depends_on":
       out.depends_on = readDependencies(at);
@@ -208,34 +217,6 @@ function readFileUse(at: Cursor): FileUse {
   }
   if (use.source === "") at.fail("needs a source: the name under the top level");
   return use;
-}
-
-function readNetworks(at: Cursor): NonNullable<ServiceEntry["networks"]> {
-  const out: NonNullable<ServiceEntry["networks"]> = {};
-  if (at.isList) {
-    for (const name of at.strings()) out[name] = {};
-    return out;
-  }
-  for (const [name, use] of at.entries()) {
-    out[name] = {};
-    const keys = {
-      known: ["aliases", "driver_opts"],
-      unsupported: [
-        "gw_priority",
-        "interface_name",
-        "ipv4_address",
-        "ipv6_address",
-        "link_local_ips",
-        "mac_address",
-        "priority",
-      ],
-    };
-    for (const [key, value] of checkedEntries(use, keys)) {
-      if (key === "aliases") out[name].aliases = value.strings();
-      else out[name].driver_opts = readTexts(value);
-    }
-  }
-  return out;
 }
 
 function readDependencies(at: Cursor): Record<string, Dependency> {

@@ -47,6 +47,7 @@ export interface ServiceEntry {
   cap_drop?: string[];
   command?: string[];
   configs?: FileUse[];
+  container_name?: string;
   credential_spec?: { config?: string; file?: string; registry?: string };
   depends_on?: Record<string, Dependency>;
   deploy?: Deploy;
@@ -59,6 +60,7 @@ export interface ServiceEntry {
   env_file?: EnvFile[];
   /** null for a name without a value. */
   environment?: Record<string, string | null>;
+  external_links?: string[];
   /** `name:address`. */
   extra_hosts?: string[];
   group_add?: string[];
@@ -68,6 +70,9 @@ export interface ServiceEntry {
   init?: boolean;
   isolation?: string;
   labels?: Record<string, string>;
+  /** `SERVICE` or `SERVICE:ALIAS`. */
+  links?: string[];
+  mac_address?: string;
   logging?: { driver?: string; options?: Record<string, string> };
   networks?: Record<string, NetworkUse>;
   oom_score_adj?: number;
@@ -128,12 +133,20 @@ export interface Healthcheck {
 
 export interface NetworkUse {
   aliases?: string[];
+  ipv4_address?: string;
+  ipv6_address?: string;
+  mac_address?: string;
+  link_local_ips?: string[];
+  interface_name?: string;
+  priority?: number;
+  gw_priority?: number;
   driver_opts?: Record<string, string>;
 }
 
 export interface Port {
   name?: string;
   mode: string;
+  host_ip?: string;
   target: number;
   published?: number;
   protocol: string;
@@ -185,6 +198,7 @@ export interface NetworkEntry {
   driver?: string;
   driver_opts?: Record<string, string>;
   ipam?: {
+    options?: Record<string, string>;
     driver?: string;
     config?: {
       subnet?: string;
