@@ -375,6 +375,7 @@ const EVERYDAY: Entries = {
     summary: "Stop services without removing them",
     load: () => import("./everyday/stop.ts"),
   },
+  start: { summary: "Start stopped services", load: () => import("./everyday/start.ts") },
   restart: {
     summary: "Restart services, starting new tasks first",
     load: () => import("./everyday/restart.ts"),

@@ -10,6 +10,7 @@ import type { ControlContext } from "./context.ts";
 import { makeRoom, settleFeatures } from "./feature.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 import { withCheckedDomains } from "../../model/checked_labels.ts";
+import { keepStopped } from "../../model/stopped.ts";
 
 type SpecContext = Pick<ControlContext, "tx" | "nowMs" | "trace" | "newId">;
 
@@ -115,7 +116,7 @@ export function rollBackService(
   tx.update("service", {
     ...rest,
     ...(trace === undefined ? {} : { Trace: trace }),
-    Spec: keepScaled(service.PreviousSpec, service.Spec),
+    Spec: keepStopped(keepScaled(service.PreviousSpec, service.Spec), service.Spec),
     PreviousSpec: service.Spec,
     // The rollout only counts failures of tasks with the newest spec version, so the rollback needs
     // a new version number.

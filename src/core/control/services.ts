@@ -9,7 +9,7 @@ import { keepScaled, scalingOf, workingScaling } from "../../model/scaling.ts";
 import { scheduleOf, workingSchedule } from "../../model/schedule.ts";
 import { isCronjob } from "../../model/schedule_labels.ts";
 import { validateServiceSpec } from "../../model/validate_service.ts";
-import { STOPPED } from "../../model/stopped.ts";
+import { STOPPED, stopWarnings } from "../../model/stopped.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
@@ -89,7 +89,12 @@ export function updateService(
   const service = findVersion(tx, "service", args.id, args.version);
   if (args.rollback === "previous") {
     rollBackService(context, service);
-    return { warnings: startFirstWarnings(service.PreviousSpec!, ["rollback"]) };
+    return {
+      warnings: [
+        ...startFirstWarnings(service.PreviousSpec!, ["rollback"]),
+        ...stopWarnings(service.Spec),
+      ],
+    };
   }
   const settled = settle(tx, args.spec);
   const spec = withCredentials(

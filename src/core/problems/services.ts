@@ -99,6 +99,9 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
     };
   }
   if (pending.length > 0) return;
+  if (isStopped(Spec) && running === 0) {
+    return yield fine(Subject, `stopped until: fleet start ${shellWord(Subject)}`);
+  }
   const finished = finishedTasks(Spec, tasks).length;
   if (finished > 0 && running + finished >= wanted) {
     return yield fine(Subject, `${count}, ${finished} finished`);

@@ -25,6 +25,7 @@ import { REPO_LABEL } from "../../model/repo_names.ts";
 import { exportOptions, exportPorts } from "./export_networks.ts";
 import { PORTS_LABEL } from "../../model/port_addresses.ts";
 import { driverOptionsOf } from "../../model/endpoint_options.ts";
+import { resumedSpec } from "../../model/stopped.ts";
 
 /** The objects of a running stack. Networks are referred to by name, not by id. */
 export interface RunningStack {
@@ -177,7 +178,7 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
     configs: container.Configs?.filter(({ File }) => File)
       .map(({ File, ConfigName = "" }) => fileUse(File, keys.config(ConfigName))),
     depends_on: Object.fromEntries(depends),
-    deploy: deploy(stack, spec, task),
+    deploy: deploy(stack, resumedSpec(spec) ?? spec, task),
   });
 }
 

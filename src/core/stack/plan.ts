@@ -7,6 +7,7 @@ import { specDifferences } from "./differences.ts";
 import type { FieldChange } from "./differences.ts";
 import { IMAGE_LABEL, runsLabelledImage } from "./naming.ts";
 import { withStandIns } from "./engine_networks.ts";
+import { keepStopped } from "../../model/stopped.ts";
 
 /** When to ask the registry for the digest of an image. */
 export type ResolveImage = "always" | "changed" | "never";
@@ -187,11 +188,14 @@ const betweenRuns = (current: ServiceSpec, next: ServiceSpec): ServiceSpec =>
 
 /**
  * Copies values from the running service into the new spec, because the compose file does not
- * specify them: the counter of forced updates, the autoscaled number of replicas, the list of plain
+ * specify them: a stop, the counter of forced updates, the autoscaled number of replicas, the list of plain
  * volumes and, if `keepImage` is true, the running image.
  */
 function continued(file: ServiceSpec, current: ServiceSpec, keepImage: boolean): ServiceSpec {
-  const wanted = withPlainVolumes(keepScaled(file, current), plainVolumes(current.Labels));
+  const wanted = withPlainVolumes(
+    keepStopped(keepScaled(file, current), current),
+    plainVolumes(current.Labels),
+  );
   const [task, now] = [wanted.TaskTemplate ?? {}, current.TaskTemplate ?? {}];
   const platforms = now.Placement?.Platforms;
   const next: TaskSpec = { ...task, ForceUpdate: now.ForceUpdate ?? 0 };

@@ -28,6 +28,7 @@ import {
 import { read } from "../read.ts";
 import { withStoredLogins } from "../../sight/restore.ts";
 import { serviceStatus } from "../../../model/service_status.ts";
+import { keepStopped, STOPPED, stopWarnings } from "../../../model/stopped.ts";
 
 /** The first API version whose service lists include task counts. */
 const STATUS_VERSION = "1.41";
@@ -109,10 +110,16 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
         withoutStalePlatforms(given, service.Spec),
         logins(c, auth ?? authOf(stored)),
       );
+    // `docker stack deploy` drops the label of a stop, and `docker service scale` keeps it. Only the
+    // client's name tells that deployment from `fleet start`.
+    const isDeployment = c.req.header("user-agent")?.startsWith("Docker-Client/") &&
+      spec.Labels?.[STOPPED] === undefined;
+    const next = isDeployment ? keepStopped(spec, service.Spec) : spec;
+    if (isDeployment) warnings.push(...stopWarnings(next));
     const updated = await backend.call("service.update", {
       id: service.ID,
       version,
-      spec: withStoredLogins(spec, service.Spec),
+      spec: withStoredLogins(next, service.Spec),
       registryAuthFrom: from,
       ...(rollback === "previous" ? { rollback } : {}),
       ...(order ? { order } : {}),
