@@ -30,6 +30,7 @@ export async function followRepo(
     }
     if (isOver) {
       if (repo.Problem !== undefined) warn(repo.Problem);
+      for (const { text, unreported } of repo.Troubles) if (unreported) warn(text);
       const isBad = repo.Problem !== undefined || repo.Stacks.some(({ Problem }) => Problem);
       return isBad ? 1 : 0;
     }

@@ -139,6 +139,14 @@ export const PROGRAMS: readonly Program[] = [
     managersOnly: true,
   },
   {
+    // Few repositories need it, so a manager asks for it only when a commit does.
+    name: "git-lfs",
+    packages: packaged("git-lfs"),
+    users: ["unit tests", "tests"],
+    without: "managers cannot deploy a repository that uses Git LFS",
+    optional: true,
+  },
+  {
     name: "ssh",
     packages: packaged("openssh-clients", {
       debian: "openssh-client",

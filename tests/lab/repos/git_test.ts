@@ -141,6 +141,72 @@ Deno.test("stacks follow a Git repository", async (t) => {
         );
       });
 
+      await t.step("a stop outlasts commits, rollbacks and Docker's deployments", async () => {
+        await lab.fleet("h1", "stop", "web_web", "hand_web");
+        await server.push({ "apps/web/compose.yaml": web("3", SECRET) });
+        await lab.try("h1", "repo", "sync", "home");
+        assert.match(await ls(), /in step with \w+, but stopped: web_web/);
+        const deploy = `stack deploy --resolve-image never -c ${server.folder}/by-hand.yaml hand`;
+        for (
+          const line of [
+            `fleet ${deploy}`,
+            "fleet stack rollback hand",
+            "fleet service rollback hand_web",
+            `docker -H "$FLEET_HOST" ${deploy}`,
+          ]
+        ) {
+          const { code, stdout, stderr } = await typed(line);
+          assert.equal(code, 0, stderr);
+          assert.match(
+            stdout + stderr,
+            /stays stopped until: fleet start hand_web/,
+            `${line}: ${stdout}${stderr}`,
+          );
+        }
+        for (const name of ["web_web", "hand_web"]) assert.equal(await versions(lab, name), "");
+        await lab.fleet("h1", "start", "web_web");
+        assert.equal(await versions(lab, "web_web"), "VERSION=3");
+      });
+
+      await t.step("a pause holds a release back, and a new token keeps the webhook", async () => {
+        const hookId = () =>
+          lab.fleet("h1", "secret", "inspect", "--format", "{{.ID}}", "home.repo-hook");
+        const before = await hookId();
+        await lab.fleet("h2", "repo", "pause", "home");
+        await server.link(
+          "apps/web/lib",
+          await server.push({
+            ".gitattributes": "*.bin filter=lfs\n",
+            "word.bin": await server.storeLarge("large"),
+          }),
+        );
+        await server.push({
+          ".gitmodules": '[submodule "lib"]\npath = apps/web/lib\nurl = ../home.git\n',
+          "apps/web/compose.yaml": web("4", SECRET.replace("word.txt", "lib/word.bin")),
+        });
+        await server.tag("v1");
+        await Deno.remove(`${server.folder}/work/apps/web/lib`);
+        await server.push({ "word.bin": "", "apps/web/compose.yaml": web("5", SECRET) });
+        await Deno.writeTextFile(`${server.folder}/new`, `${server.token}\n`);
+        await lab.try(
+          "h1",
+          "repo",
+          "update",
+          "--tag",
+          "v*",
+          "--token-file",
+          `${server.folder}/new`,
+          "home",
+        );
+        assert.match(await ls(), /web \w+ paused at/);
+        assert.equal(await versions(lab, "web_web"), "VERSION=3");
+        await lab.try("h1", "repo", "resume", "home");
+        assert.equal(await versions(lab, "web_web"), "VERSION=4", await ls());
+        assert.equal(await lab.fleet("h1", "exec", "web_web", "cat", "/word"), "large");
+        assert.equal(await hookId(), before);
+        await lab.fleet("h1", "repo", "update", "-d", "--branch", "main", "home");
+      });
+
       await t.step("hostile files fail alone, reveal nothing and start no program", async () => {
         const mark = `${server.folder}/started`;
         await Deno.writeTextFile(`${server.folder}/docker`, `#!/bin/sh\n: >${mark}\n`, {

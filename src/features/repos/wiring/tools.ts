@@ -97,12 +97,12 @@ export class OwnRepos implements RepoTools {
 
   async report(
     { Spec }: Repo,
-    { secrets }: RepoAccess,
+    { secrets, authorities }: RepoAccess,
     commit: string,
     result: Parameters<RepoTools["report"]>[3],
   ): Promise<void> {
     const { reportCommit } = await import("../adapters/commit_status.ts");
-    await reportCommit(Spec, secrets.Token ?? "", commit, result);
+    await reportCommit(Spec, secrets.Token?.trim() ?? "", commit, result, authorities);
   }
 
   async keepOnly(ids: readonly string[]): Promise<void> {

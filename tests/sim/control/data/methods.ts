@@ -53,6 +53,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ],
   "changes only the record of a Git repository; its deployments call the methods for services": [
     "repo.create",
+    "repo.update",
     "repo.remove",
     "repo.look",
     "repo.looked",
