@@ -20,7 +20,7 @@ export const verb: Verb<Flags> = {
     deployStack(context, flags.projectName, {
       ...composeFlags(flags),
       detach: flags.detach === true,
-      resolveImage: "changed",
+      resolveImage: "as-compose",
       timeout: (flags.waitTimeout ?? 600) * 1e9,
     }),
 };

@@ -72,7 +72,7 @@ Deno.test("an image is built for the service's platform, unless its build names 
 `);
   const platforms = (name: string) => file.services[name]?.build?.platforms;
   deepStrictEqual([platforms("web"), platforms("both")], [["linux/amd64"], ["linux/arm64"]]);
-  deepStrictEqual([...remarks.unsupported], [["platform", ["a.yml:4:26"]]]);
+  deepStrictEqual([...remarks.unsupported], []);
 });
 
 Deno.test("an inline Dockerfile is read from standard input, and a Git address is passed as the build context", async () => {

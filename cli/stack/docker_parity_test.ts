@@ -48,6 +48,9 @@ function withoutIntended(written: readonly Written[]): unknown {
     delete copy.body.Labels?.["io.fleet.depends-on"];
     if (container && copy.body.Name === "shop_web") {
       delete container["OomScoreAdj"];
+      for (const key of ["domainname", "expose"]) {
+        delete (container["Labels"] as Record<string, string>)[`io.fleet.setting.${key}`];
+      }
       // Docker ignores tmpfs mounts in the short syntax. In the long syntax, it ignores `mode`.
       container.Mounts = container.Mounts?.filter((mount) => mount.Target !== "/run") ?? [];
       for (const mount of container.Mounts) delete mount.TmpfsOptions?.Mode;

@@ -1,4 +1,5 @@
 import type { TaskSpec } from "./service_spec.ts";
+import { settingsOf } from "./container_settings.ts";
 
 /** A task setting that older engines silently ignore instead of rejecting. */
 export interface EngineFeature {
@@ -34,6 +35,7 @@ export function engineFeatures({ ContainerSpec: container, Networks }: TaskSpec)
   // Older engines ignore ReadOnlyForceRecursive and act as if ReadOnlyNonRecursive were set.
   const recursive = mounts.some((mount) => mount.BindOptions?.ReadOnlyForceRecursive);
   add(recursive, "recursive read-only mounts", "25.0");
+  add(settingsOf(container).annotations, "annotations", "24.0");
   return features;
 }
 

@@ -2,6 +2,7 @@ import { FleetError } from "../base/errors.ts";
 import type { Policy } from "./cluster.ts";
 import type { ContainerSpec } from "./container_spec.ts";
 import { ownLabel } from "./own_labels.ts";
+import { settingAccesses } from "./setting_access.ts";
 
 /**
  * Container labels that carry settings for which Docker's service spec has no field. Labels work
@@ -95,6 +96,7 @@ export function* policyNeeds(container: ContainerSpec): Generator<PolicyNeed, un
   if (devices.length > 0) {
     yield { what: `devices of the host (${devices.join(", ")})`, setting: "Devices" };
   }
+  for (const { what, setting } of settingAccesses(container)) if (setting) yield { what, setting };
 }
 
 /** A container, with the name of its service if a message must name it. */

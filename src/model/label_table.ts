@@ -1,5 +1,6 @@
 /** All labels of fleet. A test compares the table with the code and with docs/reference.md. */
 import { isOwnLabel, otherSpelling } from "./own_labels.ts";
+import { isSettingLabel, SETTING_PREFIX } from "./container_settings.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -44,6 +45,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
   ...written(["service"], "io.fleet.plain-volumes", "io.fleet.restarts-with"),
   ...written(["secret", "config"], "io.fleet.superseded-by"),
+  ...written(["container"], `${SETTING_PREFIX}KEY`),
   ...written(["config"], "io.fleet.stack-version", "io.fleet.stack-author"),
   ...written([], "io.fleet.node", "io.fleet.network", `io.fleet.attachment.ID`),
 ];
@@ -51,7 +53,9 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
 const BY_NAME = new Map(KNOWN_LABELS.map((label) => [label.name, label]));
 
 const withName = (name: string): KnownLabel | undefined => {
-  const label = BY_NAME.get(name.replace(/\.\d+$/, ".PORT"));
+  const label = BY_NAME.get(
+    isSettingLabel(name) ? `${SETTING_PREFIX}KEY` : name.replace(/\.\d+$/, ".PORT"),
+  );
   return label && !/\.[A-Z]+$/.test(name) ? { ...label, name } : undefined;
 };
 

@@ -3,6 +3,7 @@ import type { Infer } from "./json.ts";
 import { NodeLease } from "./lease.ts";
 import { annotationFields, metaFields } from "./meta.ts";
 import { Platform, Resources } from "./service_spec.ts";
+import { Equipment } from "./equipment.ts";
 
 export const ROLES = ["worker", "manager"] as const;
 export const Role = oneOf(ROLES);
@@ -89,6 +90,8 @@ export const NodeDescription = obj({
   Images: opt(ImageSupport),
   /** Internal: whether the node moves and copies volumes. */
   Volumes: opt(VolumeSupport),
+  /** Internal: the node's devices and runtimes. */
+  Equipment: opt(Equipment),
   /** Internal: the levels of the node's version; see `levels.ts`. */
   Levels: opt(map(int)),
 });

@@ -1,4 +1,4 @@
-import { int, labels, list, obj, oneOf, opt, str } from "./json.ts";
+import { bool, int, labels, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { Driver, metaFields, timeMs, Version } from "./meta.ts";
 import { EndpointSpec, GenericResource, PortConfig, TaskSpec } from "./service_spec.ts";
@@ -99,6 +99,11 @@ export const Task = obj({
   Relocate: opt(obj({ At: str, To: opt(str) })),
   /** Internal: the node that the scheduler prefers for this task, if the node is suitable. */
   PreferredNodeID: opt(str),
+  /**
+   * Internal: set in the copy for the node if the managers have checked the settings that reach the
+   * host. No client can set it, as it could a label under an older leader.
+   */
+  SettingsChecked: opt(bool),
   /** Internal: the W3C trace context of the request that the task was created for. */
   Trace: opt(str),
   /** Internal: the store's index when the nodes were last asked for this pending task's data. */

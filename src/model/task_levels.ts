@@ -2,12 +2,14 @@ import type { Levels } from "./levels.ts";
 import type { Task } from "./task.ts";
 import { clusterImage } from "./cluster_image.ts";
 import { readsProxyFolder } from "./proxy_folder.ts";
+import { hasSettings } from "./container_settings.ts";
 
 /** The levels without which a node cannot start all of these tasks. */
 export function taskLevels(tasks: readonly Task[]): Levels {
   const specs = tasks.map(({ Spec }) => Spec.ContainerSpec);
   return {
     ...(specs.some((spec) => clusterImage(spec?.Image ?? "")) ? { images: 1 } : {}),
+    ...(specs.some(hasSettings) ? { kernel: 2 } : {}),
     ...(specs.some(readsProxyFolder) ? { domains: 1 } : {}),
   };
 }

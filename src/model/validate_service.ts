@@ -11,6 +11,7 @@ import { checkUnhealthyLabel } from "./task_health.ts";
 import { checkPortAddresses } from "./port_addresses.ts";
 import { checkEndpointOptions } from "./endpoint_options.ts";
 import { checkLinks } from "./links.ts";
+import { validateSettings } from "./validate_settings.ts";
 
 const MIN_NANO_CPUS = 1_000_000;
 const MIN_MEMORY = 4 * 1024 * 1024;
@@ -79,6 +80,7 @@ function validateTaskTemplate(task: TaskSpec): void {
   }
   validateContainer(task.ContainerSpec);
   validateResources(task);
+  validateSettings(task);
   const restart = task.RestartPolicy;
   if (restart) {
     if ((restart.Delay ?? 0) < 0) bad("TaskTemplate.RestartPolicy.Delay: cannot be negative");

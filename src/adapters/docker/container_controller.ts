@@ -14,6 +14,9 @@ import type { EngineApi } from "./engine.ts";
 import type { ContainerEvents } from "./events.ts";
 import { endedBy } from "./ending.ts";
 import { areHandedOver, isPortTaken } from "./host_ports.ts";
+import type { Logger } from "../../base/log.ts";
+import { settingsOf } from "../../model/container_settings.ts";
+import { hookLimitMs, runHooks } from "./hooks.ts";
 import type { Images } from "./images.ts";
 import { hasEnded, publishedPorts, unhealthySentence } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
@@ -47,6 +50,7 @@ const RESTART_LOOK_MS = 250;
 
 export interface ContainerParts {
   readonly engine: EngineApi;
+  readonly logger?: Logger;
   readonly events: ContainerEvents;
   readonly images: Images;
   readonly node: () => TemplateNode;
@@ -83,6 +87,8 @@ export class ContainerController implements Controller {
    * it.
    */
   #fresh = false;
+  /** A step that is tried again does not repeat its hooks. */
+  readonly #hooksDone = new Set<"post_start" | "pre_stop">();
   /** When the wait for ports held by other tasks began. */
   #portsSinceMs: number | undefined;
   /**
@@ -101,9 +107,10 @@ export class ContainerController implements Controller {
     if (before) return await this.#finishMaking(before, signal);
     const { images, engine, creating } = this.#parts;
     const spec = this.#task.Spec.ContainerSpec;
+    const settings = settingsOf(spec);
     const wanted = spec?.Image ?? "";
     const image = await this.#talk(() =>
-      images.ensure(wanted, spec?.PullOptions?.RegistryAuth, signal, report)
+      images.ensure(wanted, spec?.PullOptions?.RegistryAuth, signal, report, settings)
     );
     const networks = await this.#parts.networks(this.#task, signal);
     const node = this.#parts.node();
@@ -117,7 +124,8 @@ export class ContainerController implements Controller {
       creating(async () => {
         signal.throwIfAborted();
         try {
-          const path = `/containers/create?name=${name}`;
+          const platform = settings.platform ? `&platform=${settings.platform}` : "";
+          const path = `/containers/create?name=${name}${platform}`;
           const Image = await images.familiarName(wanted, image, signal);
           const request = { body: { ...body, Image } };
           this.#id = (await engineJson<{ Id: string }>(engine, "POST", path, request)).Id;
@@ -188,6 +196,10 @@ export class ContainerController implements Controller {
       // The container has already started and ended: `wait` reports how it ended.
       return;
     }
+    await this.#runHooks("post_start", signal).catch(async (error: unknown) => {
+      if (!signal.aborted && !(error instanceof TemporaryError)) await this.#stopQuietly();
+      throw error;
+    });
     let isKnown = false;
     await this.#until(signal, (now) => {
       if (!now) throw new Error("container was removed while it started");
@@ -282,6 +294,16 @@ export class ContainerController implements Controller {
   async shutdown(signal: AbortSignal, maxGraceMs = Infinity): Promise<void> {
     const container = await this.#inspect(signal);
     if (!container || !(container.State.Running || container.State.Restarting)) return;
+    // A deadline protects data that another node takes over, so it leaves no time for hooks.
+    if (maxGraceMs === Infinity) {
+      await this.#runHooks("pre_stop", signal).catch((error: unknown) => {
+        signal.throwIfAborted();
+        this.#parts.logger?.log("warn", "stopping a task whose hook failed", {
+          task: taskName(this.#task),
+          error: messageOf(error),
+        });
+      });
+    }
     const grace = Math.min(this.#graceMs(), Math.floor(maxGraceMs / 1000) * 1000);
     const path = `/containers/${container.Id}/stop?t=${Math.ceil(grace / 1000)}`;
     // A stop with a long grace period bypasses the concurrency limit. It may take minutes or hours,
@@ -331,13 +353,21 @@ export class ContainerController implements Controller {
     return { ...facts, health: { state, reason: unhealthySentence(container) } };
   }
 
+  async #runHooks(moment: "post_start" | "pre_stop", signal: AbortSignal): Promise<void> {
+    if (this.#hooksDone.has(moment)) return;
+    const hooks = { task: this.#task, container: this.#id ?? "", moment };
+    await this.#talk(() => runHooks(this.#parts.engine, hooks, signal));
+    this.#hooksDone.add(moment);
+  }
+
   #graceMs(): number {
     const grace = this.#task.Spec.ContainerSpec?.StopGracePeriod;
     return grace === undefined ? DEFAULT_GRACE_MS : grace / NS_PER_MS;
   }
 
   async #stopQuietly(): Promise<void> {
-    await this.shutdown(AbortSignal.timeout(this.#graceMs() + STOP_MARGIN_MS)).catch(() => {});
+    const limitMs = hookLimitMs(this.#task, "pre_stop") + this.#graceMs() + STOP_MARGIN_MS;
+    await this.shutdown(AbortSignal.timeout(limitMs)).catch(() => {});
   }
 
   /** Inspects the container now and after each of its events, until `done` returns true. */

@@ -4,6 +4,7 @@ import { devicesOf, grantedAccess, isPrivileged } from "../../model/host_access.
 import type { Task } from "../../model/task.ts";
 import { endpointSettings } from "./container_networks.ts";
 import type { ContainerNetworks } from "./container_networks.ts";
+import { exposedPorts, grantedSettings, hostSettings } from "./setting_request.ts";
 import { containerLabels } from "./labels.ts";
 import { expand, expandHostname, expandVariable } from "../../model/task_template.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
@@ -40,13 +41,15 @@ export function containerRequest(
     address === undefined && driverOptions === undefined
   );
   const text = (value: string) => expand(value, task, node);
+  const settings = grantedSettings(task);
   const hasCommand = (spec.Command?.length ?? 0) > 0;
   return compact({
     Image: spec.Image,
     Labels: containerLabels(task),
-    Entrypoint: hasCommand ? spec.Command : undefined,
+    Entrypoint: hasCommand ? spec.Command : settings.empty_entrypoint ? [] : undefined,
     Cmd: spec.Args?.length ? spec.Args : undefined,
     Hostname: spec.Hostname === undefined ? undefined : expandHostname(spec.Hostname, task, node),
+    Domainname: settings.domainname,
     Env: [
       ...(spec.Env ?? []).map((entry) => expandVariable(entry, task, node)),
       ...genericResources(task),
@@ -61,7 +64,9 @@ export function containerRequest(
     StopTimeout: spec.StopGracePeriod === undefined
       ? undefined
       : Math.ceil(spec.StopGracePeriod / SECOND_NS),
-    ExposedPorts: Object.fromEntries(hostPorts(task).map((port) => [port.key, {}])),
+    ExposedPorts: Object.fromEntries(
+      [...hostPorts(task).map(({ key }) => key), ...exposedPorts(settings)].map((key) => [key, {}]),
+    ),
     HostConfig: hostConfig(task, text, files, networks),
     NetworkingConfig: endpoints.length < 2 && isPlain ? undefined : {
       EndpointsConfig: Object.fromEntries(
@@ -118,7 +123,6 @@ function hostConfig(
     })),
     CapAdd: spec.CapabilityAdd,
     CapDrop: spec.CapabilityDrop,
-    SecurityOpt: securityOptions(task),
     Sysctls: spec.Sysctls,
     Ulimits: spec.Ulimits,
     Init: spec.Init,
@@ -130,6 +134,7 @@ function hostConfig(
     MemorySwappiness: task.Spec.Resources?.MemorySwappiness,
     // In a service's spec, 0 means "no limit". That is the engine's default, so omit the field.
     PidsLimit: limits?.Pids || undefined,
+    ...compact(hostSettings(task)),
     // Without a driver name, the options go to the engine's default driver.
     LogConfig: log && { Type: log.Name ?? "", Config: log.Options ?? {} },
     // The cluster replaces ended tasks with new ones; the engine must not restart them as well.
@@ -165,31 +170,6 @@ function expandValues(
 ): Record<string, string> | undefined {
   return values &&
     Object.fromEntries(Object.entries(values).map(([key, value]) => [key, text(value)]));
-}
-
-function securityOptions(task: Task): string[] {
-  const privileges = task.Spec.ContainerSpec?.Privileges;
-  const options: string[] = [];
-  if (privileges?.SELinuxContext?.Disable) options.push("label=disable");
-  for (
-    const [key, value] of [
-      ["user", privileges?.SELinuxContext?.User],
-      ["role", privileges?.SELinuxContext?.Role],
-      ["type", privileges?.SELinuxContext?.Type],
-      ["level", privileges?.SELinuxContext?.Level],
-    ]
-  ) if (value) options.push(`label=${key}:${value}`);
-  if (privileges?.Seccomp?.Mode === "unconfined") options.push("seccomp=unconfined");
-  if (privileges?.Seccomp?.Mode === "custom") {
-    const profile = Uint8Array.from(
-      atob(privileges.Seccomp.Profile ?? ""),
-      (char) => char.charCodeAt(0),
-    );
-    options.push(`seccomp=${new TextDecoder().decode(profile)}`);
-  }
-  if (privileges?.AppArmor?.Mode === "disabled") options.push("apparmor=unconfined");
-  if (privileges?.NoNewPrivileges) options.push("no-new-privileges=true");
-  return options;
 }
 
 /** Ports that the engine publishes on this host; ingress ports belong to the routing mesh. */

@@ -25,6 +25,7 @@ import { LABEL } from "./labels.ts";
 import { limiter } from "./limiter.ts";
 import type { TaskFiles } from "./task_files.ts";
 import type { Levels } from "../../model/levels.ts";
+import { describeEquipment } from "./equipment.ts";
 
 /**
  * Maximum numbers of parallel create and start calls to the engine. More would only slow each call
@@ -90,6 +91,7 @@ export class DockerExecutor implements Executor {
     };
     this.#parts = {
       engine,
+      logger,
       events: this.#events,
       images: new Images(
         engine,
@@ -135,6 +137,7 @@ export class DockerExecutor implements Executor {
       ...(overlay ? { Overlay: overlay } : {}),
       ...(images ? { Images: images } : {}),
       ...(volumes ? { Volumes: volumes } : {}),
+      Equipment: await describeEquipment(this.#info),
       ...(this.#options.levels ? { Levels: this.#options.levels } : {}),
     };
   }

@@ -9,6 +9,7 @@ import { runsHere } from "./emulation.ts";
 import { engineCall, EngineError, engineJson, isDiskFull, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { clusterImage, IMAGE_REGISTRY, storedAs } from "../../model/cluster_image.ts";
+import type { ContainerSettings } from "../../model/container_settings.ts";
 
 /**
  * After a pull, the image is not pulled again for this long, because a service's replicas tend to
@@ -70,7 +71,9 @@ const REPORT_MS = 10_000;
 
 type Report = (sentence: string) => void;
 
-interface Pull {
+type PullSettings = Pick<ContainerSettings, "platform" | "pull_policy">;
+
+interface Pull extends PullSettings {
   readonly signal: AbortSignal;
   readonly report: Report;
 }
@@ -148,9 +151,10 @@ export class Images {
     registryAuth: string | undefined,
     signal: AbortSignal,
     report: Report = () => {},
+    settings: PullSettings = {},
   ): Promise<string> {
     signal.throwIfAborted();
-    const attempt = this.#attempt(image, registryAuth);
+    const attempt = this.#attempt(image, registryAuth, settings);
     attempt.waiters++;
     attempt.reports.add(report);
     try {
@@ -162,8 +166,8 @@ export class Images {
     }
   }
 
-  #attempt(image: string, registryAuth: string | undefined): Attempt {
-    const key = `${image} ${registryAuth ?? ""}`;
+  #attempt(image: string, registryAuth: string | undefined, settings: PullSettings): Attempt {
+    const key = [image, registryAuth, settings.platform, settings.pull_policy].join(" ");
     const known = this.#attempts.get(key);
     if (known && !known.abort.signal.aborted && this.#now() - known.finishedAt < FRESH_MS) {
       return known;
@@ -176,7 +180,7 @@ export class Images {
     };
     const attempt: Attempt = {
       reports,
-      done: this.#bring(image, registryAuth, { signal: abort.signal, report }),
+      done: this.#bring(image, registryAuth, { ...settings, signal: abort.signal, report }),
       abort,
       waiters: 0,
       finishedAt: Infinity,
@@ -198,14 +202,25 @@ export class Images {
   async #bring(
     image: string,
     registryAuth: string | undefined,
-    { signal, report }: Pull,
+    pull: Pull,
   ): Promise<string> {
-    const here = image.includes("@") ? await this.#find(image, signal) : undefined;
-    if (here) return await this.#checked(image, here);
-    const shared = await this.#fromCluster(image, registryAuth, { signal, report });
+    const { signal, platform, pull_policy: policy = "always" } = pull;
+    const fits = (architecture?: string): boolean =>
+      !platform || usualArchitecture(architecture) === usualArchitecture(platform.split("/")[1]);
+    const here = image.includes("@") || policy !== "always"
+      ? await this.#find(image, signal)
+      : undefined;
+    if (here && fits(here.Architecture)) return await this.#checked(image, here);
+    // The cluster keeps only the variants for its nodes' own architectures.
+    const shared = fits(this.#machine())
+      ? await this.#fromCluster(image, registryAuth, pull)
+      : undefined;
     if (shared !== undefined) return shared;
+    if (policy === "never" && !clusterImage(image)) {
+      throw new PullError("other", image, "pull_policy is never; load the image on this node");
+    }
     try {
-      await this.#pullWithLogin(image, registryAuth, { signal, report });
+      await this.#pullWithLogin(image, registryAuth, pull);
     } catch (error) {
       if (!(error instanceof PullError)) throw error;
       const own = await this.#find(image, signal);
@@ -277,7 +292,8 @@ export class Images {
    * login if the service has no login, or if the registry rejects the service's login.
    * @throws PullError
    */
-  async #pullWithLogin(image: string, given: string | undefined, { signal, report }: Pull) {
+  async #pullWithLogin(image: string, given: string | undefined, pull: Pull) {
+    const { signal } = pull;
     const fails = (error: unknown, login: string | undefined) =>
       error instanceof EngineError
         ? new PullError(pullProblem(error), image, error.message, login)
@@ -285,7 +301,7 @@ export class Images {
     let refused: unknown;
     if (given) {
       try {
-        return await this.#pull(image, given, { signal, report });
+        return await this.#pull(image, given, pull);
       } catch (error) {
         refused = fails(error, "the login that came with the service");
         if (!(refused instanceof PullError && refused.problem === "unauthorized")) throw refused;
@@ -297,7 +313,7 @@ export class Images {
     });
     if (refused && !own) throw refused;
     try {
-      await this.#pull(image, own?.auth, { signal, report });
+      await this.#pull(image, own?.auth, pull);
     } catch (error) {
       throw fails(error, own && `the cluster's login ${own.name}`);
     }
@@ -321,9 +337,11 @@ export class Images {
     }
   }
 
-  async #pull(image: string, registryAuth: string | undefined, { signal, report }: Pull) {
+  async #pull(image: string, registryAuth: string | undefined, pull: Pull) {
+    const { signal, report, platform } = pull;
     const { name, tag } = splitTag(image);
-    const query = `fromImage=${encodeURIComponent(name)}&tag=${encodeURIComponent(tag)}`;
+    const query = `fromImage=${encodeURIComponent(name)}&tag=${encodeURIComponent(tag)}` +
+      (platform ? `&platform=${platform}` : "");
     const headers = registryAuth ? { "x-registry-auth": registryAuth } : {};
     const response = await this.#engine.request("POST", `/images/create?${query}`, {
       headers,

@@ -4,6 +4,7 @@ import type { ServiceSpec } from "../../model/service_spec.ts";
 import { trimmed } from "../../model/significant_spec.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
+import { settingAccesses } from "../../model/setting_access.ts";
 
 /** Log drivers that write only to the engine's own files or to the journal. */
 const LOG_DRIVERS = new Set(["", "json-file", "local", "journald", "none"]);
@@ -74,6 +75,7 @@ function* ofContainer(container: ContainerSpec): Generator<HostAccess, undefined
   }
   if (isPrivileged(container)) yield { what: "privileges" };
   for (const detail of devicesOf(container)) yield { what: `the device ${detail.host}`, detail };
+  yield* settingAccesses(container);
   for (const name of container.CapabilityAdd ?? []) yield { what: `the capability ${name}` };
   const { CredentialSpec, SELinuxContext, Seccomp, AppArmor } = container.Privileges ?? {};
   if (CredentialSpec) yield { what: "credentials of its hosts", detail: CredentialSpec };

@@ -4,6 +4,7 @@ import { ingressPorts, isJobMode, isPaused, modeOf, replicasOf } from "../../mod
 import type { Service } from "../../model/service.ts";
 import type { ServiceSpec, TaskSpec } from "../../model/service_spec.ts";
 import { timeText } from "../../model/meta.ts";
+import { hasSettings } from "../../model/container_settings.ts";
 import { checkHostAccess } from "../../model/host_access.ts";
 import { keepScaled, scalingOf, workingScaling } from "../../model/scaling.ts";
 import { scheduleOf, workingSchedule } from "../../model/schedule.ts";
@@ -253,6 +254,9 @@ function check(view: View, spec: ServiceSpec, id: string): void {
   // The host access policy is checked only when a service is created or updated. Existing services
   // therefore keep running when the policy becomes stricter.
   checkHostAccess(spec.TaskTemplate?.ContainerSpec ?? {}, clusterOf(view)?.Policy);
+  if (hasSettings(spec.TaskTemplate?.ContainerSpec)) {
+    checkManagersKnow(view, "kernel", "container settings such as shm_size", 2);
+  }
   scalingOf(spec);
   checkFiles(view, spec);
   checkNetworks(view, spec);

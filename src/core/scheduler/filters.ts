@@ -8,6 +8,9 @@ import type { Node } from "../../model/node.ts";
 import type { Platform } from "../../model/service_spec.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
+import { settingsOf } from "../../model/container_settings.ts";
+import { equipmentNeeds } from "./equipment.ts";
+import type { EquipmentNeed } from "./equipment.ts";
 import { bindSources, hostPortsOf } from "./node_info.ts";
 import type { NodeInfo } from "./node_info.ts";
 import { nodeLevel } from "../../model/levels.ts";
@@ -59,6 +62,7 @@ export function filtersFor(view: View, task: Task, nowMs: number): Filter[] {
   }
   for (const feature of engineFeatures(task.Spec)) filters.push(engineFilter(feature));
   for (const need of Object.entries(taskLevels([task]))) filters.push(levelFilter(...need));
+  filters.push(...equipmentNeeds(view, task).map(equipmentFilter));
   for (const path of bindSources(task)) filters.push(pathFilter(path, nowMs));
   if (task.NetworksAttachments?.some(({ Addresses }) => Addresses?.length)) filters.push(overlay);
   const encrypted = (task.NetworksAttachments ?? []).flatMap(({ NetworkID }) => {
@@ -66,7 +70,10 @@ export function filtersFor(view: View, task: Task, nowMs: number): Filter[] {
     return network && isEncrypted(network) ? [network.Spec.Name ?? network.ID] : [];
   });
   if (encrypted.length > 0) filters.push(encryption(encrypted[0]!));
-  if (placement?.Platforms?.length) filters.push(platformFilter(placement.Platforms));
+  // A task that names its platform can also run through an emulator.
+  if (placement?.Platforms?.length && !settingsOf(task.Spec.ContainerSpec).platform) {
+    filters.push(platformFilter(placement.Platforms));
+  }
   const image = task.Spec.ContainerSpec?.Image;
   if (image !== undefined) filters.push(variantFilter(image, nowMs));
   for (const port of hostPortsOf(task)) filters.push(hostPortFilter(port, swapsWith(view, task)));
@@ -261,6 +268,17 @@ function engineFilter(feature: EngineFeature): Filter {
       what: `engine ${feature.name}`,
       say: (count) =>
         `engine too old for ${feature.name} on ${nodes(count)}, needs Docker ${feature.since}`,
+    }),
+  };
+}
+
+function equipmentFilter({ what, isMet }: EquipmentNeed): Filter {
+  return {
+    dynamic: false,
+    passes: ({ node }) => isMet(node.Description ?? {}),
+    refusal: () => ({
+      what,
+      say: (count) => `${nodes(count)} ${count === 1 ? "lacks" : "lack"} ${what}`,
     }),
   };
 }

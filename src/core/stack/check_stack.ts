@@ -83,6 +83,8 @@ export function checkSpecs(stack: string | undefined, file: StackFile, fail: Fai
       parseConstraints(spec.TaskTemplate?.Placement?.Constraints ?? []);
     } catch (error) {
       const message = messageOf(error);
+      const [, setting, problem = ""] = SETTING.exec(message) ?? [];
+      if (setting) fail([...path, setting], problem);
       const [, ...key] = KEYS.find(([pattern]) => pattern.test(message)) ?? [/^/];
       fail([...path, ...key], message.replace(FIELD, ""));
     }
@@ -94,6 +96,9 @@ export function checkSpecs(stack: string | undefined, file: StackFile, fail: Fai
  * stripped from the message, because compose files use different names.
  */
 const FIELD = /^(ContainerSpec|EndpointSpec|TaskTemplate)[\w.]*: /;
+
+/** Matches a message about the label of a container setting, which is named after its key. */
+const SETTING = /^io\.fleet\.setting\.(\w+): (.*)/;
 
 /**
  * Patterns for messages from `src/model`, each with the compose key that the message is about. The

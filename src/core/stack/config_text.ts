@@ -148,6 +148,7 @@ function deployDocument(deploy: Deploy): unknown {
             ? {
               reservations: {
                 ...amounts(reservations),
+                ...(reservations.devices ? { devices: reservations.devices } : {}),
                 ...(reservations.generic_resources
                   ? {
                     generic_resources: reservations.generic_resources.map((each) => ({

@@ -1,6 +1,5 @@
 import type { Mount } from "../../model/container_spec.ts";
 import { parseBytes } from "../../base/quantities.ts";
-import { FleetError } from "../../base/errors.ts";
 import { nameOf, STACK_LABEL } from "./naming.ts";
 import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
 
@@ -11,7 +10,7 @@ import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
 export function convertMounts(stack: string, entry: ServiceEntry, file: StackFile): Mount[] {
   return [
     ...(entry.volumes ?? []).map((use) => convertVolume(stack, use, file)),
-    ...(entry.tmpfs ?? []).map(convertTmpfs),
+    ...(entry.tmpfs ?? []).filter(fitsMount).map(convertTmpfs),
   ];
 }
 
@@ -86,6 +85,14 @@ function namedVolume(stack: string, use: VolumeUse, file: StackFile): Partial<Mo
   };
 }
 
+/** Whether a mount can hold all options of a `tmpfs` entry. Other entries become a setting. */
+export function fitsMount(text: string): boolean {
+  const [, options = ""] = text.split(":", 2);
+  return options.split(",").every((one) =>
+    /^(|rw|no(suid|dev|exec)|size=[^%]*|mode=[0-7]{1,5})$/.test(one)
+  );
+}
+
 /** Converts a `tmpfs` entry in short syntax, such as `/run:size=64m,mode=1777`. */
 function convertTmpfs(text: string): Mount {
   const [target = "", options = ""] = text.split(":", 2);
@@ -93,10 +100,7 @@ function convertTmpfs(text: string): Mount {
   for (const option of options === "" ? [] : options.split(",")) {
     const [key, value = ""] = option.split("=", 2);
     if (key === "size") out.SizeBytes = parseBytes(value);
-    else if (key === "mode" && /^[0-7]{1,5}$/.test(value)) out.Mode = Number.parseInt(value, 8);
-    else if (!["rw", "nosuid", "nodev", "noexec"].includes(key ?? "")) {
-      throw new FleetError("invalid", `tmpfs "${text}": the options are size= and mode=`);
-    }
+    else if (key === "mode") out.Mode = Number.parseInt(value, 8);
   }
   return {
     Type: "tmpfs",

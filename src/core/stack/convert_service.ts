@@ -12,6 +12,9 @@ import type {
   UpdateConfig,
 } from "../../model/service_spec.ts";
 import { taggedImage } from "../../model/tagged_image.ts";
+import { isCdiName } from "../../model/equipment.ts";
+import { privilegesOf } from "../../model/security_options.ts";
+import { convertSettings, resourcesOf } from "./convert_settings.ts";
 import { convertFiles } from "./convert_files.ts";
 import { convertMounts } from "./convert_mounts.ts";
 import { builtImage, IMAGE_LABEL, networkName, runsBuiltImage, STACK_LABEL } from "./naming.ts";
@@ -21,6 +24,7 @@ import { RESUME_LABEL } from "../../model/task_endings.ts";
 import { UNHEALTHY_LABEL } from "../../model/task_health.ts";
 import { convertRestart, resumeValue, unhealthyValue } from "./convert_life_cycle.ts";
 import { attachmentOptions, distinctPorts, networkLabels } from "./convert_networks.ts";
+import { rulesOf } from "./rules.ts";
 
 /**
  * Converts an entry to a service spec as Docker's client does, but also applies keys that Docker's
@@ -87,7 +91,7 @@ function convertTask(
   const networks = convertNetworks(stack, name, entry, file);
   return {
     ContainerSpec: convertContainer(stack, entry, file),
-    Resources: convertResources(deploy.resources),
+    Resources: convertResources(resourcesOf(entry)),
     ...(restart ? { RestartPolicy: restart } : {}),
     Placement: convertPlacement(deploy.placement),
     Networks: networks,
@@ -118,6 +122,7 @@ function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): 
     Image: taggedImage(entry.image ?? ""),
     Labels: {
       ...hostAccessLabels(entry),
+      ...convertSettings(entry, rulesOf(file)),
       ...unlessSet(entry.labels, UNHEALTHY_LABEL, unhealthyValue(entry, file)),
       ...networkLabels(entry, file),
       ...entry.labels,
@@ -130,7 +135,11 @@ function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): 
     Dir: entry.working_dir,
     User: entry.user,
     Groups: entry.group_add,
-    Privileges: { NoNewPrivileges: false, ...convertCredentials(entry) },
+    Privileges: {
+      NoNewPrivileges: false,
+      ...privilegesOf(entry.security_opt).privileges,
+      ...convertCredentials(entry),
+    },
     Init: entry.init,
     StopSignal: entry.stop_signal,
     TTY: entry.tty || undefined,
@@ -161,7 +170,11 @@ function hostAccessLabels(
 ): Record<string, string> {
   return {
     ...unlessSet(labels, PRIVILEGED_LABEL, privileged ? "true" : undefined),
-    ...unlessSet(labels, DEVICES_LABEL, devices.join(",") || undefined),
+    ...unlessSet(
+      labels,
+      DEVICES_LABEL,
+      devices.filter((one) => !isCdiName(one)).join(",") || undefined,
+    ),
   };
 }
 

@@ -7,6 +7,7 @@ import {
 } from "../../model/dependencies.ts";
 import { modeOf } from "../../model/service.ts";
 import type { ServiceSpec, TaskSpec, UpdateConfig } from "../../model/service_spec.ts";
+import { withSettingKeys } from "./convert_settings.ts";
 import { dropEmpty } from "./convert_service.ts";
 import { IMAGE_LABEL, runsLabelledImage, STACK_LABEL } from "./naming.ts";
 import type {
@@ -81,7 +82,10 @@ export function exportStack(stack: string, running: RunningStack): StackFile {
         volumes[key] = volumeEntry(stack, mount, own(key, mount.Source));
       }
     }
-    services[shortName(stack, spec.Name)] = serviceEntry(stack, spec, keys);
+    services[shortName(stack, spec.Name)] = withSettingKeys(
+      serviceEntry(stack, spec, keys),
+      container,
+    );
   }
   return { services, networks, volumes, secrets, configs, extensions: {} };
 }
@@ -321,7 +325,7 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
       condition: restart?.Condition,
       delay: restart?.Delay,
       max_attempts: restart?.MaxAttempts,
-      window: restart?.Window,
+      window: restart?.Window || undefined,
     }),
     placement: dropEmpty({
       constraints: copy(task.Placement?.Constraints),

@@ -64,16 +64,53 @@ function editDistance(a: string, b: string): number {
   return row[b.length] ?? 0;
 }
 
+const NO_MODELS = "nodes have no Docker Model Runner: run the model's server as a service";
+const WINDOWS_ONLY = "engines apply it only on Windows; set cpus";
+
 export const FILE_KEYS: Keys = {
   known: ["version", "name", "include", "services", "networks", "volumes", "secrets", "configs"],
-  unsupported: ["models"],
+  refused: { models: NO_MODELS },
 };
 
-const LIMITS = "set it under deploy.resources.limits";
-const RESERVATIONS = "set it under deploy.resources.reservations";
+/** The keys of `read_settings.ts`. */
+const SETTINGS = [
+  "annotations",
+  "blkio_config",
+  "cgroup",
+  "cgroup_parent",
+  "cgroupns_mode",
+  "cpu_period",
+  "cpu_quota",
+  "cpu_rt_period",
+  "cpu_rt_runtime",
+  "cpu_shares",
+  "cpus",
+  "cpuset",
+  "device_cgroup_rules",
+  "domainname",
+  "expose",
+  "gpus",
+  "label_file",
+  "mem_limit",
+  "mem_reservation",
+  "mem_swappiness",
+  "memswap_limit",
+  "oom_kill_disable",
+  "pids_limit",
+  "post_start",
+  "pre_stop",
+  "pull_policy",
+  "runtime",
+  "security_opt",
+  "shm_size",
+  "storage_opt",
+  "userns_mode",
+  "uts",
+];
 
 export const SERVICE_KEYS: Keys = {
   known: [
+    ...SETTINGS,
     "build",
     "cap_add",
     "cap_drop",
@@ -126,56 +163,26 @@ export const SERVICE_KEYS: Keys = {
     "x-domains",
   ],
   unsupported: [
-    "annotations",
-    "attach",
-    "blkio_config",
-    "cgroup",
-    "cgroup_parent",
-    "cgroupns_mode",
-    "develop",
-    "device_cgroup_rules",
-    "domainname",
-    "gpus",
     "ipc",
-    "label_file",
-    "mem_swappiness",
-    "models",
     "network_mode",
-    "oom_kill_disable",
     "pid",
-    "post_start",
-    "pre_stop",
-    "pull_policy",
-    "pull_refresh_after",
-    "runtime",
-    "security_opt",
-    "shm_size",
-    "storage_opt",
     "use_api_socket",
-    "userns_mode",
-    "uts",
   ],
   ignored: {
-    expose: "services on the same network reach all ports of one another",
+    attach: "a deployment shows no logs; fleet logs does",
+    cpu_count: WINDOWS_ONLY,
+    cpu_percent: WINDOWS_ONLY,
+    develop: "only docker compose watch reads it",
+    pull_refresh_after: "fleet looks for a newer image at every deployment",
   },
   refused: {
+    models: NO_MODELS,
+    pre_start:
+      "make each step a service, and wait for it with depends_on and condition: service_completed_successfully",
     provider: "a service without an image cannot run on a cluster; take it out of the file",
     volume_driver: "set the driver of the volume under the top-level volumes",
     volumes_from:
       "volumes of another service are not at hand on every node; name them under volumes",
-    cpu_count: `not supported: ${LIMITS}`,
-    cpu_percent: `not supported: ${LIMITS}`,
-    cpu_period: `not supported: ${LIMITS}`,
-    cpu_quota: `not supported: ${LIMITS}`,
-    cpu_rt_period: `not supported: ${LIMITS}`,
-    cpu_rt_runtime: `not supported: ${LIMITS}`,
-    cpu_shares: `not supported: ${RESERVATIONS}`,
-    cpus: `not supported: ${LIMITS}`,
-    cpuset: `not supported: ${LIMITS}`,
-    mem_limit: `not supported: ${LIMITS}`,
-    mem_reservation: `not supported: ${RESERVATIONS}`,
-    memswap_limit: `not supported: ${LIMITS}`,
-    pids_limit: `not supported: ${LIMITS}`,
   },
 };
 

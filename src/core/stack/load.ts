@@ -24,6 +24,7 @@ import { readService } from "./read_service.ts";
 import { readFileEntry, readNetwork, readVolume } from "./read_top_level.ts";
 import { RULES_KEY, rulesEntry } from "./rules.ts";
 import type { Rules } from "./rules.ts";
+import { withSettingFiles } from "./setting_files.ts";
 import type { EnvFile, ServiceEntry, StackFile } from "./stack_file.ts";
 import { parseYaml } from "./yaml_source.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
@@ -203,6 +204,7 @@ class Loader {
       at.expandsTo("services", 1);
       const entry = await this.#service(at, places, [`${name} ${service}`]);
       services[service] = await this.#withEnvironment(withoutPaths(entry, within(at, later)));
+      services[service] = await withSettingFiles(at, services[service], this.#options);
       at.expandsTo("characters", JSON.stringify(services[service]).length);
     }
     const file: StackFile = {
@@ -457,8 +459,8 @@ function holds(root: Value, path: Path): boolean {
 
 function checkVersion(at: Cursor): string {
   const text = typeof at.value === "number" ? String(at.value) : at.text();
-  if (!/^3(\.([0-9]|1[0-3]))?$/.test(text)) {
-    at.fail(`version "${text}" is not supported: write 3 to 3.13, or leave the line out`);
+  if (!/^[23](\.\d+)*$/.test(text)) {
+    at.fail(`version "${text}" is not supported: write 2.x or 3.x, or leave the line out`);
   }
   return text;
 }

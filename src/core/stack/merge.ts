@@ -32,6 +32,8 @@ type Rule<K extends keyof ServiceEntry> = (
  * How the keys of a service are merged. Without a rule, the later value replaces the earlier one.
  */
 const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
+  annotations: spread,
+  blkio_config: spread,
   build: ({ dockerfile, dockerfile_inline, ...base }, over) => ({
     // A file has either `dockerfile` or `dockerfile_inline`. If a later file has one of them,
     // neither is taken from the earlier file.
@@ -51,16 +53,20 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
   configs: byKey((use: FileUse) => use.source),
   depends_on: spread,
   deploy: mergeDeploy,
-  devices: byKey((device: string) => device.split(":")[1] ?? ""),
+  device_cgroup_rules: union,
+  devices: byKey((device: string) => device.startsWith("/") ? device.split(":")[1]! : device),
   dns: append,
   dns_opt: append,
   dns_search: append,
   env_file: append,
   environment: spread,
   external_links: append,
+  expose: union,
   extra_hosts: append,
+  gpus: append,
   group_add: append,
   healthcheck: spread,
+  label_file: append,
   labels: spread,
   links: append,
   logging: (base, over) =>
@@ -71,7 +77,11 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
   // A published port maps to only one target, so the published port is the merge key. For entries
   // without a published port, the target is the key.
   ports: mergePorts,
+  post_start: append,
+  pre_stop: append,
   secrets: byKey((use: FileUse) => use.source),
+  security_opt: append,
+  storage_opt: spread,
   sysctls: spread,
   tmpfs: byKey((text: string) => text.split(":", 1)[0] ?? ""),
   ulimits: spread,
@@ -163,6 +173,10 @@ function pair<K extends string, T extends object>(
 
 function append<T>(base: readonly T[], over: readonly T[]): T[] {
   return [...base, ...over];
+}
+
+function union(base: readonly string[], over: readonly string[]): string[] {
+  return [...new Set([...base, ...over])];
 }
 
 function spread<T extends object>(base: T, over: T): T {

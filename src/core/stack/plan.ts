@@ -8,9 +8,10 @@ import type { FieldChange } from "./differences.ts";
 import { IMAGE_LABEL, runsLabelledImage } from "./naming.ts";
 import { withStandIns } from "./engine_networks.ts";
 import { keepStopped } from "../../model/stopped.ts";
+import { settingsOf } from "../../model/container_settings.ts";
 
 /** When to ask the registry for the digest of an image. */
-export type ResolveImage = "always" | "changed" | "never";
+export type ResolveImage = "always" | "changed" | "never" | "as-compose";
 
 export interface ObservedService {
   readonly ID: string;
@@ -93,7 +94,8 @@ export function planStack(
     })),
     services: desired.services.map((spec) => {
       const marked = { ...spec, Labels: { ...spec.Labels, ...mark } };
-      return planService(marked, current.get(spec.Name ?? ""), observed, resolveImage);
+      const resolves = byPullPolicy(spec, resolveImage);
+      return planService(marked, current.get(spec.Name ?? ""), observed, resolves);
     }),
     gone: observed.services.filter((service) =>
       !wanted.has(service.Spec.Name ?? "") && isMarked(service)
@@ -109,6 +111,16 @@ export function planStack(
 export function pruneProblem(stack: string, { services, gone }: StackPlan): string | undefined {
   if (services.length > 0 || gone.length === 0) return undefined;
   return `no service of the file runs, so --prune would remove the whole stack: for that, use fleet stack rm ${stack}`;
+}
+
+/**
+ * A digest would make nodes pull although they have the image, so only `pull_policy: always` allows
+ * a lookup. `as-compose` is `changed`, except for services with that policy.
+ */
+function byPullPolicy({ TaskTemplate }: ServiceSpec, asked: ResolveImage): ResolveImage {
+  const { pull_policy: policy } = settingsOf(TaskTemplate?.ContainerSpec);
+  if (policy === "missing" || policy === "never") return "never";
+  return asked === "as-compose" ? policy ?? "changed" : asked;
 }
 
 function planService(

@@ -1,5 +1,5 @@
-import { shellWords } from "../../base/shell_words.ts";
 import { deviceText, parseDevice } from "../../model/host_access.ts";
+import { isCdiName } from "../../model/equipment.ts";
 import { CONDITIONS } from "../../model/dependencies.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Cursor } from "./cursor.ts";
@@ -9,7 +9,9 @@ import type { Places } from "./paths.ts";
 import { readBuild } from "./read_build.ts";
 import { readDeploy } from "./read_deploy.ts";
 import { readPorts } from "./read_ports.ts";
-import { readHosts, readPairs, readTexts } from "./read_texts.ts";
+import { readSetting } from "./read_settings.ts";
+import { readUlimits } from "./read_ulimits.ts";
+import { readCommand, readHosts, readPairs, readTexts } from "./read_texts.ts";
 import { readVolumes } from "./read_volumes.ts";
 import type { Dependency, EnvFile, FileUse, Healthcheck, ServiceEntry } from "./stack_file.ts";
 import { readLinks, readNetworks, readOption } from "./read_networks.ts";
@@ -17,15 +19,13 @@ import { readLinks, readNetworks, readOption } from "./read_networks.ts";
 /** Reads one service into its long form, without `extends`. @throws FleetError invalid */
 export function readService(at: Cursor, places: Places): ServiceEntry {
   const out: ServiceEntry = {};
-  let platform: Cursor | undefined;
   for (const [key, value] of checkedEntries(at, SERVICE_KEYS)) {
-    if (key === "platform") platform = value;
+    const setting = readSetting(key, value, places);
+    if (setting) Object.assign(out, setting);
     else readKey(out, key as keyof ServiceEntry | "extends" | "scale", value, places);
   }
-  // As in Compose, `platform` sets the platform for which an image is built. Without `build` it has
-  // no effect: the image itself determines which nodes can run it.
-  if (platform && !out.build) platform.unsupported();
-  else if (platform && platform.text() !== "") out.build!.platforms ??= [platform.text()];
+  // As in Compose, `platform` sets the platform for which an image is built.
+  if (out.platform && out.build) out.build.platforms ??= [out.platform];
   return out;
 }
 
@@ -145,18 +145,6 @@ function readKey(
   }
 }
 
-/** Reads a command. A string is split into words by shell rules, without running a shell. */
-function readCommand(at: Cursor): string[] {
-  if (at.isList) return at.strings();
-  const line = at.text();
-  try {
-    return shellWords(line);
-  } catch (error) {
-    // A command can contain a password.
-    return at.fail(messageOf(error).replace(`"${line}"`, "the command"));
-  }
-}
-
 function readEnvFiles(at: Cursor, places: Places): EnvFile[] {
   const list = at.isList ? at.items() : [at];
   return list.map((item) => {
@@ -183,8 +171,10 @@ function readDevice(at: Cursor): string {
         .map(([key, value]) => [key, value.text()]),
     );
     const source = parts.get("source") ?? "";
+    if (isCdiName(source)) return source;
     text = [source, parts.get("target") ?? source, parts.get("permissions") ?? "rwm"].join(":");
   } else text = at.text();
+  if (isCdiName(text)) return text;
   if (text.includes(",")) at.fail(`device "${text}": it must not contain a comma`);
   try {
     return deviceText(parseDevice(text));
@@ -273,21 +263,6 @@ function readLogging(at: Cursor): NonNullable<ServiceEntry["logging"]> {
   for (const [key, value] of checkedEntries(at, { known: ["driver", "options"] })) {
     if (key === "driver") out.driver = value.text();
     else out.options = readTexts(value);
-  }
-  return out;
-}
-
-function readUlimits(at: Cursor): NonNullable<ServiceEntry["ulimits"]> {
-  const out: NonNullable<ServiceEntry["ulimits"]> = {};
-  for (const [name, value] of at.entries()) {
-    if (!value.isMap) {
-      const limit = value.integer(-1);
-      out[name] = { soft: limit, hard: limit };
-      continue;
-    }
-    const [soft, hard] = [value.child("soft"), value.child("hard")];
-    checkedEntries(value, { known: ["hard", "soft"] });
-    out[name] = { soft: soft.integer(-1), hard: hard.integer(-1) };
   }
   return out;
 }

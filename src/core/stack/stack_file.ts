@@ -1,4 +1,5 @@
 import type { Condition } from "../../model/dependencies.ts";
+import type { ContainerSettings, DeviceRequest } from "../../model/container_settings.ts";
 
 /**
  * A compose file, or several merged ones, in the long form: short syntaxes are expanded, durations
@@ -39,9 +40,37 @@ export interface Build {
   pull?: boolean;
   shm_size?: number;
   ssh?: string[];
+  cache_to?: string[];
+  entitlements?: string[];
+  no_cache_filter?: string[];
+  privileged?: boolean;
+  provenance?: string;
+  sbom?: string;
+  tags?: string[];
+  ulimits?: Record<string, { soft: number; hard: number }>;
 }
 
-export interface ServiceEntry {
+/** Settings that have no key, or whose key has another form. */
+type Derived =
+  | "device_requests"
+  | "empty_entrypoint"
+  | "literal_environment"
+  | "pull_policy"
+  | "tmpfs";
+
+/** The keys of `read_settings.ts`. Their values are written to a file as they are. */
+export interface SettingKeys extends Omit<ContainerSettings, Derived> {
+  /** Whole CPUs. */
+  cpus?: number;
+  gpus?: DeviceRequest[];
+  /** Absolute paths. The loader moves their contents to `labels`. */
+  label_file?: string[];
+  mem_limit?: number;
+  pids_limit?: number;
+  pull_policy?: "always" | "build" | "missing" | "never";
+}
+
+export interface ServiceEntry extends SettingKeys {
   build?: Build;
   cap_add?: string[];
   cap_drop?: string[];
@@ -51,7 +80,7 @@ export interface ServiceEntry {
   credential_spec?: { config?: string; file?: string; registry?: string };
   depends_on?: Record<string, Dependency>;
   deploy?: Deploy;
-  /** `HOST:CONTAINER:PERMISSIONS`. */
+  /** `HOST:CONTAINER:PERMISSIONS`, or a CDI name. */
   devices?: string[];
   dns?: string[];
   dns_opt?: string[];
@@ -184,6 +213,7 @@ export interface Deploy {
     reservations?: {
       cpus?: number;
       memory?: number;
+      devices?: DeviceRequest[];
       generic_resources?: { kind: string; value: number }[];
     };
   };
