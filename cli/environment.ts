@@ -197,8 +197,9 @@ export interface CliEnvironment {
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
   /**
    * Calls `handler` on Ctrl-C (SIGINT) and SIGTERM. Returns a function that removes the handler.
+   * With `hangUp`, the loss of the terminal counts too.
    */
-  onInterrupt(handler: () => void): () => void;
+  onInterrupt(handler: () => void, options?: { readonly hangUp?: boolean }): () => void;
   /** Ends this process at once, even if asynchronous work is still pending. */
   exit(code: number): void;
   /**

@@ -32,7 +32,11 @@ import type { RunBuild } from "./build.ts";
 import { observeStack, prepareFiles, requireManager } from "./observe.ts";
 import { addComposeFlags } from "./read_compose.ts";
 import type { ComposeFlags } from "./read_compose.ts";
-import { readStackInput } from "./stack_input.ts";
+import { confirmOnTerminal } from "../confirm.ts";
+import { projectPlan } from "../project/project_plan.ts";
+import { takeOver } from "../project/takeover.ts";
+import { checkTakeover, takeoverLines } from "../project/takeover_plan.ts";
+import { readByItsRules } from "./remembered_rules.ts";
 import type { StackInput } from "./stack_input.ts";
 import { waitForStack } from "./wait.ts";
 import type { AwaitedService } from "./wait.ts";
@@ -50,17 +54,21 @@ export interface DeployFlags extends ComposeFlags {
   readonly quiet?: boolean;
   readonly resolveImage?: ResolveImage;
   readonly timeout?: number;
+  /** Set by `fleet up`: what it waits for. */
+  readonly until?: "started" | "healthy";
   readonly withRegistryAuth?: boolean;
+  readonly yes?: boolean;
 }
 
 /**
- * Options for programmatic callers, such as the code that deploys from Git. The command line does
- * not use them.
+ * Options for programmatic callers, such as the code that deploys from Git, and `fleet up`.
  */
 export interface DeployHooks {
   /** The stack's files, if the caller has read them. */
   readonly input?: StackInput;
   readonly runBuild?: RunBuild;
+  /** Narrows or changes the plan before its images are resolved. */
+  readonly select?: (plan: StackPlan, observed: ObservedStack) => StackPlan;
   /**
    * Called with the plan after the images are built and before any change is applied to the stack.
    * @throws FleetError to refuse the plan
@@ -97,6 +105,7 @@ export const verb: Verb<DeployFlags> = {
       )
       .value("--timeout <duration>", "Time to wait for the services (default 10m)", parseDuration)
       .flag("--with-registry-auth", "Send your registry login to the nodes")
+      .flag("-y, --yes", "Take the project over from Docker Compose without asking")
       .examples(
         "fleet stack deploy -c compose.yaml shop",
         "fleet stack deploy -c compose.yaml -c production.yaml --prune shop",
@@ -112,10 +121,11 @@ export async function deployStack(
   given: VerbContext,
   name: string | undefined,
   flags: DeployFlags,
-  { check, builds = false, mark, changed, input, runBuild }: DeployHooks = {},
+  { check, builds = false, mark, changed, input, runBuild, select = (plan) => plan }: DeployHooks =
+    {},
 ): Promise<number | void> {
   const context = warningOnce(given);
-  const { file, desired, lookup, kept } = input ?? await readStackInput(context, name, flags);
+  const { file, desired, lookup, kept } = input ?? await readByItsRules(context, name, flags);
   const stack = desired.name;
   await requireManager(context.client);
   const files = await prepareFiles(context, desired, lookup);
@@ -124,7 +134,16 @@ export async function deployStack(
     : await buildImages(context, stack, file, { lookup, flags, runBuild });
   const observed = await observeStack(context, desired, files);
   const draft = planStack(desired, observed, flags.resolveImage ?? "always", mark);
-  const plan = await withImages(context, withBuiltImages(draft, built, observed), observed);
+  const chosen = withBuiltImages(select(draft, observed), built, observed);
+  const { plan, takeover } = await projectPlan(context, chosen, {
+    stack,
+    observed,
+    hasEngine: mark === undefined,
+    prefersLocal: flags.project !== undefined && flags.resolveImage !== "always",
+    mayPull: !flags.dryRun && flags.resolveImage !== "never",
+    quiet: flags.quiet === true,
+    resolve: (plan) => withImages(context, plan, observed),
+  });
   const problem = flags.prune ? pruneProblem(stack, plan) : undefined;
   if (problem !== undefined) throw new FleetError("invalid", problem);
   check?.(plan);
@@ -133,20 +152,35 @@ export async function deployStack(
     ? await context.client.get<Policy>("/fleet/policy").catch(() => undefined)
     : undefined;
   for (const warning of stackWarnings(desired, plan, policy)) context.warn(warning);
+  if (takeover) {
+    checkTakeover(takeover, plan, flags.prune === true);
+    for (const line of takeoverLines(stack, takeover, plan)) context.print(line);
+  }
   if (flags.dryRun) {
     const built = Object.keys(file.services).filter((key) => builds && file.services[key]!.build);
     for (const key of built) context.print(`service ${stack}_${key}: its image is built`);
     for (const line of planLines(plan, flags.prune === true)) context.print(line);
     return;
   }
-  const services = await apply(context, { stack, plan, files, prune: flags.prune === true }, flags);
-  await keepFile(context, stack, await kept());
-  changed?.();
-  if (flags.detach) return;
-  return await waitForStack(context, stack, services, {
-    quiet: flags.quiet === true,
-    timeoutMs: (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6,
-  });
+  const start = async (plan: StackPlan, takeover?: AbortSignal) => {
+    const services = await apply(
+      context,
+      { stack, plan, files, prune: flags.prune === true },
+      flags,
+    );
+    await keepFile(context, stack, await kept());
+    changed?.();
+    if (flags.detach && !takeover) return;
+    return await waitForStack(context, stack, services, {
+      quiet: flags.quiet === true,
+      timeoutMs: (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6,
+      until: flags.until,
+      takeover,
+    });
+  };
+  if (!takeover) return await start(plan);
+  await confirmOnTerminal(context.env, `Take ${stack} over?`, flags.yes);
+  return await takeOver(context, { stack, takeover, plan }, start);
 }
 
 /**

@@ -5,7 +5,9 @@ import { loadStack } from "../../src/core/stack/load.ts";
 import type { ComposeText, LoadedStack } from "../../src/core/stack/load.ts";
 import { absolutePath, folderOf } from "../../src/core/stack/paths.ts";
 import type { Places } from "../../src/core/stack/paths.ts";
-import { projectName } from "../../src/core/stack/project_name.ts";
+import { projectName, topLevelText } from "../../src/core/stack/project_name.ts";
+import { RULES_KEY } from "../../src/core/stack/rules.ts";
+import { choice } from "../spec/values.ts";
 import type { Rules } from "../../src/core/stack/rules.ts";
 import { fileText } from "../text_file.ts";
 import type { FleetCommand } from "../fleet_command.ts";
@@ -17,6 +19,8 @@ export interface ComposeFlags {
   readonly envFile?: readonly string[];
   readonly profile?: readonly string[];
   readonly rules?: Rules | undefined;
+  /** Returns the rules of a running stack, which count if neither the flags nor the files name any. */
+  readonly remembered?: (stack: string) => Promise<Rules>;
   /** Set by `up` and `down`, which find the files and the name as Docker Compose does. */
   readonly project?: {
     readonly directory: string | undefined;
@@ -31,7 +35,12 @@ export function addComposeFlags(command: FleetCommand): FleetCommand {
       "Compose file, - for standard input; later files override earlier ones",
     )
     .list("--env-file <path>", "File of variables for ${…} (default .env beside the first file)")
-    .list("--profile <name>", "Include the services of this profile");
+    .list("--profile <name>", "Include the services of this profile")
+    .value(
+      "--rules <word>",
+      "Read files without x-fleet-rules as compose or swarm does",
+      choice("compose", "swarm"),
+    );
 }
 
 /** Default compose file names. The first file that exists is used. */
@@ -62,6 +71,7 @@ export interface ReadStack extends LoadedStack {
 
 /** A stack's compose files and variables, before the files are parsed. */
 interface FoundFiles extends Places {
+  readonly variables: Variables;
   readonly texts: readonly ComposeText[];
   readonly lookup: Lookup;
 }
@@ -94,7 +104,7 @@ export async function findCompose(context: FileContext, flags: ComposeFlags): Pr
   const [first = "-"] = names;
   const folder = directory ?? (first === "-" ? here.folder : folderOf(absolutePath(first, here)));
   await beside(folder);
-  return { texts, folder, home, lookup: variables.lookup };
+  return { texts, folder, home, variables, lookup: variables.lookup };
 }
 
 /** Reads the compose files, and warns about unsupported options. @throws FleetError invalid */
@@ -104,11 +114,17 @@ export async function readCompose(
   options: { readonly interpolate?: boolean; readonly stack?: string | undefined } = {},
 ): Promise<ReadStack> {
   const { env } = context;
-  const { texts, folder, home, lookup: given } = await findCompose(context, flags);
+  const { texts, folder, home, variables, lookup: given } = await findCompose(context, flags);
   const project = flags.project && (options.stack ?? projectName(texts, folder, given));
   const stack = options.stack ?? project;
+  const name = () => stack ?? topLevelText("name", texts, given) ?? given("COMPOSE_PROJECT_NAME");
+  const word = topLevelText(RULES_KEY, texts, given) ?? flags.rules ??
+    await flags.remembered?.(name() ?? "");
+  const rules = word === "compose" ? word : "swarm";
+  variables.follow(rules);
+  const ownName = rules === "compose" ? name() : undefined;
   const lookup: Lookup = (name) =>
-    (name === "COMPOSE_PROJECT_NAME" ? project : undefined) ?? given(name);
+    (name === "COMPOSE_PROJECT_NAME" ? ownName : undefined) ?? given(name);
   // With Docker Compose, --profile replaces the variable.
   const profiles = flags.project && flags.profile ? [] : listed(lookup("COMPOSE_PROFILES"), ",");
   const loaded = await loadStack(texts, {
@@ -117,7 +133,7 @@ export async function readCompose(
     readText: async (path) => fileText(path, await env.readFile(path)),
     interpolate: options.interpolate ?? true,
     ...(stack === undefined ? {} : { stack }),
-    rules: flags.rules,
+    rules,
     services: flags.project?.services ?? [],
     profiles: [...flags.profile ?? [], ...profiles],
   });
@@ -231,16 +247,27 @@ async function readFile(env: FileEnvironment, name: string): Promise<ComposeText
 class Variables {
   readonly #context: FileContext;
   readonly #found = new Map<string, string>();
+  readonly #files: [name: string, bytes: Uint8Array, replace: boolean][] = [];
+  #rules: Rules;
   readonly #read = new Set<string>();
   /** Whether the user expects `.env` to be read, so that its variables are not reported. */
   readonly #isExpected: boolean;
 
   constructor(context: FileContext, isExpected: boolean) {
     this.#isExpected = isExpected;
+    this.#rules = isExpected ? "compose" : "swarm";
     this.#context = context;
   }
 
   readonly lookup: Lookup = (name) => this.#context.env.variable(name) ?? this.#found.get(name);
+
+  /** Reads the files again by `rules`, which are only known once the compose files are found. */
+  follow(rules: Rules): void {
+    if (rules === this.#rules) return;
+    this.#rules = rules;
+    this.#found.clear();
+    for (const file of this.#files.splice(0)) this.#take(...file);
+  }
 
   /** @throws FleetError invalid if the file cannot be read */
   async readNamed(name: string): Promise<void> {
@@ -276,12 +303,14 @@ class Variables {
 
   /** @returns the names of the file's variables, sorted */
   #take(name: string, bytes: Uint8Array, replace: boolean): string[] {
+    this.#files.push([name, bytes, replace]);
     const unset = new Set<string>();
     const values = parseDotEnv(
       name,
       fileText(name, bytes),
       this.lookup,
       (variable) => unset.add(variable),
+      { rules: this.#rules },
     );
     if (unset.size > 0) {
       this.#context.warn(

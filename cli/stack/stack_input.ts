@@ -16,6 +16,8 @@ export interface StackInput {
   readonly file: StackFile;
   readonly desired: DesiredStack;
   readonly lookup: Lookup;
+  /** The services that are left out because of their profiles. */
+  readonly inactive?: readonly string[] | undefined;
   /** The compose text that the cluster keeps. */
   readonly kept: () => Promise<string>;
 }
@@ -27,7 +29,7 @@ export async function readStackInput(
   flags: ComposeFlags & { readonly build?: boolean },
 ): Promise<StackInput> {
   if (name !== undefined) checkStackName(name);
-  const { lookup, texts, file: whole, project } = await readCompose(context, flags, {
+  const { lookup, texts, file: whole, project, inactive } = await readCompose(context, flags, {
     stack: name,
   });
   const file = await withSources(context, whole, flags.build ?? true);
@@ -40,5 +42,5 @@ export async function readStackInput(
   }
   checkStackName(stack);
   const desired = desiredStack(stack, file);
-  return { file, desired, lookup, kept: () => keptText(stack, texts, file) };
+  return { file, desired, lookup, inactive, kept: () => keptText(stack, texts, file) };
 }

@@ -1,4 +1,5 @@
 import { useEffect, useRef, useState } from "preact/hooks";
+import { hasComposeRules, withComposeRules } from "../../src/model/rules_line.ts";
 import { getJson, send } from "../api.ts";
 import { dropDraft, keepDraft, readDraft } from "../draft.ts";
 import { useStore } from "../hooks.ts";
@@ -191,6 +192,15 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
               onChange={(event) => setPrune(event.currentTarget.checked)}
             />{" "}
             Remove services that are no longer in the file
+          </label>
+          <label class="check">
+            <input
+              type="checkbox"
+              checked={hasComposeRules(text ?? "")}
+              disabled={!text}
+              onChange={(event) => type(withComposeRules(text ?? "", event.currentTarget.checked))}
+            />{" "}
+            Follow Docker Compose where it differs from Swarm
           </label>
         </section>
       </div>

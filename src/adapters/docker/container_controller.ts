@@ -23,6 +23,7 @@ import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 import type { Limited } from "./limiter.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
+import { checkComposeWriters } from "./compose_check.ts";
 import { checkVolumes } from "./volume_check.ts";
 import type { WantedMount } from "./volume_check.ts";
 import { keepsUnhealthy } from "../../model/task_health.ts";
@@ -119,6 +120,7 @@ export class ContainerController implements Controller {
     const body = containerRequest(this.#task, node, files, networks, several);
     const name = encodeURIComponent(taskName(this.#task));
     const { Mounts = [] } = body["HostConfig"] as { Mounts?: readonly WantedMount[] };
+    await this.#talk(() => checkComposeWriters(engine, this.#task, node.hostname, signal));
     await this.#talk(() => checkVolumes(engine, this.#task, Mounts, node.hostname, signal));
     await this.#talk(() =>
       creating(async () => {

@@ -1,3 +1,6 @@
+import { RULES_LABEL } from "../../model/compose_labels.ts";
+import { rulesOf } from "./rules.ts";
+import { withVolumeNames } from "./unnamed_volumes.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { FileRequest } from "./convert_files.ts";
 import { convertService, dropEmpty } from "./convert_service.ts";
@@ -60,7 +63,8 @@ export function desiredStack(stack: string, file: StackFile): DesiredStack {
     externalNetworks: external.map((key) => networkName(stack, key, file)).sort(),
     files,
     services: inOrder(file)
-      .map((name) => convertService(stack, name, file.services[name]!, file)),
+      .map((name) => convertService(stack, name, file.services[name]!, file))
+      .map((spec) => rulesOf(file) === "compose" ? underCompose(spec) : spec),
   };
 }
 
@@ -109,6 +113,10 @@ function keptAddresses(key: string, file: StackFile, subnet = ""): Record<string
       return inCidr(address, subnet) ? [[KEPT_FOR + name, address]] : [];
     }),
   );
+}
+
+function underCompose(spec: ServiceSpec): ServiceSpec {
+  return withVolumeNames({ ...spec, Labels: { ...spec.Labels, [RULES_LABEL]: "compose" } });
 }
 
 /** Service names in dependency order. Validation has already rejected cycles. */

@@ -2,6 +2,7 @@ import { FleetError } from "../../base/errors.ts";
 import { Expansion } from "./expansion.ts";
 import type { Lookup } from "./interpolate.ts";
 import { counted, substituteLoosely } from "./interpolate.ts";
+import type { Rules } from "./rules.ts";
 
 // Errors never quote a line: a mistyped one often contains a password.
 const BAD_NAME = "the start of this line is not a variable name: write NAME=value";
@@ -75,9 +76,20 @@ export function parseDotEnv(
   text: string,
   lookup: Lookup,
   onUnset: (variable: string) => void = () => {},
+  { rules, earlier = {} }: {
+    /** By Compose's rules, only a space inside a value begins a comment, and names can have `[]`. */
+    readonly rules?: Rules | undefined;
+    /** The values of earlier files, which count like earlier lines. */
+    readonly earlier?: Readonly<Record<string, string | null>>;
+  } = {},
 ): Map<string, string> {
   const out = new Map<string, string>();
-  const known = counted((variable) => lookup(variable) ?? out.get(variable), new Expansion());
+  const known = counted(
+    (variable) =>
+      lookup(variable) ?? out.get(variable) ??
+        (Object.hasOwn(earlier, variable) ? earlier[variable] ?? undefined : undefined),
+    new Expansion(),
+  );
   const source = withLineFeeds(text).replaceAll("\r\n", "\n");
   let at = 0;
   let line = 1;
@@ -100,7 +112,9 @@ export function parseDotEnv(
     }
     if (!match) throw fail(BAD_LINE);
     const key = match[1]!;
-    if (!/^[\w.\-]+$/.test(key)) throw fail(BAD_NAME);
+    if (!(rules === "compose" ? /^[\p{L}\w.\-[\]]+$/u : /^[\w.\-]+$/).test(key)) {
+      throw fail(BAD_NAME);
+    }
     if (!/[=:]/.test(match[0])) {
       if (whole.slice(match[0].length).trim() !== "") {
         throw fail(BAD_LINE);
@@ -119,12 +133,15 @@ export function parseDotEnv(
       const rest = source.slice(close + 1).split("\n", 1)[0] ?? "";
       if (!/^\s*(#.*)?$/.test(rest)) throw fail(`unexpected text after the value of ${key}`);
       const body = source.slice(start + 1, close);
-      out.set(key, quote === "'" ? body.replaceAll("\\'", "'") : expand(unescape(body)));
+      out.set(key, quote === "'" ? body.replaceAll("\\'", "'") : expand(unescape(body, rules)));
       line += source.slice(at, close).split("\n").length;
       at = close + 1 + rest.length + 1;
       continue;
     }
-    const bare = whole.slice(match[0].length).replace(/(^|\s)#.*$/, "").trimEnd();
+    const bare = whole.slice(match[0].length).replace(
+      rules === "compose" ? / #.*$/ : /(^|\s)#.*$/,
+      "",
+    ).trimEnd();
     out.set(key, expand(bare));
     at = end + 1;
     line++;
@@ -160,11 +177,13 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '"': '"',
   "\\": "\\",
 };
+const COMPOSE_ESCAPES: typeof ESCAPES = { ...ESCAPES, a: "\x07", b: "\b", f: "\f", v: "\v" };
 
 /**
  * Replaces the escapes of a double-quoted value. `\$` becomes `$$`, which {@link substituteLoosely}
  * later turns into a single dollar sign.
  */
-function unescape(text: string): string {
-  return text.replace(/\\(.)/gs, (whole, c: string) => c === "$" ? "$$" : ESCAPES[c] ?? whole);
+function unescape(text: string, rules: Rules | undefined): string {
+  const escapes = rules === "compose" ? COMPOSE_ESCAPES : ESCAPES;
+  return text.replace(/\\(.)/gs, (whole, c: string) => c === "$" ? "$$" : escapes[c] ?? whole);
 }

@@ -22,6 +22,8 @@ import type {
   VolumeUse,
 } from "./stack_file.ts";
 import { PLAIN_VOLUMES_LABEL } from "../../model/plain_volumes.ts";
+import { RULES_LABEL, STACK_SIZE_LABEL } from "../../model/compose_labels.ts";
+import { rulesEntry, rulesOfServices } from "./rules.ts";
 import { REPO_LABEL } from "../../model/repo_names.ts";
 import { exportOptions, exportPorts } from "./export_networks.ts";
 import { PORTS_LABEL } from "../../model/port_addresses.ts";
@@ -87,7 +89,14 @@ export function exportStack(stack: string, running: RunningStack): StackFile {
       container,
     );
   }
-  return { services, networks, volumes, secrets, configs, extensions: {} };
+  return {
+    services,
+    networks,
+    volumes,
+    secrets,
+    configs,
+    extensions: rulesEntry(rulesOfServices(running.services)),
+  };
 }
 
 /** For each kind of object, a function that maps its name in the cluster to its key in the file. */
@@ -296,6 +305,8 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
       DEPENDS_LABEL,
       RESTARTS_WITH_LABEL,
       REPO_LABEL,
+      RULES_LABEL,
+      STACK_SIZE_LABEL,
       PLAIN_VOLUMES_LABEL,
       ...(spec.Labels?.[STACK_LABEL] === stack ? [STACK_LABEL] : []),
     ],

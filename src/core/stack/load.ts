@@ -17,6 +17,7 @@ import {
 } from "./include.ts";
 import type { Include } from "./include.ts";
 import { mergeFiles, mergeServices } from "./merge.ts";
+import { mergeComposeFiles, mergeComposeServices, withoutUnusedFiles } from "./merge_compose.ts";
 import { withOddSpace } from "./odd_spaces.ts";
 import { folderOf } from "./paths.ts";
 import type { Places } from "./paths.ts";
@@ -64,6 +65,8 @@ export interface LoadOptions {
 
 export interface LoadedStack {
   readonly file: StackFile;
+  /** The services that are left out because of their profiles. */
+  readonly inactive?: readonly string[];
   readonly remarks: Remarks;
   /**
    * Values of the variables that hold the data of secrets and configs. Contains only variables that
@@ -114,7 +117,12 @@ async function loadWith(
       loader.fail(path, unset === "" ? message : `${message} (not set: ${unset})`));
   }
   if (unset !== "") loader.remarks.notes.push(`not set, so an empty text stands for: ${unset}`);
-  return { file, remarks: loader.remarks, variables: loader.shared.variables };
+  return {
+    file: loader.shared.rules === "compose" ? withoutUnusedFiles(file) : file,
+    inactive: Object.keys(merged.services).filter((name) => !Object.hasOwn(file.services, name)),
+    remarks: loader.remarks,
+    variables: loader.shared.variables,
+  };
 }
 
 /** State that all files share, including included ones. */
@@ -174,7 +182,8 @@ class Loader {
       // named under such a key, for example under `env_file`, would still be opened.
       const later = [...sources.slice(i + 1).flatMap((one) => one.cleared), ...cleared];
       const file = await this.#read({ ...source, root: withoutPaths(source.root, later) }, later);
-      merged = merged ? mergeFiles([withoutPaths(merged, source.cleared), file]) : file;
+      const merge = this.shared.rules === "compose" ? mergeComposeFiles : mergeFiles;
+      merged = merged ? merge([withoutPaths(merged, source.cleared), file]) : file;
     }
     return withSourceFolders(merged!, this.#options.places.folder);
   }
@@ -262,7 +271,9 @@ class Loader {
     const own = new Map<string, string>();
     const both: Lookup = (key) => lookup(key) ?? own.get(key);
     const read = (path: string, text: string) => {
-      for (const [key, value] of parseDotEnv(path, text, both)) own.set(key, value);
+      for (
+        const [key, value] of parseDotEnv(path, text, both, undefined, { rules: this.shared.rules })
+      ) own.set(key, value);
     };
     for (const path of envFiles ?? []) read(path, await this.#text(at, path));
     if (envFiles) return both;
@@ -357,7 +368,8 @@ class Loader {
     const extension = at.child("extends");
     if (extension.isNull) return own;
     const base = await this.#extendedService(extension, places, trail);
-    return mergeServices(withoutPaths(base, within(at, at.source.cleared)), own);
+    const merge = this.shared.rules === "compose" ? mergeComposeServices : mergeServices;
+    return merge(withoutPaths(base, within(at, at.source.cleared)), own);
   }
 
   async #extendedService(at: Cursor, places: Places, trail: readonly string[]) {
@@ -421,8 +433,11 @@ class Loader {
       }
       this.#named.get(file)!.expandsTo("characters", text.length);
       if (this.shared.rules === "compose" && !file.raw) {
-        const known: Lookup = (name) => lookup(name) ?? all[name] ?? undefined;
-        const values = parseDotEnv(path, text, known, (name) => this.unset.add(name));
+        const known: Lookup = (name) => lookup(name) ?? entry.environment?.[name] ?? undefined;
+        const values = parseDotEnv(path, text, known, (name) => this.unset.add(name), {
+          rules: "compose",
+          earlier: all,
+        });
         for (const [name, value] of values) all[name] = value;
         continue;
       }

@@ -195,7 +195,7 @@ function byKey<T>(keyOf: (item: T) => string): (base: T[], over: T[]) => T[] {
   };
 }
 
-function mergeMaps<T>(
+export function mergeMaps<T>(
   base: Readonly<Record<string, T>>,
   over: Readonly<Record<string, T>>,
   merge: (base: T, over: T) => T,

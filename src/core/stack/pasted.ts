@@ -1,11 +1,12 @@
 import { FleetError } from "../../base/errors.ts";
+import { withComposeRules } from "../../model/rules_line.ts";
 import { configText } from "./config_text.ts";
 import { desiredStack } from "./desired.ts";
 import type { DesiredStack } from "./desired.ts";
 import { loadStack } from "./load.ts";
 import type { ComposeText, LoadedStack } from "./load.ts";
 import { builtImage, nameOf, runsBuiltImage } from "./naming.ts";
-import { RULES_KEY, rulesEntry, rulesOf } from "./rules.ts";
+import { rulesEntry, rulesOf } from "./rules.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
 
 /**
@@ -123,9 +124,7 @@ export async function keptText(
 ): Promise<string> {
   const [only, ...more] = texts;
   if (only && more.length === 0) {
-    const text = rulesOf(file) === "compose" && !only.text.includes(RULES_KEY)
-      ? `${RULES_KEY}: compose\n${only.text}`
-      : only.text;
+    const text = withComposeRules(only.text, rulesOf(file) === "compose");
     const alone = await readPasted(stack, text).catch(() => undefined);
     if (alone && meaning(alone.desired) === meaning(desiredStack(stack, file))) return text;
   }

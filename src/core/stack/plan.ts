@@ -1,5 +1,8 @@
 import type { ServiceSpec, TaskSpec } from "../../model/service_spec.ts";
 import { plainVolumes, withPlainVolumes } from "../../model/plain_volumes.ts";
+import { STACK_SIZE_LABEL } from "../../model/compose_labels.ts";
+import { rulesOfServices } from "./rules.ts";
+import { unnamedVolumes, withVolumes } from "./unnamed_volumes.ts";
 import { keepScaled } from "../../model/scaling.ts";
 import { isCronjob } from "../../model/schedule_labels.ts";
 import type { DesiredStack, NetworkRequest } from "./desired.ts";
@@ -85,6 +88,12 @@ export function planStack(
     Object.entries(mark).every(([label, value]) => Spec.Labels?.[label] === value);
   const current = new Map(observed.services.map((service) => [service.Spec.Name ?? "", service]));
   const wanted = new Set(desired.services.map((spec) => spec.Name ?? ""));
+  const size = String(new Set([...wanted, ...current.keys()]).size);
+  const sizeLabel = (spec: ServiceSpec) => {
+    const now = current.get(spec.Name ?? "");
+    const value = now ? now.Spec.Labels?.[STACK_SIZE_LABEL] : size;
+    return value && rulesOfServices([spec]) === "compose" ? { [STACK_SIZE_LABEL]: value } : {};
+  };
   return {
     createNetworks: desired.networks.filter(({ Name }) => !observed.networks.has(Name)),
     files: desired.files.map(({ kind, name }) => ({
@@ -93,7 +102,7 @@ export function planStack(
       step: observed.files.get(`${kind} ${name}`) ?? "create",
     })),
     services: desired.services.map((spec) => {
-      const marked = { ...spec, Labels: { ...spec.Labels, ...mark } };
+      const marked = { ...spec, Labels: { ...spec.Labels, ...sizeLabel(spec), ...mark } };
       const resolves = byPullPolicy(spec, resolveImage);
       return planService(marked, current.get(spec.Name ?? ""), observed, resolves);
     }),
@@ -172,6 +181,15 @@ export function withResolvedImage(
   return compared({ ...plan, spec: answered ? spec : plan.asItRuns ?? spec }, observed);
 }
 
+/** The plan for another spec of the same service. */
+export function withSpec(
+  plan: ServicePlan,
+  spec: ServiceSpec,
+  observed: ObservedStack,
+): ServicePlan {
+  return compared({ ...plan, spec }, observed);
+}
+
 function compared(plan: ServicePlan, observed: ObservedStack): ServicePlan {
   const { current, spec } = plan;
   if (!current) return plan;
@@ -200,12 +218,12 @@ const betweenRuns = (current: ServiceSpec, next: ServiceSpec): ServiceSpec =>
 
 /**
  * Copies values from the running service into the new spec, because the compose file does not
- * specify them: a stop, the counter of forced updates, the autoscaled number of replicas, the list of plain
- * volumes and, if `keepImage` is true, the running image.
+ * specify them: a stop, the counter of forced updates, the autoscaled number of replicas, the list
+ * of plain volumes, the unnamed volumes and, if `keepImage` is true, the running image.
  */
 function continued(file: ServiceSpec, current: ServiceSpec, keepImage: boolean): ServiceSpec {
   const wanted = withPlainVolumes(
-    keepStopped(keepScaled(file, current), current),
+    withVolumes(keepStopped(keepScaled(file, current), current), unnamedVolumes(current)),
     plainVolumes(current.Labels),
   );
   const [task, now] = [wanted.TaskTemplate ?? {}, current.TaskTemplate ?? {}];

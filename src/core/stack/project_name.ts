@@ -12,17 +12,23 @@ import { parseYaml } from "./yaml_source.ts";
  * @throws FleetError invalid
  */
 export function projectName(texts: readonly ComposeText[], folder: string, lookup: Lookup): string {
-  const name = lookup("COMPOSE_PROJECT_NAME") || normalised(nameIn(texts, lookup) ?? "") ||
+  const name = lookup("COMPOSE_PROJECT_NAME") ||
+    normalised(topLevelText("name", texts, lookup) ?? "") ||
     normalised(folder.split("/").at(-1)!);
   if (name !== "") return name;
   throw new FleetError("invalid", `the folder ${folder} gives no project name: add --project-name`);
 }
 
-/** The last top-level `name` of the files. @throws FleetError invalid */
-export function nameIn(texts: readonly ComposeText[], lookup: Lookup): string | undefined {
+/** The last value of a top-level key in the files. @throws FleetError invalid */
+export function topLevelText(
+  key: string,
+  texts: readonly ComposeText[],
+  lookup: Lookup,
+): string | undefined {
   const expansion = new Expansion();
+  const candidates = texts.filter(({ text }) => text.includes(key));
   try {
-    const found = texts.map(({ name, text }) => parseYaml(name, text, expansion).root["name"])
+    const found = candidates.map(({ name, text }) => parseYaml(name, text, expansion).root[key])
       .findLast((value) => typeof value === "string" || typeof value === "number");
     if (found === undefined) return undefined;
     return substituteLoosely(String(found), counted(lookup, expansion), () => {});

@@ -8,7 +8,7 @@ import { dataOf } from "../../../core/data/task_data.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import { list, str } from "../../../model/json.ts";
 import type { Task } from "../../../model/task.ts";
-import { dataNames, isFolder } from "../../../model/task_data.ts";
+import { dataNames, isUnlisted } from "../../../model/task_data.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import { managerBelow } from "../../../model/levels.ts";
 import type { Applied } from "../../../model/view.ts";
@@ -100,7 +100,7 @@ export class VolumeReports {
     this.#toldAt.set(nodeId, clock.monotonic());
     const volumes = this.#storedOn(nodeId).filter((volume) => {
       const { Shared, GoneAt } = placeOn(volume, nodeId)!;
-      return !isFolder(volume.ID) && !Shared && !GoneAt;
+      return !isUnlisted(volume.ID) && !Shared && !GoneAt;
     }).map(({ ID }) => ID);
     try {
       const isSame = fingerprint === volumesFingerprint(volumes);
@@ -216,7 +216,8 @@ export class VolumeReports {
     const tasks = [...store.tasksOfNode(nodeId), ...this.#pending()]
       .filter(({ Slot, Status }) => Slot !== undefined && !isTerminal(Status.State));
     const names = tasks.flatMap((task) => dataOf(store, task)).map(({ name }) => name);
-    const folders = [...new Set([...stored.map(({ ID }) => ID), ...names])].filter(isFolder).sort();
+    const folders = [...new Set([...stored.map(({ ID }) => ID), ...names])].filter(isUnlisted)
+      .sort();
     const data: NodeData[] = [];
     for (const part of inParts(folders)) {
       const query = { folders: JSON.stringify(part) };
