@@ -8,6 +8,7 @@ import { otherSpelling, withOwnLabel } from "./own_labels.ts";
 import type { Service } from "./service.ts";
 import { DOMAIN_LABEL, LOGINS_LABEL } from "./service_domains.ts";
 import type { ServiceSpec } from "./service_spec.ts";
+import { hostShares } from "./sharing.ts";
 import type { View } from "./view.ts";
 import { managerBelow } from "./levels.ts";
 import { settingAccesses } from "./setting_access.ts";
@@ -32,7 +33,7 @@ function entriesOf(spec: ServiceSpec | undefined): string[] {
 function settingEntries(spec: ServiceSpec | undefined): string[] {
   return settingAccesses(spec?.TaskTemplate?.ContainerSpec).map(({ key, detail }) =>
     `${key}=${JSON.stringify(detail)}`
-  );
+  ).concat(hostShares(spec?.TaskTemplate?.ContainerSpec ?? {}));
 }
 
 /** Whether the spec has settings that reach the host, and all of them have passed the checks. */

@@ -1,6 +1,7 @@
 import { FleetError } from "../base/errors.ts";
 import type { Policy } from "./cluster.ts";
 import type { ContainerSpec } from "./container_spec.ts";
+import { hostShares } from "./sharing.ts";
 import { ownLabel } from "./own_labels.ts";
 import { settingAccesses } from "./setting_access.ts";
 
@@ -92,6 +93,8 @@ export interface PolicyNeed {
  */
 export function* policyNeeds(container: ContainerSpec): Generator<PolicyNeed, undefined> {
   if (isPrivileged(container)) yield { what: "privileged containers", setting: "Privileged" };
+  const shares = hostShares(container).join(", ");
+  if (shares) yield { what: `containers with ${shares}`, setting: "Privileged" };
   const devices = devicesOf(container).map(({ host }) => host);
   if (devices.length > 0) {
     yield { what: `devices of the host (${devices.join(", ")})`, setting: "Devices" };

@@ -36,6 +36,16 @@ export const NetworkAttachment = obj({
 });
 export type NetworkAttachment = Infer<typeof NetworkAttachment>;
 
+/** The task of another service whose namespaces or volumes a task uses. */
+export const Join = obj({
+  Service: str,
+  TaskID: str,
+  SpecVersion: int,
+  ContainerID: str,
+  PID: int,
+});
+export type Join = Infer<typeof Join>;
+
 /** One attempt to run one slot of a service on one node. */
 export const Task = obj({
   ...metaFields,
@@ -108,6 +118,10 @@ export const Task = obj({
   Trace: opt(str),
   /** Internal: the store's index when the nodes were last asked for this pending task's data. */
   DataLook: opt(int),
+  /** Internal: the owners to which the scheduler has bound this task; see `sharing.ts`. */
+  Joins: opt(list(Join)),
+  /** Internal: the scheduler's mark on an owner whose members need another node. */
+  Regroup: opt(bool),
 });
 export type Task = Infer<typeof Task>;
 

@@ -1,6 +1,7 @@
 import type { Levels } from "./levels.ts";
 import type { Task } from "./task.ts";
 import { clusterImage } from "./cluster_image.ts";
+import { sharesOf } from "./sharing.ts";
 import { readsProxyFolder } from "./proxy_folder.ts";
 import { hasSettings } from "./container_settings.ts";
 
@@ -8,6 +9,7 @@ import { hasSettings } from "./container_settings.ts";
 export function taskLevels(tasks: readonly Task[]): Levels {
   const specs = tasks.map(({ Spec }) => Spec.ContainerSpec);
   return {
+    ...(specs.some((spec) => sharesOf(spec).length > 0) ? { kernel: 2 } : {}),
     ...(specs.some((spec) => clusterImage(spec?.Image ?? "")) ? { images: 1 } : {}),
     ...(specs.some(hasSettings) ? { kernel: 2 } : {}),
     ...(specs.some(readsProxyFolder) ? { domains: 1 } : {}),

@@ -4,6 +4,7 @@ import type { ContainerSpec, HealthConfig, Mount } from "./container_spec.ts";
 import { devicesOf, isPrivileged } from "./host_access.ts";
 import { isImageReference } from "./image_reference.ts";
 import { checkTemplates } from "./task_template.ts";
+import { checkSharing } from "./sharing.ts";
 import { checkSources } from "./port_source.ts";
 import { checkName, hasControlCharacters, isContainerPath, isVolumeName } from "./names.ts";
 import type { PortConfig, ServiceSpec, TaskSpec, UpdateConfig } from "./service_spec.ts";
@@ -35,6 +36,7 @@ export function validateServiceSpec(spec: ServiceSpec): void {
   validateUpdate("UpdateConfig", spec.UpdateConfig);
   validateUpdate("RollbackConfig", spec.RollbackConfig);
   validateEndpoint(spec);
+  checkSharing(spec);
   checkTemplates(spec);
   checkSources(spec);
   checkPortAddresses(spec);

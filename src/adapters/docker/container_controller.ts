@@ -11,6 +11,7 @@ import { containerRequest } from "./container_request.ts";
 import type { MountedFile } from "./container_request.ts";
 import { engineCall, EngineError, engineJson, filtersQuery, takesAllNetworks } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
+import { withShares } from "./joined_containers.ts";
 import type { ContainerEvents } from "./events.ts";
 import { endedBy } from "./ending.ts";
 import { areHandedOver, isPortTaken } from "./host_ports.ts";
@@ -117,7 +118,8 @@ export class ContainerController implements Controller {
     const node = this.#parts.node();
     const files = await this.#parts.prepareFiles(this.#task, node);
     const several = await this.#talk(() => takesAllNetworks(engine));
-    const body = containerRequest(this.#task, node, files, networks, several);
+    const own = containerRequest(this.#task, node, files, networks, several);
+    const body = await this.#talk(() => withShares(engine, this.#task, own, signal));
     const name = encodeURIComponent(taskName(this.#task));
     const { Mounts = [] } = body["HostConfig"] as { Mounts?: readonly WantedMount[] };
     await this.#talk(() => checkComposeWriters(engine, this.#task, node.hostname, signal));

@@ -8,6 +8,7 @@ import {
 } from "../../model/container_settings.ts";
 import type { ContainerSettings } from "../../model/container_settings.ts";
 import { securityOptions } from "../../model/security_options.ts";
+import { hostShares } from "../../model/sharing.ts";
 import { settingAccesses } from "../../model/setting_access.ts";
 import type { Task } from "../../model/task.ts";
 
@@ -19,7 +20,9 @@ const OPEN_PATHS = "systempaths=unconfined";
 /** @throws FleetError if the task has settings that no manager has checked */
 export function grantedSettings({ Spec, SettingsChecked }: Task): ContainerSettings {
   checkSettingLabels(Spec.ContainerSpec ?? {});
-  const keys = settingAccesses(Spec.ContainerSpec).map(({ key }) => key);
+  const keys = settingAccesses(Spec.ContainerSpec).map(({ key }) => key).concat(
+    hostShares(Spec.ContainerSpec ?? {}),
+  );
   if (keys.length === 0 || SettingsChecked) return settingsOf(Spec.ContainerSpec);
   throw new FleetError(
     "forbidden",

@@ -2,6 +2,9 @@ import { devicesOf, isPrivileged } from "../../model/host_access.ts";
 import type { ContainerSpec, Mount } from "../../model/container_spec.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { trimmed } from "../../model/significant_spec.ts";
+import { hostShares } from "../../model/sharing.ts";
+import { matesOf } from "../../model/sharing_group.ts";
+import { isTerminal } from "../../model/task_state.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { settingAccesses } from "../../model/setting_access.ts";
@@ -41,7 +44,26 @@ export function addedHostAccess(
   return [...new Set(added.map(({ what }) => what))].join(", ") || undefined;
 }
 
+/** Services that share namespaces or volumes can control each other, so each has the access of all. */
 function* accessesOf(view: View, spec: ServiceSpec): Generator<HostAccess, undefined> {
+  yield* ownAccesses(view, spec);
+  for (const { ID, Spec } of matesOf(view, spec)) {
+    // During an update, a task can have access that its service has given up.
+    const tasks = [...view.tasksOfService(ID)].filter(({ Status }) => !isTerminal(Status.State));
+    for (
+      const TaskTemplate of new Set([
+        Spec.TaskTemplate ?? {},
+        ...tasks.map((one) => one.Spec),
+      ])
+    ) {
+      for (const access of ownAccesses(view, { TaskTemplate })) {
+        if (!access.isEngines) yield { ...access, what: `${access.what} through ${Spec.Name}` };
+      }
+    }
+  }
+}
+
+function* ownAccesses(view: View, spec: ServiceSpec): Generator<HostAccess, undefined> {
   const { ContainerSpec = {}, LogDriver, Runtime = "", Networks = [], NetworkAttachmentSpec } =
     spec.TaskTemplate ?? {};
   if (!["", "container"].includes(Runtime)) yield { what: `the runtime ${Runtime}` };
@@ -73,6 +95,7 @@ function* ofContainer(container: ContainerSpec): Generator<HostAccess, undefined
     const what = ofMount(mount);
     if (what !== undefined) yield { what, detail: mount };
   }
+  for (const what of hostShares(container)) yield { what };
   if (isPrivileged(container)) yield { what: "privileges" };
   for (const detail of devicesOf(container)) yield { what: `the device ${detail.host}`, detail };
   yield* settingAccesses(container);

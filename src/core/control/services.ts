@@ -14,6 +14,7 @@ import { STOPPED, stopWarnings } from "../../model/stopped.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
+import { checkOwners } from "./sharing.ts";
 import { generateName } from "./generated_name.ts";
 import { find, findVersion } from "./lookup.ts";
 import { makeRoom, settleFeatures } from "./feature.ts";
@@ -258,6 +259,7 @@ function check(view: View, spec: ServiceSpec, id: string): void {
     checkManagersKnow(view, "kernel", "container settings such as shm_size", 2);
   }
   scalingOf(spec);
+  checkOwners(view, spec);
   checkFiles(view, spec);
   checkNetworks(view, spec);
   checkPublishedPorts(view, spec, id);

@@ -5,7 +5,7 @@ import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
-import { companions, tasksOn } from "./companions.ts";
+import { companions, matesTasks, tasksOn } from "./companions.ts";
 import { placeOn, slotsAtHome } from "./home.ts";
 
 /**
@@ -21,11 +21,14 @@ export function forbiddenOn(
     .find((reason) => reason !== undefined);
 }
 
-/** The tasks that use some of this data on a node, or will use it when they start. */
+/**
+ * The tasks that use some of this data on a node, or will use it when they start, and the tasks that
+ * must run beside them.
+ */
 export function usersOn(view: View, names: readonly string[], nodeId: string): Task[] {
   return tasksOn(view, nodeId).filter((task) =>
     dataNames(task).some((name) => names.includes(name))
-  );
+  ).flatMap((task) => [task, ...matesTasks(view, task)]);
 }
 
 /**

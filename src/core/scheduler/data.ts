@@ -71,7 +71,7 @@ function chosenPlace(task: Task, pass: Pass): Placed | Later | string {
 const idOf = ({ NodeID }: VolumePlace) => NodeID;
 
 /** Under `anywhere`, whether the task may start although no node with its data takes it. */
-function mayStartWithout(view: View, task: Task, needed: readonly Whereabouts[]): boolean {
+export function mayStartWithout(view: View, task: Task, needed: readonly Whereabouts[]): boolean {
   const [{ places, kind }] = needed as [Whereabouts];
   const isSurplus = (place: VolumePlace) =>
     kind !== "own" && siblingsOf(task, place).length > 0 && !staysWithData(view, task);

@@ -2,6 +2,9 @@ import { messageOf } from "../../base/errors.ts";
 import { parseConstraints } from "../../model/constraint.ts";
 import { validateServiceSpec } from "../../model/validate_service.ts";
 import { convertService } from "./convert_service.ts";
+import { SHARING_KEYS } from "../../model/sharing.ts";
+import { checkShares } from "./check_sharing.ts";
+import { predecessorsOf } from "./sharing.ts";
 import { nearest } from "./keys.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
 
@@ -55,6 +58,7 @@ export function checkReferences(file: StackFile, fail: Fail, note: Note): void {
       );
     }
   }
+  checkShares(file, fail, note);
   const circle = circleOf(file.services);
   if (circle) {
     fail(["services", circle[0]!, "depends_on"], `waits for itself: ${circle.join(" -> ")}`);
@@ -95,7 +99,8 @@ export function checkSpecs(stack: string | undefined, file: StackFile, fail: Fai
  * Matches the API field name at the start of an error message from `src/model`. The name is
  * stripped from the message, because compose files use different names.
  */
-const FIELD = /^(ContainerSpec|EndpointSpec|TaskTemplate)[\w.]*: /;
+const FIELD =
+  /^(ContainerSpec|EndpointSpec|TaskTemplate|network_mode|pid|ipc|volumes_from)[\w.]*: /;
 
 /** Matches a message about the label of a container setting, which is named after its key. */
 const SETTING = /^io\.fleet\.setting\.(\w+): (.*)/;
@@ -105,6 +110,7 @@ const SETTING = /^io\.fleet\.setting\.(\w+): (.*)/;
  * first match wins.
  */
 const KEYS: readonly (readonly [RegExp, ...string[]])[] = [
+  ...SHARING_KEYS.map((key) => [new RegExp(`^${key}: `), key] as const),
   [/^ContainerSpec\.Mounts/, "volumes"],
   [/^ContainerSpec\.Privileges\.CredentialSpec/, "credential_spec"],
   [/^ContainerSpec\.StopGracePeriod/, "stop_grace_period"],
@@ -127,7 +133,7 @@ function circleOf(services: Readonly<Record<string, ServiceEntry>>): string[] | 
   const visit = (name: string, trail: readonly string[]): string[] | undefined => {
     if (trail.includes(name)) return [...trail.slice(trail.indexOf(name)), name];
     if (done.has(name)) return undefined;
-    for (const next of Object.keys(services[name]?.depends_on ?? {})) {
+    for (const next of predecessorsOf(name, services)) {
       const found = visit(next, [...trail, name]);
       if (found) return found;
     }

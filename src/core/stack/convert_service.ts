@@ -16,6 +16,7 @@ import { isCdiName } from "../../model/equipment.ts";
 import { privilegesOf } from "../../model/security_options.ts";
 import { convertSettings, resourcesOf } from "./convert_settings.ts";
 import { convertFiles } from "./convert_files.ts";
+import { modeNetwork, withSharing } from "./sharing.ts";
 import { convertMounts } from "./convert_mounts.ts";
 import { builtImage, IMAGE_LABEL, networkName, runsBuiltImage, STACK_LABEL } from "./naming.ts";
 import type { Deploy, Rollout, ServiceEntry, StackFile } from "./stack_file.ts";
@@ -37,9 +38,10 @@ export function convertService(
   given: ServiceEntry,
   file: StackFile,
 ): ServiceSpec {
-  const entry = runsBuiltImage(given, file)
+  const built = runsBuiltImage(given, file)
     ? { ...given, image: builtImage(stack, name, given) }
     : given;
+  const entry = withSharing(stack, name, built, file);
   const { deploy = {} } = entry;
   const update = convertRollout(deploy.update_config);
   const rollback = convertRollout(deploy.rollback_config);
@@ -260,6 +262,8 @@ function convertNetworks(
   entry: ServiceEntry,
   file: StackFile,
 ): NetworkAttachmentConfig[] {
+  const only = modeNetwork(entry);
+  if (only !== undefined) return [{ Target: only }];
   const uses = Object.keys(entry.networks ?? {}).length > 0 ? entry.networks! : { default: {} };
   const names = new Set([entry.container_name || service, service]);
   return Object.entries(uses).map(([key, use]) => {

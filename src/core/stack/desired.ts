@@ -4,6 +4,7 @@ import { withVolumeNames } from "./unnamed_volumes.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { FileRequest } from "./convert_files.ts";
 import { convertService, dropEmpty } from "./convert_service.ts";
+import { modeNetwork, predecessorsOf } from "./sharing.ts";
 import { nameOf, networkName, STACK_LABEL } from "./naming.ts";
 import type { NetworkEntry, StackFile } from "./stack_file.ts";
 import { isBridge } from "./convert_networks.ts";
@@ -45,10 +46,13 @@ export interface DesiredStack {
 export function desiredStack(stack: string, file: StackFile): DesiredStack {
   const keys = new Set<string>();
   for (const entry of Object.values(file.services)) {
+    if (entry.network_mode) continue;
     const own = Object.keys(entry.networks ?? {});
     for (const key of own.length > 0 ? own : ["default"]) keys.add(key);
   }
   const external = [...keys].filter((key) => file.networks[key]?.external);
+  const made = [...keys].map((key) => networkName(stack, key, file));
+  const modes = new Set(Object.values(file.services).flatMap((entry) => modeNetwork(entry) ?? []));
   const files = (["secret", "config"] as const).flatMap((kind) =>
     Object.entries(file[`${kind}s`])
       .filter(([, entry]) => !entry.external)
@@ -60,7 +64,8 @@ export function desiredStack(stack: string, file: StackFile): DesiredStack {
     networks: [...keys].filter((key) => !external.includes(key))
       .map((key) => networkRequest(stack, key, file))
       .sort((a, b) => a.Name < b.Name ? -1 : 1),
-    externalNetworks: external.map((key) => networkName(stack, key, file)).sort(),
+    externalNetworks: external.map((key) => networkName(stack, key, file))
+      .concat([...modes].filter((name) => !made.includes(name))).sort(),
     files,
     services: inOrder(file)
       .map((name) => convertService(stack, name, file.services[name]!, file))
@@ -123,7 +128,7 @@ function underCompose(spec: ServiceSpec): ServiceSpec {
 function inOrder({ services }: StackFile): string[] {
   const out = new Set<string>();
   const add = (name: string) => {
-    for (const other of Object.keys(services[name]?.depends_on ?? {}).sort()) {
+    for (const other of predecessorsOf(name, services).sort()) {
       if (!out.has(other) && Object.hasOwn(services, other)) add(other);
     }
     out.add(name);

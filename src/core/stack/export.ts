@@ -9,6 +9,8 @@ import { modeOf } from "../../model/service.ts";
 import type { ServiceSpec, TaskSpec, UpdateConfig } from "../../model/service_spec.ts";
 import { withSettingKeys } from "./convert_settings.ts";
 import { dropEmpty } from "./convert_service.ts";
+import { JOINED_BY_LABEL } from "../../model/sharing.ts";
+import { soleEngineNetwork, withSharingKeys } from "./sharing.ts";
 import { IMAGE_LABEL, runsLabelledImage, STACK_LABEL } from "./naming.ts";
 import type {
   Deploy,
@@ -61,6 +63,7 @@ export function exportStack(stack: string, running: RunningStack): StackFile {
   for (const spec of running.services) {
     const container = spec.TaskTemplate?.ContainerSpec ?? {};
     for (const { Target = "" } of spec.TaskTemplate?.Networks ?? []) {
+      if (Target === soleEngineNetwork(spec)) continue;
       const key = keys.network(Target);
       const found = running.networks[Target] ?? { external: true };
       if (key === "default" && Object.keys(found).length === 0) continue;
@@ -85,7 +88,7 @@ export function exportStack(stack: string, running: RunningStack): StackFile {
       }
     }
     services[shortName(stack, spec.Name)] = withSettingKeys(
-      serviceEntry(stack, spec, keys),
+      withSharingKeys(serviceEntry(stack, spec, keys), spec, (name) => shortName(stack, name)),
       container,
     );
   }
@@ -304,6 +307,7 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
       IMAGE_LABEL,
       DEPENDS_LABEL,
       RESTARTS_WITH_LABEL,
+      JOINED_BY_LABEL,
       REPO_LABEL,
       RULES_LABEL,
       STACK_SIZE_LABEL,

@@ -135,13 +135,16 @@ export const SERVICE_KEYS: Keys = {
     "hostname",
     "image",
     "init",
+    "ipc",
     "isolation",
     "labels",
     "links",
     "logging",
     "mac_address",
+    "network_mode",
     "networks",
     "oom_score_adj",
+    "pid",
     "platform",
     "ports",
     "privileged",
@@ -159,13 +162,11 @@ export const SERVICE_KEYS: Keys = {
     "ulimits",
     "user",
     "volumes",
+    "volumes_from",
     "working_dir",
     "x-domains",
   ],
   unsupported: [
-    "ipc",
-    "network_mode",
-    "pid",
     "use_api_socket",
   ],
   ignored: {
@@ -181,8 +182,6 @@ export const SERVICE_KEYS: Keys = {
       "make each step a service, and wait for it with depends_on and condition: service_completed_successfully",
     provider: "a service without an image cannot run on a cluster; take it out of the file",
     volume_driver: "set the driver of the volume under the top-level volumes",
-    volumes_from:
-      "volumes of another service are not at hand on every node; name them under volumes",
   },
 };
 

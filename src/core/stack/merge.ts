@@ -86,6 +86,7 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
   tmpfs: byKey((text: string) => text.split(":", 1)[0] ?? ""),
   ulimits: spread,
   volumes: byKey((use: VolumeUse) => use.target ?? ""),
+  volumes_from: byKey((text: string) => text.replace(/:r[ow]$/, "")),
 };
 
 /**

@@ -58,6 +58,7 @@ function readKey(
     case "dns_opt":
     case "group_add":
     case "profiles":
+    case "volumes_from":
       out[key] = at.strings();
       break;
     case "dns":
@@ -81,7 +82,10 @@ function readKey(
     case "container_name":
     case "hostname":
     case "image":
+    case "ipc":
     case "isolation":
+    case "network_mode":
+    case "pid":
     case "stop_signal":
     case "user":
     case "working_dir":

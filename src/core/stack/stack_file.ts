@@ -97,14 +97,17 @@ export interface ServiceEntry extends SettingKeys {
   hostname?: string;
   image?: string;
   init?: boolean;
+  ipc?: string;
   isolation?: string;
   labels?: Record<string, string>;
   /** `SERVICE` or `SERVICE:ALIAS`. */
   links?: string[];
   mac_address?: string;
   logging?: { driver?: string; options?: Record<string, string> };
+  network_mode?: string;
   networks?: Record<string, NetworkUse>;
   oom_score_adj?: number;
+  pid?: string;
   ports?: Port[];
   privileged?: boolean;
   profiles?: string[];
@@ -120,6 +123,7 @@ export interface ServiceEntry extends SettingKeys {
   ulimits?: Record<string, { soft: number; hard: number }>;
   user?: string;
   volumes?: VolumeUse[];
+  volumes_from?: string[];
   working_dir?: string;
   /** A fleet extension: the domain names at which browsers reach the service. */
   "x-domains"?: string[];
