@@ -103,6 +103,8 @@ export interface ImageSources {
   pulled?(name: string): void;
   /** Called when a pull has failed because the engine's disk is full. */
   noSpace?(): void;
+  /** Called when the cluster's copy has failed, before the pull from the image's registry. */
+  copyFailed?(image: string, reason: string): void;
 }
 
 const NO_SOURCES: ImageSources = {
@@ -215,7 +217,7 @@ export class Images {
     const shared = fits(this.#machine())
       ? await this.#fromCluster(image, registryAuth, pull)
       : undefined;
-    if (shared !== undefined) return shared;
+    if (typeof shared === "string") return shared;
     if (policy === "never" && !clusterImage(image)) {
       throw new PullError("other", image, "pull_policy is never; load the image on this node");
     }
@@ -224,6 +226,7 @@ export class Images {
     } catch (error) {
       if (!(error instanceof PullError)) throw error;
       const own = await this.#find(image, signal);
+      if (shared) error.message += `; the cluster's copy failed too: ${shared.failure}`;
       if (!own) throw error;
       return await this.#checked(image, own);
     }
@@ -236,13 +239,13 @@ export class Images {
   /**
    * Pulls an image that has a digest and comes from an external registry, using the cluster as a
    * cache. The cluster fetches each image from the registry only once. Returns the image's local
-   * name, or undefined if the engine must pull from the registry directly.
+   * name. After any other result, the engine must pull from the registry directly.
    */
   async #fromCluster(
     image: string,
     auth: string | undefined,
     { signal, report }: Pull,
-  ): Promise<string | undefined> {
+  ): Promise<string | { readonly failure: string } | undefined> {
     const stored = clusterImage(image) ? undefined : storedAs(image);
     if (!stored) return undefined;
     const copy = `${IMAGE_REGISTRY}/${stored.name}@${stored.reference}`;
@@ -255,6 +258,8 @@ export class Images {
       } catch (error) {
         signal.throwIfAborted();
         if (isDiskFull(error)) this.#sources.noSpace?.();
+        this.#sources.copyFailed?.(image, messageOf(error));
+        return { failure: messageOf(error) };
       }
     }
     return found && await this.#checked(copy, found);

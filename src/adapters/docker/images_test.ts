@@ -189,3 +189,17 @@ Deno.test("a layer of unknown size does not count in the progress of a pull", as
     .ensure("busybox", undefined, never, (sentence) => void reports.push(sentence));
   assert.match(reports.at(-1)!, /: 50%$/);
 });
+
+Deno.test("a failed pull of the cluster's copy is reported, also in the task's error", async () => {
+  const failed: string[] = [];
+  const images = new Images(new FakeEngine(), undefined, undefined, {
+    login: () => Promise.resolve(undefined),
+    share: () => Promise.resolve(true),
+    copyFailed: (image) => void failed.push(image),
+  });
+  await assert.rejects(
+    images.ensure(`app@${DIGEST}`, undefined, never),
+    /No such image: .*; the cluster's copy failed too: manifest for 127/,
+  );
+  assert.deepEqual(failed, [`app@${DIGEST}`]);
+});

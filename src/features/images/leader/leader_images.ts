@@ -95,6 +95,7 @@ export class LeaderImages {
           auth === undefined ? await this.#credentials(registryOf(image)) : loginInHeader(auth),
           signal,
         ),
+      read: (digest, signal) => this.read(options.nodeId, digest, 0, signal),
       put: async (image) => {
         await options.perform("image.put", { image, nodeId: options.nodeId });
       },

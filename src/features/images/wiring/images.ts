@@ -113,6 +113,11 @@ export class OwnImages {
     this.#cleanup.pulled(name);
   }
 
+  copyFailed(image: string, reason: string): void {
+    const message = "the cluster's copy of an image failed, so this node asks the image's registry";
+    this.#host.logger.log("warn", message, { image, reason });
+  }
+
   noSpace(): void {
     this.#cleanup.noSpace();
   }
