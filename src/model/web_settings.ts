@@ -28,6 +28,8 @@ export const WebSettings = obj({
         Thumbprint: str,
         /** The e-mail address registered with the authority: empty for none, absent if unknown. */
         Email: opt(str),
+        /** Why the authority did not accept the last change of the e-mail address. */
+        Problem: opt(str),
       }),
     ),
   ),

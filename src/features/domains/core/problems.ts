@@ -1,5 +1,7 @@
 import { listDomains } from "../model/listed_domain.ts";
 import { shellWord } from "../../../base/shell_words.ts";
+import { authorityOf } from "../model/certificate.ts";
+import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { action, fine } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
@@ -17,6 +19,7 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
       Actions: [action("Order again…", `#/domains/retry/${Name}`)],
     };
   }
+  yield* unsentEmail(view);
   const told = new Set(failed.map((certificate) => certificate.Problem));
   let named = 0;
   for (const { Name, Problem, To, Service, Port, Until } of listDomains(view, nowMs)) {
@@ -37,3 +40,18 @@ const problemOf = (name: string, Sentence: string): Problem => ({
   WayOut: `after fixing it: fleet domain retry ${shellWord(name)}`,
   Page: "#/domains",
 });
+
+function* unsentEmail(view: View): Iterable<Problem> {
+  const { Web = {} } = clusterOf(view) ?? {};
+  const account = Web.Accounts?.find(({ Authority }) => Authority === authorityOf(Web));
+  if (!account?.Problem || account.Email === (Web.Email ?? "")) return;
+  yield {
+    Kind: "domain-email",
+    Severity: "warning",
+    Subject: "domains",
+    Title: "The certificate authority lacks the mail address",
+    Sentence: `the authority has not accepted the mail address: ${account.Problem}`,
+    WayOut: "fleet tries again; correct a wrong address with fleet domain set --email",
+    Page: "#/domains",
+  };
+}
