@@ -213,6 +213,8 @@ export interface WebAssignment {
   readonly thumbprint?: string;
   /** Users' additions to the proxy's configuration. */
   readonly config?: string;
+  /** Addresses and subnets of the trusted proxies in front of the cluster. */
+  readonly trusted?: readonly string[];
 }
 
 export interface WebSite extends Domain {

@@ -18,6 +18,8 @@ export const WebSettings = obj({
   DnsHook: opt(str),
   /** Users' additions to the proxy's configuration. */
   Config: opt(str),
+  /** Addresses and subnets of proxies in front of the cluster, whose `X-Forwarded-…` headers count. */
+  TrustedProxies: opt(list(str)),
   /** Internal: ACME accounts, each with the directory URL of its certificate authority. */
   Accounts: opt(
     list(

@@ -44,6 +44,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   "changes only the proxy's settings and certificates": [
     "web.update",
     "web.keep",
+    "web.ports",
     "certificate.put",
     "certificate.bring",
     "certificate.failed",
