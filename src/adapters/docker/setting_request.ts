@@ -20,7 +20,7 @@ const OPEN_PATHS = "systempaths=unconfined";
 /** @throws FleetError if the task has settings that no manager has checked */
 export function grantedSettings({ Spec, SettingsChecked }: Task): ContainerSettings {
   checkSettingLabels(Spec.ContainerSpec ?? {});
-  const keys = settingAccesses(Spec.ContainerSpec).map(({ key }) => key).concat(
+  const keys = settingAccesses(Spec.ContainerSpec).map(({ key }): string => key).concat(
     hostShares(Spec.ContainerSpec ?? {}),
   );
   if (keys.length === 0 || SettingsChecked) return settingsOf(Spec.ContainerSpec);
