@@ -218,7 +218,12 @@ export interface CliEnvironment {
   runProgram(
     command: string,
     args: readonly string[],
-    options: { readonly variables: Readonly<Record<string, string>>; readonly input?: string },
+    options: {
+      readonly variables: Readonly<Record<string, string>>;
+      readonly input?: string;
+      /** Receives stdout and stderr, which are then not inherited. */
+      readonly output?: (text: string) => void;
+    },
   ): Promise<number | undefined>;
   /**
    * Opens a text in the user's editor ($VISUAL, $EDITOR or vi) and returns it as it was saved.

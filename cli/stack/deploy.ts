@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { FleetError } from "../../src/base/errors.ts";
 import { applyPlan } from "../../src/core/stack/apply_plan.ts";
 import type { Deployment } from "../../src/core/stack/apply_plan.ts";
 import { planStack, pruneProblem, withResolvedImage } from "../../src/core/stack/plan.ts";
@@ -16,9 +16,7 @@ import type { Distribution } from "../../src/model/pinned_image.ts";
 import { applicantsOf } from "../../src/core/stack/applicants.ts";
 import { policyRefusal } from "../../src/model/host_access.ts";
 import { parseDuration } from "../../src/base/duration.ts";
-import { ApiError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
-import { segment } from "../query.ts";
 import { putService } from "../service/shared.ts";
 import { registryAuth } from "../registry_auth.ts";
 import { pinImage } from "../service/image_digest.ts";
@@ -44,6 +42,7 @@ import { stackWarnings } from "../../src/core/stack/warnings.ts";
 import { hasReplicasWithData } from "../../src/model/data_warnings.ts";
 import { warningOnce } from "../warning_once.ts";
 import { withRestarts } from "../../src/core/stack/plan_restarts.ts";
+import { Recorder, verdictWriter } from "./recorder.ts";
 
 export interface DeployFlags extends ComposeFlags {
   readonly build?: boolean;
@@ -124,14 +123,17 @@ export async function deployStack(
   { check, builds = false, mark, changed, input, runBuild, select = (plan) => plan }: DeployHooks =
     {},
 ): Promise<number | void> {
-  const context = warningOnce(given);
-  const { file, desired, lookup, kept } = input ?? await readByItsRules(context, name, flags);
+  const once = warningOnce(given);
+  const read = input ?? await readByItsRules(once, name, flags);
+  const { file, desired, lookup } = read;
+  const record = new Recorder(once, read);
+  const { context, log } = record;
   const stack = desired.name;
   await requireManager(context.client);
   const files = await prepareFiles(context, desired, lookup);
   const built = flags.dryRun
     ? new Map<string, Distribution>()
-    : await buildImages(context, stack, file, { lookup, flags, runBuild });
+    : await record.during(buildImages(context, stack, file, { lookup, flags, runBuild, log }));
   const observed = await observeStack(context, desired, files);
   const draft = planStack(desired, observed, flags.resolveImage ?? "always", mark);
   const chosen = withBuiltImages(select(draft, observed), built, observed);
@@ -163,12 +165,9 @@ export async function deployStack(
     return;
   }
   const start = async (plan: StackPlan, takeover?: AbortSignal) => {
-    const services = await apply(
-      context,
-      { stack, plan, files, prune: flags.prune === true },
-      flags,
-    );
-    await keepFile(context, stack, await kept());
+    const deployment = { stack, plan, files, prune: flags.prune === true };
+    const services = await record.during(apply(context, deployment, flags));
+    const version = await record.keep(plan);
     changed?.();
     if (flags.detach && !takeover) return;
     return await waitForStack(context, stack, services, {
@@ -176,24 +175,12 @@ export async function deployStack(
       timeoutMs: (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6,
       until: flags.until,
       takeover,
+      concluded: verdictWriter(context, stack, version),
     });
   };
   if (!takeover) return await start(plan);
   await confirmOnTerminal(context.env, `Take ${stack} over?`, flags.yes);
   return await takeOver(context, { stack, takeover, plan }, start);
-}
-
-/**
- * Stores the compose file in the cluster, for `stack history`, `stack edit` and `stack rollback`.
- */
-async function keepFile({ client, warn }: VerbContext, stack: string, File: string): Promise<void> {
-  try {
-    await client.post(`/fleet/stacks/${segment(stack)}/versions`, { body: { File } });
-  } catch (error) {
-    // Agents of older versions keep no compose files.
-    if (error instanceof ApiError && error.status === 404) return;
-    warn(`The stack is deployed, but the cluster did not keep its file: ${messageOf(error)}`);
-  }
 }
 
 /**
@@ -295,7 +282,7 @@ function withBuiltImages(
 ): StackPlan {
   const services = plan.services.map((service) => {
     const image = service.spec.TaskTemplate?.ContainerSpec?.Image?.split("@", 1)[0] ?? "";
-    const found = built.get(image);
+    const found = built.get(service.name) ?? built.get(image);
     if (!found) return service;
     const spec = pinnedSpec(service.spec, image, found);
     return { ...withResolvedImage(service, spec, observed), resolveImage: false };

@@ -20,14 +20,24 @@ export interface StackInput {
   readonly inactive?: readonly string[] | undefined;
   /** The compose text that the cluster keeps. */
   readonly kept: () => Promise<string>;
+  /** The warnings that reading the files has printed, for the deployment's record. */
+  readonly warnings?: readonly string[];
 }
 
 /** Reads a stack's files, without a request to the cluster. @throws FleetError invalid */
 export async function readStackInput(
-  context: FileContext,
+  given: FileContext,
   name: string | undefined,
   flags: ComposeFlags & { readonly build?: boolean },
 ): Promise<StackInput> {
+  const warnings: string[] = [];
+  const context: FileContext = {
+    ...given,
+    warn(line) {
+      warnings.push(line);
+      given.warn(line);
+    },
+  };
   if (name !== undefined) checkStackName(name);
   const { lookup, texts, file: whole, project, inactive } = await readCompose(context, flags, {
     stack: name,
@@ -42,5 +52,5 @@ export async function readStackInput(
   }
   checkStackName(stack);
   const desired = desiredStack(stack, file);
-  return { file, desired, lookup, inactive, kept: () => keptText(stack, texts, file) };
+  return { file, desired, lookup, inactive, warnings, kept: () => keptText(stack, texts, file) };
 }

@@ -11,6 +11,7 @@ import { stackFilter } from "./observe.ts";
 import { applyKnownOutcomes } from "./known_outcomes.ts";
 import type { Look } from "./known_outcomes.ts";
 import { withoutHealth, withShortMonitors } from "../project/quick_look.ts";
+import type { Verdict } from "../../src/model/stack_version.ts";
 
 const POLL_MS = 300;
 /** `fleet up` confirms its first look at once, because unchanged services need no more. */
@@ -41,6 +42,8 @@ export interface StackWaitOptions {
   readonly until?: "started" | "healthy" | undefined;
   /** Set during a takeover, which handles Ctrl-C itself: the wait throws this signal's reason. */
   readonly takeover?: AbortSignal | undefined;
+  /** Receives the verdict. An interrupted wait has none. */
+  readonly concluded?: (verdict: Verdict) => Promise<void>;
 }
 
 /**
@@ -53,7 +56,7 @@ export async function waitForStack(
   context: VerbContext,
   stack: string,
   services: ReadonlyMap<string, AwaitedService>,
-  { quiet, timeoutMs, until: goal, takeover }: StackWaitOptions,
+  { quiet, timeoutMs, until: goal, takeover, concluded }: StackWaitOptions,
 ): Promise<number> {
   const { env } = context;
   const until = env.now() + timeoutMs;
@@ -96,7 +99,16 @@ export async function waitForStack(
   } finally {
     stopListening();
   }
-  return await conclude(context, services, states, quiet, stack, timeoutMs);
+  const reasons: string[] = [];
+  const warn = (line: string) => {
+    reasons.push(line);
+    context.warn(line);
+  };
+  const code = await conclude({ ...context, warn }, services, states, quiet, stack, timeoutMs);
+  if (code !== EXIT.ok) await concluded?.({ Result: "failed", Reason: reasons.join("\n") });
+  // Tasks that have only started can still fail, so the leader gives that verdict.
+  else if (goal !== "started") await concluded?.({ Result: "converged" });
+  return code;
 }
 
 function failCrashLoops(states: Map<string, ProgressState>, { tasks }: Look): void {

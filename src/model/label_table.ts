@@ -53,6 +53,8 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...written(["secret", "config"], "io.fleet.superseded-by"),
   ...written(["container"], `${SETTING_PREFIX}KEY`),
   ...written(["config"], "io.fleet.stack-version", "io.fleet.stack-author"),
+  ...written(["config"], "io.fleet.stack-result", "io.fleet.stack-reason"),
+  ...written(["config"], "io.fleet.stack-warnings", "io.fleet.stack-parts"),
   ...written([], "io.fleet.node", "io.fleet.network", `io.fleet.attachment.ID`),
 ];
 

@@ -194,15 +194,15 @@ function onResize(handler: () => void): () => void {
 async function runProgram(
   command: string,
   args: readonly string[],
-  { variables, input }: Parameters<CliEnvironment["runProgram"]>[2],
+  { variables, input, output }: Parameters<CliEnvironment["runProgram"]>[2],
 ): Promise<number | undefined> {
   try {
     const child = new Deno.Command(command, {
       args: [...args],
       env: { ...variables },
       stdin: input === undefined ? "null" : "piped",
-      stdout: "inherit",
-      stderr: "inherit",
+      stdout: output ? "piped" : "inherit",
+      stderr: output ? "piped" : "inherit",
     }).spawn();
     if (input !== undefined) {
       const writer = child.stdin.getWriter();
@@ -210,6 +210,11 @@ async function runProgram(
       // error.
       await writer.write(encoder.encode(input)).catch(() => {});
       await writer.close().catch(() => {});
+    }
+    if (output) {
+      await Promise.all([child.stdout, child.stderr].map(async (stream) => {
+        for await (const text of stream.pipeThrough(new TextDecoderStream())) output(text);
+      }));
     }
     return (await child.status).code;
   } catch (error) {

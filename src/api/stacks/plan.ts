@@ -19,12 +19,14 @@ import type { ComposeReader } from "./compose_reader.ts";
 import { plannedFile, withLabelStep } from "./planned_file.ts";
 import { refusalsOf } from "./refusals.ts";
 import { stackWarnings } from "../../core/stack/warnings.ts";
-import { clusterImage } from "../../model/cluster_image.ts";
+import { clusterImage, isDigest } from "../../model/cluster_image.ts";
 import type { Person } from "../../model/person.ts";
 import { accessFeatures } from "../access/feature.ts";
 import { failedForGood } from "../../model/task_endings.ts";
 import { withRestarts } from "../../core/stack/plan_restarts.ts";
 import { standInName } from "../../core/stack/engine_networks.ts";
+import { notRestored, withKeptData, withKeptImages } from "./restore.ts";
+import { keptVersion } from "./versions.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -56,7 +58,8 @@ export async function stackPlan(
   backend: Backend,
   stack: string,
   text: string,
-  { prune = false, person, reader }: {
+  { prune = false, person, reader, from }: {
+    readonly from?: number | undefined;
     readonly reader?: ComposeReader | undefined;
     readonly prune?: boolean;
     readonly person?: Person | undefined;
@@ -68,6 +71,7 @@ export async function stackPlan(
     text,
     person,
     reader,
+    from,
   );
   const problem = prune ? pruneProblem(stack, plan) ?? [] : [];
   return {
@@ -80,7 +84,7 @@ export async function stackPlan(
 /**
  * Compares a compose file with the cluster. The server cannot read files or environment variables
  * on the user's machine, so a secret or config that takes its data from there must already exist in
- * the cluster.
+ * the cluster. For a rollback, the version `from` gives configs their data and images their digest.
  * @throws FleetError invalid, usually with line and column
  */
 export async function prepareStack(
@@ -89,6 +93,7 @@ export async function prepareStack(
   text: string,
   person?: Person,
   reader = IN_PROCESS,
+  from?: number,
 ): Promise<PreparedStack> {
   if (text.length > MAX_FILE_CHARS) {
     throw new FleetError("invalid", `a compose file of more than ${MAX_FILE_CHARS} characters`);
@@ -96,10 +101,14 @@ export async function prepareStack(
   checkStackName(stack);
   const { desired, notes } = await reader.readPasted(stack, text);
   const { value } = await backend.read((view) => {
-    const files = desired.files.map((file) =>
+    const version = from === undefined ? undefined : keptVersion(view, stack, from);
+    const written = desired.files.map((file) =>
       withLabelStep(view, stack, plannedFile(view, file, person))
     );
-    const plan = withRestarts(planStack(desired, observe(view, stack, files), "changed"));
+    const files = version ? withKeptData(view, written, version) : written;
+    const observed = observe(view, stack, files);
+    const draft = planStack(desired, observed, "changed");
+    const plan = withRestarts(version ? withKeptImages(draft, observed, version) : draft);
     const missing = [
       ...files.flatMap((file) => missingData(file)),
       ...missingObjects(view, desired),
@@ -107,14 +116,15 @@ export async function prepareStack(
     ].concat(policyRefusal(applicantsOf(plan), clusterOf(view)?.Policy) ?? []);
     const refused = person ? refusalsOf(view, person, stack, { plan, files }) : [];
     const warnings = stackWarnings(desired, plan, clusterOf(view)?.Policy);
+    if (version) warnings.push(...notRestored(view, files, version));
     return { plan, files, missing, refused, warnings };
   });
   const { warnings, ...prepared } = value;
   return { ...prepared, notes: [...notes, ...warnings] };
 }
 
-function missingData({ kind, name, entry, step }: PlannedFile): string[] {
-  if (step !== "create" || entry.content !== undefined || entry.driver !== undefined) return [];
+function missingData({ kind, name, entry, step, data }: PlannedFile): string[] {
+  if (step !== "create" || data !== undefined || entry.driver !== undefined) return [];
   return [`the ${kind} ${name} does not exist, and its data is not in the file: create it first`];
 }
 
@@ -148,6 +158,13 @@ function missingImages(view: View, { services }: StackPlan): string[] {
     if (!image || imageOf(spec) === imageOf(current?.Spec)) return [];
     if (accessFeatures(view).some((one) => one.hasImage?.(view, image.name, image.reference))) {
       return [];
+    }
+    if (isDigest(image.reference)) {
+      return [
+        `service ${name}: the cluster does not have ${
+          imageOf(spec)
+        }: build it again with fleet stack deploy`,
+      ];
     }
     return [
       `service ${name}: its image has not been built: use fleet stack deploy where its sources are, or take build: out of the file`,

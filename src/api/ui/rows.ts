@@ -10,6 +10,8 @@ import type { ModeName, Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { withoutLogins } from "../../model/hidden_values.ts";
+import { PARTS_LABEL } from "../../model/stack_parts.ts";
+import { REASON_LABEL } from "../../model/stack_version.ts";
 
 /**
  * A node as the dashboard shows it. The dashboard receives one small row for each object in the
@@ -296,11 +298,13 @@ function networkRow(network: Network): NetworkRow {
 }
 
 function fileRow(object: Objects["secret"] | Objects["config"]): FileRow {
+  // These labels of a stack's versions are long, and no list shows them.
+  const { [PARTS_LABEL]: _parts, [REASON_LABEL]: _reason, ...labels } = object.Spec.Labels ?? {};
   return {
     id: object.ID,
     v: object.Version.Index,
     name: object.Spec.Name ?? object.ID,
-    labels: object.Spec.Labels ?? {},
+    labels,
     created: timeMs(object.CreatedAt),
     updated: timeMs(object.UpdatedAt),
   };

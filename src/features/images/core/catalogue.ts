@@ -5,7 +5,8 @@ import type { Node } from "../../../model/node.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
-import { storedAs } from "../../../model/cluster_image.ts";
+import { clusterImage, storedAs } from "../../../model/cluster_image.ts";
+import { stackParts } from "../../../model/stack_parts.ts";
 
 /** The image with this tag or digest. */
 export function findImage(view: View, name: string, reference: string): Image | undefined {
@@ -53,15 +54,21 @@ export function isReachable(view: View, { Nodes }: Image, exceptId?: string): bo
  */
 export function usedImages(view: View): Map<string, string[]> {
   const users = new Map<string, string[]>();
-  const use = (spec: ServiceSpec | undefined, user: string) => {
-    for (const { ID } of imagesIn(view, spec?.TaskTemplate?.ContainerSpec?.Image)) {
+  const use = (image: string | undefined, user: string) => {
+    for (const { ID } of imagesIn(view, image)) {
       const known = users.get(ID) ?? [];
       if (!known.includes(user)) users.set(ID, [...known, user]);
     }
   };
   for (const { ID, Spec, PreviousSpec } of view.all("service")) {
-    use(Spec, Spec.Name ?? ID);
-    use(PreviousSpec, Spec.Name ?? ID);
+    use(Spec.TaskTemplate?.ContainerSpec?.Image, Spec.Name ?? ID);
+    use(PreviousSpec?.TaskTemplate?.ContainerSpec?.Image, Spec.Name ?? ID);
+  }
+  for (const { Spec } of view.all("config")) {
+    // Versions of stacks keep no copies of public images: their registries have the digests.
+    for (const { name, value } of stackParts(Spec.Labels, "image")) {
+      if (clusterImage(value)) use(value, name);
+    }
   }
   return users;
 }

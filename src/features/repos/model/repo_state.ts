@@ -8,6 +8,8 @@ export type ListedRepo = Omit<Repo, "HostKeys"> & {
   readonly Troubles: readonly RepoTrouble[];
   /** Services that a person has stopped. No commit starts them. */
   readonly Stopped?: readonly { readonly Stack: string; readonly Service: string }[];
+  /** The stacks whose last deployment has warnings. */
+  readonly Warned?: readonly { readonly Stack: string; readonly Version: number }[];
 };
 
 /** Returns the stacks that are waiting for a person to approve the newest commit's changes. */
