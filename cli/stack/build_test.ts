@@ -106,3 +106,14 @@ Deno.test("an image whose build folder is missing is pulled; without an image na
   );
   await rejects(withSources(context, only.file, false), /deploy it without --build=false/);
 });
+
+Deno.test("tags, caches, limits and entitlements of a build reach docker", async () => {
+  const { file } = await load(
+    "services: {web: {build: {tags: [a], cache_to: [b], privileged: true, sbom: false, ulimits: {nofile: 9}}}}",
+  );
+  const given = { name: "web", image: "x", build: file.services["web"]!.build!, file };
+  deepStrictEqual(
+    buildArguments({ ...given, lookup: () => undefined, flags: {} }).slice(3, -1).join(" "),
+    "--cache-to b --tag a --allow security.insecure --ulimit nofile=9:9",
+  );
+});

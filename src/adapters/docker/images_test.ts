@@ -203,3 +203,13 @@ Deno.test("a failed pull of the cluster's copy is reported, also in the task's e
   );
   assert.deepEqual(failed, [`app@${DIGEST}`]);
 });
+
+Deno.test("pull_policy missing pulls only an absent image, and never pulls none", async () => {
+  const engine = new FakeEngine();
+  engine.registry.add("app:1");
+  const ensure = (pull_policy: "missing" | "never"): Promise<string> =>
+    new Images(engine).ensure("app:1", undefined, never, undefined, { pull_policy });
+  await assert.rejects(ensure("never"), /pull_policy is never/);
+  for (const policy of ["missing", "missing", "never"] as const) await ensure(policy);
+  assert.equal(engine.pulls.length, 1);
+});
