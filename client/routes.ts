@@ -42,15 +42,21 @@ export interface FleetRoutes {
   /** Compare data with the stored data. */
   "POST /fleet/configs/{id}/compare": { input: { params: { id: string }; body: { Data: string } }; answer: { Same: boolean } };
   /** Plan a deployment. */
-  "POST /fleet/stacks/{stack}/plan": { input: { params: { stack: string }; body: { After?: number; File: string; Prune?: boolean } }; answer: { Lines: ReadonlyArray<string>; Missing: ReadonlyArray<string>; Notes: ReadonlyArray<string> } };
+  "POST /fleet/stacks/{stack}/plan": { input: { params: { stack: string }; body: { After?: number; File: string; From?: number; Prune?: boolean } }; answer: { Lines: ReadonlyArray<string>; Missing: ReadonlyArray<string>; Notes: ReadonlyArray<string> } };
   /** Deploy a compose file. */
-  "POST /fleet/stacks/{stack}/deploy": { input: { params: { stack: string }; body: { After?: number; File: string; Prune?: boolean } }; answer: { Services: ReadonlyArray<{ Changed: boolean; ID: string; Name: string }>; Version: number; Warnings: ReadonlyArray<string> } };
+  "POST /fleet/stacks/{stack}/deploy": { input: { params: { stack: string }; body: { After?: number; File: string; From?: number; Prune?: boolean } }; answer: { Services: ReadonlyArray<{ Changed: boolean; ID: string; Name: string }>; Version: number; Warnings: ReadonlyArray<string> } };
   /** Remove a stack. */
   "DELETE /fleet/stacks/{stack}": { input: { params: { stack: string } }; answer: undefined };
   /** List a stack's compose files. */
-  "GET /fleet/stacks/{stack}/versions": { input: { params: { stack: string } }; answer: ReadonlyArray<{ Author: string; Time: string; Version: number }> };
+  "GET /fleet/stacks/{stack}/versions": { input: { params: { stack: string }; query?: { all?: boolean } }; answer: ReadonlyArray<{ Author: string; Previous?: boolean; Result?: "aborted" | "converged" | "deploying" | "failed" | "replaced"; Time: string; Version: number; WarningCount?: number }> };
   /** Store a compose file. */
-  "POST /fleet/stacks/{stack}/versions": { input: { params: { stack: string }; body: { After?: number; File: string; Prune?: boolean } }; answer: { Version: number } };
+  "POST /fleet/stacks/{stack}/versions": { input: { params: { stack: string }; body: { After?: number; File: string; Output?: string; Prune?: boolean; Services?: ReadonlyArray<{ Changed: boolean; Name: string }>; Warnings?: ReadonlyArray<string> } }; answer: { Version: number } };
+  /** Record a deployment that was not completed. */
+  "POST /fleet/stacks/{stack}/aborted": { input: { params: { stack: string }; body: { File: string; Output?: string; Reason: string; Warnings?: ReadonlyArray<string> } }; answer: { Version: number } };
+  /** Record a deployment's result. */
+  "POST /fleet/stacks/{stack}/versions/{version}/result": { input: { params: { stack: string; version: string }; body: { Reason?: string; Result: "converged" | "failed" } }; answer: undefined };
+  /** Read a deployment's record. */
+  "GET /fleet/stacks/{stack}/versions/{version}/record": { input: { params: { stack: string; version: string } }; answer: { Author: string; Output: string; Previous?: boolean; Reason?: string; Result?: "aborted" | "converged" | "deploying" | "failed" | "replaced"; Time: string; Version: number; WarningCount?: number; Warnings: ReadonlyArray<string> } };
   /** Read a compose file. */
   "GET /fleet/stacks/{stack}/versions/{version}": { input: { params: { stack: string; version: string } }; answer: { File: string } };
   /** Show the policy. */
@@ -138,11 +144,13 @@ export interface FleetRoutes {
   /** Restore a volume. */
   "POST /fleet/volumes/{name}/restore": { input: { params: { name: string }; body: { Node?: string; Parts?: ReadonlyArray<{ Name: string; Slots: ReadonlyArray<string>; Snapshot?: string; Time: string }>; Snapshot?: string } }; answer: { ID: string; Restore?: { Node: string; NodeID: string; Parts: ReadonlyArray<{ Name: string; Slots: ReadonlyArray<string>; Snapshot?: string; Time: string }>; Warnings: ReadonlyArray<string> }; Snapshot?: { Bytes?: number; Foreign?: boolean; ID: string; Node?: string; Slots?: ReadonlyArray<string>; Time: string; Volume: string; With?: ReadonlyArray<string> } } };
   /** List Git repositories. */
-  "GET /fleet/repos": { input: object; answer: ReadonlyArray<{ Commit?: string; CreatedAt: string; ID: string; LookedAt?: string; Problem?: string; Spec: { Approve?: boolean; Branch?: string; EveryMs: number; Name: string; Path?: string; Prune?: boolean; Report?: "forgejo" | "gitea" | "github" | "gitlab"; URL: string }; Stacks: ReadonlyArray<{ Approved?: string; At?: string; Changed?: ReadonlyArray<string>; Commit?: string; Folder?: string; Name: string; Own?: boolean; Planned?: string; Problem?: string; Waiting?: ReadonlyArray<string> }>; Tries?: number; Troubles: ReadonlyArray<{ stack?: string; text: string; waits?: true }>; UpdatedAt: string; Version: { Index: number }; Wish?: { All?: boolean; ID: string } }> };
+  "GET /fleet/repos": { input: object; answer: ReadonlyArray<{ Commit?: string; CreatedAt: string; ID: string; LookedAt?: string; Problem?: string; ReportProblem?: string; Spec: { Approve?: boolean; Branch?: string; EveryMs: number; Name: string; Path?: string; Paused?: boolean; Prune?: boolean; Report?: "forgejo" | "gitea" | "github" | "gitlab"; ReportURL?: string; Tag?: string; URL: string }; Stacks: ReadonlyArray<{ Approved?: string; At?: string; Changed?: ReadonlyArray<string>; Commit?: string; Folder?: string; Name: string; Own?: boolean; Planned?: string; Problem?: string; Waiting?: ReadonlyArray<string> }>; Stopped?: ReadonlyArray<{ Service: string; Stack: string }>; Tries?: number; Troubles: ReadonlyArray<{ stack?: string; text: string; unreported?: true; waits?: true }>; UpdatedAt: string; Version: { Index: number }; Warned?: ReadonlyArray<{ Stack: string; Version: number }>; Wish?: { All?: boolean; ID: string } }> };
   /** Show a Git repository. */
-  "GET /fleet/repos/{name}": { input: { params: { name: string } }; answer: { Commit?: string; CreatedAt: string; ID: string; LookedAt?: string; Problem?: string; Spec: { Approve?: boolean; Branch?: string; EveryMs: number; Name: string; Path?: string; Prune?: boolean; Report?: "forgejo" | "gitea" | "github" | "gitlab"; URL: string }; Stacks: ReadonlyArray<{ Approved?: string; At?: string; Changed?: ReadonlyArray<string>; Commit?: string; Folder?: string; Name: string; Own?: boolean; Planned?: string; Problem?: string; Waiting?: ReadonlyArray<string> }>; Tries?: number; Troubles: ReadonlyArray<{ stack?: string; text: string; waits?: true }>; UpdatedAt: string; Version: { Index: number }; Wish?: { All?: boolean; ID: string } } };
+  "GET /fleet/repos/{name}": { input: { params: { name: string } }; answer: { Commit?: string; CreatedAt: string; ID: string; LookedAt?: string; Problem?: string; ReportProblem?: string; Spec: { Approve?: boolean; Branch?: string; EveryMs: number; Name: string; Path?: string; Paused?: boolean; Prune?: boolean; Report?: "forgejo" | "gitea" | "github" | "gitlab"; ReportURL?: string; Tag?: string; URL: string }; Stacks: ReadonlyArray<{ Approved?: string; At?: string; Changed?: ReadonlyArray<string>; Commit?: string; Folder?: string; Name: string; Own?: boolean; Planned?: string; Problem?: string; Waiting?: ReadonlyArray<string> }>; Stopped?: ReadonlyArray<{ Service: string; Stack: string }>; Tries?: number; Troubles: ReadonlyArray<{ stack?: string; text: string; unreported?: true; waits?: true }>; UpdatedAt: string; Version: { Index: number }; Warned?: ReadonlyArray<{ Stack: string; Version: number }>; Wish?: { All?: boolean; ID: string } } };
   /** Add a Git repository. */
-  "POST /fleet/repos": { input: { body: { AgeKey?: string; Approve?: boolean; Branch?: string; EveryMs?: number; Hook?: boolean; Key?: string; Name: string; Path?: string; Prune?: boolean; Report?: "forgejo" | "gitea" | "github" | "gitlab"; Token?: string; URL: string } }; answer: { Hook?: string; ID: string } };
+  "POST /fleet/repos": { input: { body: { AgeKey?: string; Approve?: boolean; Branch?: string; EveryMs?: number; Hook?: boolean; Key?: string; Name: string; Path?: string; Prune?: boolean; Report?: "forgejo" | "gitea" | "github" | "gitlab"; ReportURL?: string; Tag?: string; Token?: string; URL: string } }; answer: { Hook?: string; ID: string } };
+  /** Change, pause or resume a Git repository. */
+  "POST /fleet/repos/{name}/update": { input: { params: { name: string }; body: { AgeKey?: string; Branch?: string; EveryMs?: number; Key?: string; Paused?: boolean; Report?: "" | "forgejo" | "gitea" | "github" | "gitlab"; ReportURL?: string; Tag?: string; Token?: string } }; answer: undefined };
   /** Look for commits, or approve one. */
   "POST /fleet/repos/{name}/look": { input: { params: { name: string }; body: { All?: boolean; Approved?: string; Stacks?: ReadonlyArray<string> } }; answer: { Wish: string } };
   /** Remove a Git repository. */
@@ -150,9 +158,9 @@ export interface FleetRoutes {
   /** List domains. */
   "GET /fleet/domains": { input: object; answer: ReadonlyArray<{ Name: string; Port: number; Problem?: string; Service: string; ServiceID: string; Signer?: "cluster" | "own" | "public"; To?: string; Until?: string }> };
   /** Show the settings of domains. */
-  "GET /fleet/domains/settings": { input: object; answer: { Authority: string; Config: string; DnsHook: string; Email: string } };
+  "GET /fleet/domains/settings": { input: object; answer: { Authority: string; Config: string; DnsHook: string; Email: string; TrustedProxies?: ReadonlyArray<string> } };
   /** Change the settings of domains. */
-  "POST /fleet/domains/settings": { input: { body: { Authority?: string; AuthorityRoot?: string; Config?: string; DnsHook?: string; Email?: string } }; answer: undefined };
+  "POST /fleet/domains/settings": { input: { body: { Authority?: string; AuthorityRoot?: string; Config?: string; DnsHook?: string; Email?: string; TrustedProxies?: ReadonlyArray<string> } }; answer: undefined };
   /** Get the cluster's root certificate. */
   "GET /fleet/domains/root": { input: object; answer: string };
   /** Set a domain's certificate. */
