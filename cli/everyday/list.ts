@@ -13,6 +13,7 @@ import { imageText } from "../render/tasks.ts";
 import { ago, shortId, title } from "../render/text.ts";
 import type { Verb } from "../verb.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
+import { portHosts } from "../../src/model/port_addresses.ts";
 
 interface Flags extends ListFlags {
   readonly all?: boolean;
@@ -129,8 +130,9 @@ function healthOf(task: ApiTask, state: string): string {
 function portsOf(task: ApiTask, service: ApiService | undefined): string {
   const host = task.Status?.PortStatus?.Ports ?? [];
   const mesh = (service?.Endpoint?.Ports ?? []).filter(({ PublishMode }) => PublishMode !== "host");
+  const hostOf = portHosts(service?.Spec);
   return [...host, ...mesh].map((port) =>
-    `*:${port.PublishedPort}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
+    `${hostOf(port)}:${port.PublishedPort}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
   ).join(",");
 }
 

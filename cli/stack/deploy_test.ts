@@ -160,7 +160,7 @@ Deno.test("an invalid deployment is refused before anything is created", async (
   }
 });
 
-Deno.test("an external network must exist and belong to the cluster", async () => {
+Deno.test("an external network must exist", async () => {
   const file =
     "services: {web: {image: x, networks: [n]}}\nnetworks: {n: {external: true, name: out}}";
   const networks = (list: unknown) => (request: SeenRequest) =>
@@ -174,8 +174,8 @@ Deno.test("an external network must exist and belong to the cluster", async () =
   };
   assert.match((await run([])).err, /"out" is declared as external, but does not exist: create it/);
   assert.match(
-    (await run([{ Name: "out", Id: "1", Scope: "local" }])).err,
-    /"out" is declared as external, but exists only on this engine/,
+    (await run([{ Name: "out", Id: "1", Scope: "local" }])).out,
+    /Creating network shop_external_out/,
   );
 });
 

@@ -40,7 +40,10 @@ function withoutIntended(written: readonly Written[]): unknown {
       body: {
         Name: string;
         Labels?: Record<string, string>;
-        TaskTemplate?: { ContainerSpec: Record<string, unknown> & { Mounts?: Mount[] } };
+        TaskTemplate?: {
+          Networks: { Aliases: string[] }[];
+          ContainerSpec: Record<string, unknown> & { Mounts?: Mount[] };
+        };
       };
     };
     const container = copy.body.TaskTemplate?.ContainerSpec;
@@ -50,6 +53,11 @@ function withoutIntended(written: readonly Written[]): unknown {
       delete container["OomScoreAdj"];
       for (const key of ["domainname", "expose"]) {
         delete (container["Labels"] as Record<string, string>)[`io.fleet.setting.${key}`];
+}
+      // Docker ignores the address of a port, and container_name.
+      delete (container["Labels"] as Record<string, string>)["fleet.ports"];
+      for (const use of copy.body.TaskTemplate!.Networks) {
+        use.Aliases = use.Aliases.filter((name) => name !== "w");
       }
       // Docker ignores tmpfs mounts in the short syntax. In the long syntax, it ignores `mode`.
       container.Mounts = container.Mounts?.filter((mount) => mount.Target !== "/run") ?? [];

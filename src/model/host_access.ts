@@ -106,10 +106,20 @@ export function* policyNeeds(container: ContainerSpec): Generator<PolicyNeed, un
 export interface Applicant {
   readonly service?: string;
   readonly container: ContainerSpec;
+  /** Needs that the container's spec does not show. */
+  readonly more?: readonly PolicyNeed[];
 }
 
-const unmetNeeds = ({ container }: Applicant, policy: Policy | undefined): PolicyNeed[] =>
-  [...policyNeeds(container)].filter(({ setting }) => !policy?.[setting]);
+/** A macvlan or ipvlan network gives containers a network device of their hosts. */
+export const lanApplicant = (network: string): Applicant => ({
+  container: {},
+  more: [{ what: `macvlan and ipvlan networks (${network})`, setting: "Devices" }],
+});
+
+const unmetNeeds = (
+  { container, more = [] }: Applicant,
+  policy: Policy | undefined,
+): PolicyNeed[] => [...policyNeeds(container), ...more].filter(({ setting }) => !policy?.[setting]);
 
 /** The flags of `fleet policy set` that these containers lack. */
 export function missingFlags(all: readonly Applicant[], policy: Policy | undefined): string[] {

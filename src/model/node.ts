@@ -47,6 +47,8 @@ export const OverlaySupport = obj({
    * Addresses of the machine's name servers, local or remote. Container subnets must avoid them.
    */
   Resolvers: opt(list(str)),
+  /** Names of the interfaces that can be the parent of a macvlan or ipvlan network. */
+  Interfaces: opt(list(str)),
 });
 export type OverlaySupport = Infer<typeof OverlaySupport>;
 

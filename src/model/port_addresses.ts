@@ -61,7 +61,7 @@ export function portAddresses(
   const byPort = Map.groupBy(entries, ({ port }) => keyOf(port));
   const written = new Set(EndpointSpec?.Ports?.map(keyOf));
   return (port) => {
-    const found = byPort.get(
+    const found = byPort.get(keyOf(port)) ?? byPort.get(
       keyOf(written.has(keyOf(port)) ? port : { ...port, PublishedPort: 0 }),
     );
     return found && [...new Set(found.map(({ address }) => address))];
@@ -86,4 +86,10 @@ export function checkPortAddresses(spec: ServiceSpec): void {
       bad("the target is published at another port: change or remove this container label too");
     }
   }
+}
+
+/** Returns a look-up for the text before a port in lists: `*`, or its addresses. */
+export function portHosts(spec: ServiceSpec = {}): (port: PortConfig) => string {
+  const addressesOf = portAddresses(spec);
+  return (port) => addressesOf(port)?.map(hostText).join("+") ?? "*";
 }

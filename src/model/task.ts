@@ -4,6 +4,7 @@ import { Driver, metaFields, timeMs, Version } from "./meta.ts";
 import { EndpointSpec, GenericResource, PortConfig, TaskSpec } from "./service_spec.ts";
 import { Endpoint } from "./service.ts";
 import { TASK_STATES } from "./task_state.ts";
+import { NetworkSpec } from "./network.ts";
 
 const State = oneOf(TASK_STATES);
 
@@ -33,6 +34,10 @@ export const NetworkAttachment = obj({
   MAC: opt(str),
   /** Internal: the service's options for the engine's network driver. */
   DriverOpts: opt(labels),
+  /** Internal: the IPv6 address, without a prefix length. */
+  Address6: opt(str),
+  /** Internal: the network with its subnets, if the node's engine carries it. */
+  OnNode: opt(NetworkSpec),
 });
 export type NetworkAttachment = Infer<typeof NetworkAttachment>;
 

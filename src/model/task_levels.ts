@@ -4,14 +4,20 @@ import { clusterImage } from "./cluster_image.ts";
 import { sharesOf } from "./sharing.ts";
 import { readsProxyFolder } from "./proxy_folder.ts";
 import { hasSettings } from "./container_settings.ts";
+import { hasNetworkSettings } from "./endpoint_options.ts";
 
 /** The levels without which a node cannot start all of these tasks. */
 export function taskLevels(tasks: readonly Task[]): Levels {
   const specs = tasks.map(({ Spec }) => Spec.ContainerSpec);
   return {
     ...(specs.some((spec) => sharesOf(spec).length > 0) ? { kernel: 2 } : {}),
+    ...(tasks.some(hasNewNetworks) ? { kernel: 2 } : {}),
     ...(specs.some((spec) => clusterImage(spec?.Image ?? "")) ? { images: 1 } : {}),
     ...(specs.some(hasSettings) ? { kernel: 2 } : {}),
     ...(specs.some(readsProxyFolder) ? { domains: 1 } : {}),
   };
+}
+
+function hasNewNetworks({ Spec, NetworksAttachments = [] }: Task): boolean {
+  return hasNetworkSettings(Spec) || NetworksAttachments.some((on) => on.OnNode ?? on.Address6);
 }

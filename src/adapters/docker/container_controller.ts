@@ -28,6 +28,7 @@ import { checkComposeWriters } from "./compose_check.ts";
 import { checkVolumes } from "./volume_check.ts";
 import type { WantedMount } from "./volume_check.ts";
 import { keepsUnhealthy } from "../../model/task_health.ts";
+import type { NodeNetworks } from "./node_networks.ts";
 
 const DEFAULT_GRACE_MS = 10_000;
 /**
@@ -66,6 +67,7 @@ export interface ContainerParts {
    * @throws Error saying why a network cannot be used
    */
   readonly networks: (task: Task, signal: AbortSignal) => Promise<ContainerNetworks>;
+  readonly nodeNetworks?: NodeNetworks;
   /**
    * Concurrency limits for creating, starting and stopping containers. The engine slows down when
    * it handles too many calls at once.
@@ -114,6 +116,7 @@ export class ContainerController implements Controller {
     const image = await this.#talk(() =>
       images.ensure(wanted, spec?.PullOptions?.RegistryAuth, signal, report, settings)
     );
+    await this.#talk(async () => await this.#parts.nodeNetworks?.ensure(this.#task, signal));
     const networks = await this.#parts.networks(this.#task, signal);
     const node = this.#parts.node();
     const files = await this.#parts.prepareFiles(this.#task, node);
@@ -337,6 +340,8 @@ export class ContainerController implements Controller {
       );
     }
     await this.#parts.removeFiles(this.#task.ID);
+    if (!this.#task.NetworksAttachments?.some(({ OnNode }) => OnNode)) return;
+    await this.#talk(async () => await this.#parts.nodeNetworks?.release(this.#task.ID, signal));
   }
 
   async facts(): Promise<TaskFacts> {

@@ -8,6 +8,7 @@ import { exposedPorts, grantedSettings, hostSettings } from "./setting_request.t
 import { containerLabels } from "./labels.ts";
 import { expand, expandHostname, expandVariable } from "../../model/task_template.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
+import { portAddresses } from "../../model/port_addresses.ts";
 
 /** A file or folder on the host, such as a secret's file, mounted at `target`. */
 export interface MountedFile {
@@ -37,8 +38,8 @@ export function containerRequest(
   // Engines before version 25 accept only one network in this request. With those engines, the
   // other networks are connected separately before the container starts.
   const endpoints = several ? networks.endpoints : networks.endpoints.slice(0, 1);
-  const isPlain = endpoints.every(({ address, driverOptions }) =>
-    address === undefined && driverOptions === undefined
+  const isPlain = endpoints.every(({ address, driverOptions, settings }) =>
+    address === undefined && driverOptions === undefined && settings === undefined
   );
   const text = (value: string) => expand(value, task, node);
   const settings = grantedSettings(task);
@@ -173,19 +174,26 @@ function expandValues(
 }
 
 /** Ports that the engine publishes on this host; ingress ports belong to the routing mesh. */
-function hostPorts(task: Task): { key: string; published: string }[] {
+function hostPorts(task: Task): { key: string; published: string; addresses: string[] }[] {
+  const addressesOf = portAddresses({
+    TaskTemplate: task.Spec,
+    EndpointSpec: task.EndpointSpec ?? {},
+  });
   return (task.EndpointSpec?.Ports ?? [])
     .filter((port) => port.PublishMode === "host")
     .map((port) => ({
       key: `${port.TargetPort}/${port.Protocol ?? "tcp"}`,
       published: port.PublishedPort ? String(port.PublishedPort) : "",
+      addresses: addressesOf(port) ?? [""],
     }));
 }
 
 function portBindings(task: Task): Record<string, { HostPort: string }[]> {
   const bindings: Record<string, { HostPort: string }[]> = {};
-  for (const { key, published } of hostPorts(task)) {
-    (bindings[key] ??= []).push({ HostPort: published });
+  for (const { key, published, addresses } of hostPorts(task)) {
+    for (const HostIp of addresses) {
+      (bindings[key] ??= []).push({ HostPort: published, ...(HostIp ? { HostIp } : {}) });
+    }
   }
   return bindings;
 }

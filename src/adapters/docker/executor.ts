@@ -26,6 +26,7 @@ import { limiter } from "./limiter.ts";
 import type { TaskFiles } from "./task_files.ts";
 import type { Levels } from "../../model/levels.ts";
 import { describeEquipment } from "./equipment.ts";
+import { NodeNetworks } from "./node_networks.ts";
 
 /**
  * Maximum numbers of parallel create and start calls to the engine. More would only slow each call
@@ -111,6 +112,7 @@ export class DockerExecutor implements Executor {
       },
       removeFiles: (taskId) => files.remove(taskId),
       networks: (task, signal) => containerNetworks(task, options.overlays, signal),
+      nodeNetworks: new NodeNetworks(engine),
       creating: limiter(MAX_CREATING, CALL_HOLD_MS),
       starting: limiter(MAX_STARTING, CALL_HOLD_MS),
       stopping: limiter(MAX_STOPPING, CALL_HOLD_MS),
@@ -183,6 +185,7 @@ export class DockerExecutor implements Executor {
       );
     }
     await this.#options.files.remove(taskId);
+    await this.#parts.nodeNetworks?.release(taskId, signal);
   }
 
   /**

@@ -8,6 +8,7 @@ import { isTerminal } from "../../model/task_state.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { settingAccesses } from "../../model/setting_access.ts";
+import { isNodeNetwork } from "../../model/node_networks.ts";
 
 /** Log drivers that write only to the engine's own files or to the journal. */
 const LOG_DRIVERS = new Set(["", "json-file", "local", "journald", "none"]);
@@ -73,6 +74,7 @@ function* ownAccesses(view: View, spec: ServiceSpec): Generator<HostAccess, unde
   yield* ofContainer(ContainerSpec);
   for (const { Target = "" } of [...Networks, ...spec.Networks ?? []]) {
     const network = (view.get("network", Target) ?? view.byName("network", Target))?.Spec;
+    if (network && isNodeNetwork(network)) yield { what: `its hosts' network ${network.Name}` };
     if ([network?.Name ?? Target, network?.Driver?.Name].includes("host")) {
       yield { what: "the network of its hosts" };
     }

@@ -12,6 +12,7 @@ import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { withoutLogins } from "../../model/hidden_values.ts";
 import { PARTS_LABEL } from "../../model/stack_parts.ts";
 import { REASON_LABEL } from "../../model/stack_version.ts";
+import { portHosts } from "../../model/port_addresses.ts";
 
 /**
  * A node as the dashboard shows it. The dashboard receives one small row for each object in the
@@ -220,6 +221,7 @@ function serviceRow(service: Service): ServiceRow {
   const labels = withoutLogins(spec.Labels ?? {});
   const [updateWarning] = startFirstWarnings(spec);
   const [rollbackWarning] = startFirstWarnings(service.PreviousSpec ?? {}, ["rollback"]);
+  const hostOf = portHosts(spec);
   return {
     id: service.ID,
     v: service.Version.Index,
@@ -231,10 +233,10 @@ function serviceRow(service: Service): ServiceRow {
       : spec.Mode?.ReplicatedJob?.TotalCompletions ?? 0,
     image: imageName(template?.ContainerSpec?.Image),
     labels,
-    ports: (service.Endpoint?.Ports ?? []).map(({ Protocol, PublishedPort, TargetPort, ...port }) =>
-      `${PublishedPort ?? "?"}:${TargetPort}/${Protocol ?? "tcp"}${
-        port.PublishMode === "host" ? " on its node" : ""
-      }`
+    ports: (service.Endpoint?.Ports ?? []).map((port) =>
+      `${port.PublishedPort ?? "?"}:${port.TargetPort}/${port.Protocol ?? "tcp"}${
+        hostOf(port) === "*" ? "" : ` at ${hostOf(port)}`
+      }${port.PublishMode === "host" ? " on its node" : ""}`
     ),
     networks: (template?.Networks ?? []).map(({ Target }) => Target ?? ""),
     secrets: (template?.ContainerSpec?.Secrets ?? []).map(({ SecretID }) => SecretID ?? ""),

@@ -11,6 +11,7 @@ import { makeRoom, settleFeatures } from "./feature.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 import { withCheckedDomains } from "../../model/checked_labels.ts";
 import { keepStopped } from "../../model/stopped.ts";
+import { checkNetworkSettings } from "./network_settings.ts";
 
 type SpecContext = Pick<ControlContext, "tx" | "nowMs" | "trace" | "newId">;
 
@@ -112,6 +113,7 @@ export function rollBackService(
   makeRoom({ tx }, service.PreviousSpec, service.ID);
   // Another service may have taken a port of the previous spec meanwhile.
   checkPublishedPorts(tx, service.PreviousSpec, service.ID);
+  checkNetworkSettings(tx, service.PreviousSpec, service.ID);
   const { Trace: _, Domains: __, ...rest } = service;
   tx.update("service", {
     ...rest,

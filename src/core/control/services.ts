@@ -29,6 +29,7 @@ import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { checkManagersKnow } from "./manager_versions.ts";
 import { keepsSpecOfRun } from "../../model/task_endings.ts";
 import { makesSameTasks } from "../../model/significant_spec.ts";
+import { checkNetworkSettings, portAddressWarnings } from "./network_settings.ts";
 
 /** Creates a service, with a generated name if it has none. The orchestrator creates its tasks. */
 export function createService(
@@ -263,6 +264,7 @@ function check(view: View, spec: ServiceSpec, id: string): void {
   checkFiles(view, spec);
   checkNetworks(view, spec);
   checkPublishedPorts(view, spec, id);
+  checkNetworkSettings(view, spec, id);
   const named = view.byName("service", spec.Name!);
   if (named && named.ID !== id) {
     throw new FleetError(
@@ -331,6 +333,7 @@ function warningsOf(
       } is ignored, because it was set while a manager had an older version of fleet: write it as ${name}`,
     );
   }
+  warnings.push(...portAddressWarnings(view, spec));
   const isolation = spec.TaskTemplate?.ContainerSpec?.Isolation;
   if (isolation && isolation !== "default") {
     warnings.push(`isolation "${isolation}" exists only on Windows; it is ignored`);

@@ -16,6 +16,8 @@ import type { NodeInfo } from "./node_info.ts";
 import { nodeLevel } from "../../model/levels.ts";
 import { taskLevels } from "../../model/task_levels.ts";
 import { nodeName } from "../../model/node.ts";
+import { isExternal } from "../../model/node_networks.ts";
+import type { NetworkSpec } from "../../model/network.ts";
 
 /** Decides whether a node can take a task, and explains a refusal. */
 export interface Filter {
@@ -64,7 +66,12 @@ export function filtersFor(view: View, task: Task, nowMs: number): Filter[] {
   for (const need of Object.entries(taskLevels([task]))) filters.push(levelFilter(...need));
   filters.push(...equipmentNeeds(view, task).map(equipmentFilter));
   for (const path of bindSources(task)) filters.push(pathFilter(path, nowMs));
-  if (task.NetworksAttachments?.some(({ Addresses }) => Addresses?.length)) filters.push(overlay);
+  if (task.NetworksAttachments?.some(({ Addresses, OnNode }) => Addresses?.length && !OnNode)) {
+    filters.push(overlay);
+  }
+  for (const { OnNode } of task.NetworksAttachments ?? []) {
+    if (OnNode) filters.push(carrier(OnNode));
+  }
   const encrypted = (task.NetworksAttachments ?? []).flatMap(({ NetworkID }) => {
     const network = view.get("network", NetworkID);
     return network && isEncrypted(network) ? [network.Spec.Name ?? network.ID] : [];
@@ -237,6 +244,27 @@ const overlay: Filter = {
     };
   },
 };
+
+/** Refuses nodes without the external network, or without the parent of a macvlan or ipvlan. */
+function carrier(network: NetworkSpec): Filter {
+  const { name, node: owner, parent = "" } = network.Driver?.Options ?? {};
+  const what = isExternal(network)
+    ? `the external network ${name}`
+    : `the interface ${parent} of network ${network.Name}`;
+  // The engine creates a VLAN such as eth0.10 by itself.
+  const isParent = (one: string): boolean => one === parent || one === parent.split(".")[0];
+  return {
+    dynamic: false,
+    passes: ({ node }) =>
+      isExternal(network)
+        ? node.ID === owner
+        : !parent || (node.Description?.Overlay?.Interfaces?.some(isParent) ?? true),
+    refusal: () => ({
+      what,
+      say: (count) => `${nodes(count)} ${count === 1 ? "lacks" : "lack"} ${what}`,
+    }),
+  };
+}
 
 /**
  * Refuses nodes that cannot encrypt overlay traffic. A task there could not reach the tasks on
