@@ -53,11 +53,11 @@ function withoutIntended(written: readonly Written[]): unknown {
       delete container["OomScoreAdj"];
       for (const key of ["domainname", "expose"]) {
         delete (container["Labels"] as Record<string, string>)[`io.fleet.setting.${key}`];
-}
+      }
       // Docker ignores the address of a port, and container_name.
       delete (container["Labels"] as Record<string, string>)["fleet.ports"];
       for (const use of copy.body.TaskTemplate!.Networks) {
-        use.Aliases = use.Aliases.filter((name) => name !== "w");
+        use.Aliases.splice(-2, 1);
       }
       // Docker ignores tmpfs mounts in the short syntax. In the long syntax, it ignores `mode`.
       container.Mounts = container.Mounts?.filter((mount) => mount.Target !== "/run") ?? [];

@@ -49,6 +49,8 @@ export const OverlaySupport = obj({
   Resolvers: opt(list(str)),
   /** Names of the interfaces that can be the parent of a macvlan or ipvlan network. */
   Interfaces: opt(list(str)),
+  /** Names of the engine's own networks, which stacks can use as external ones. */
+  EngineNetworks: opt(list(str)),
 });
 export type OverlaySupport = Infer<typeof OverlaySupport>;
 

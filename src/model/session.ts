@@ -192,8 +192,8 @@ export interface ServiceAssignment {
     readonly aliases: readonly string[];
     /** The service's virtual IP address; absent with endpoint mode dnsrr. */
     readonly vip?: string;
-    /** The fixed IP addresses of the service's only task. */
-    readonly fixed?: readonly string[];
+    /** The fixed IPv4 address of the service's only task. */
+    readonly fixed?: string;
   }[];
   /** Ports on which every node accepts traffic for this service. */
   readonly ports?: readonly PublishedPort[];

@@ -185,7 +185,11 @@ export class DockerExecutor implements Executor {
       );
     }
     await this.#options.files.remove(taskId);
-    await this.#parts.nodeNetworks?.release(taskId, signal);
+    await this.#parts.nodeNetworks?.release(taskId, signal).catch((error: unknown) =>
+      this.#options.logger.log("debug", "unused networks were not removed", {
+        error: messageOf(error),
+      })
+    );
   }
 
   /**

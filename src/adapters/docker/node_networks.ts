@@ -95,3 +95,17 @@ export class NodeNetworks {
     return this.#last = this.#last.then(change, change);
   }
 }
+
+/** The most networks of its engine that a node reports. */
+const MAX_REPORTED = 64;
+
+/** Names of the networks that people have created in the engine. */
+export async function engineNetworkNames(
+  engine: EngineApi,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const path = `/networks?${filtersQuery({ type: ["custom"] })}`;
+  return (await engineJson<Listed[]>(engine, "GET", path, { signal })).filter(({ Labels }) =>
+    !Labels?.[NETWORK_LABEL]
+  ).map(({ Name }) => Name).sort().slice(0, MAX_REPORTED);
+}

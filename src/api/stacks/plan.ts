@@ -27,6 +27,7 @@ import { withRestarts } from "../../core/stack/plan_restarts.ts";
 import { standInName } from "../../core/stack/engine_networks.ts";
 import { notRestored, withKeptData, withKeptImages } from "./restore.ts";
 import { keptVersion } from "./versions.ts";
+import { reportedNetworks } from "../../core/control/node_networks.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -138,9 +139,11 @@ function missingObjects(
   const names = (kind: "secret" | "config") =>
     [...new Set(uses.flatMap((use) => use[`${kind}s`]))]
       .filter((name) => !own.has(`${kind} ${name}`)).map((name) => [kind, name] as const);
-  const networks = externalNetworks.filter((name) => !ENGINE_NETWORKS.includes(name)).filter((
-    name,
-  ) => !view.byName("network", standInName(stack, name)))
+  const engines = reportedNetworks(view);
+  const networks = externalNetworks.filter((name) =>
+    !ENGINE_NETWORKS.includes(name) && !engines.has(name) &&
+    !view.byName("network", standInName(stack, name))
+  )
     .map((name) => ["network", name] as const);
   return [...names("secret"), ...names("config"), ...networks]
     .filter(([kind, name]) => !view.byName(kind, name))
@@ -187,6 +190,7 @@ function observe(view: View, stack: string, files: readonly PlannedFile[]): Obse
         hasFailed: failedForGood(service.Spec, view.tasksOfService(service.ID)) !== undefined,
       })),
     networks: new Set(networks.map(({ Spec }) => Spec.Name ?? "")),
+    engineNetworks: reportedNetworks(view),
     networkNames: new Map(networks.map(({ ID, Spec }) => [ID, Spec.Name ?? ID])),
     files: new Map(files.map(({ kind, name, step }) => [`${kind} ${name}`, step])),
     fileIds: new Map(

@@ -115,7 +115,7 @@ function checkSubnet(spec: NetworkSpec, text: string): Cidr {
   if (!range) {
     bad(
       text.includes(":")
-        ? `network ${spec.Name}: the subnet ${text} needs --ipv6`
+        ? `network ${spec.Name}: without --ipv6, networks are IPv4 only, ${text} is not`
         : `network ${spec.Name}: invalid subnet "${text}": write it like 10.9.0.0/24`,
     );
   }

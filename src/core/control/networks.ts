@@ -26,7 +26,7 @@ import type { ControlArgs, ControlResult } from "./methods.ts";
 import { isNodeNetwork } from "../../model/node_networks.ts";
 import { holderOf } from "../allocator/fixed_addresses.ts";
 import { chooseSubnets } from "../allocator/ipv6_subnets.ts";
-import { nodeNetworkSubnets } from "./node_networks.ts";
+import { nodeNetworkSubnets, withNode } from "./node_networks.ts";
 import { checkManagersKnow } from "./manager_versions.ts";
 
 /** The label that marks the engine's predefined networks. Services may use these networks. */
@@ -76,7 +76,7 @@ export function createNetwork(
   if (isNodeNetwork(spec)) {
     tx.create("network", {
       ID: id,
-      Spec: spec,
+      Spec: withNode(tx, spec),
       IPAMOptions: { Driver: "default", Config: nodeNetworkSubnets(tx, spec) },
     });
     return { id, warning: "" };

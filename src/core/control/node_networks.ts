@@ -24,12 +24,7 @@ export function nodeNetworkSubnets(view: View, spec: NetworkSpec): IPAMConfig[] 
     throw new FleetError("invalid", `network ${spec.Name}: ${message}`);
   };
   if (spec.Ingress) bad("the routing mesh needs the driver overlay");
-  if (isExternal(spec)) {
-    const { name, node = "" } = spec.Driver?.Options ?? {};
-    return name && view.get("node", node)
-      ? []
-      : bad("give the options name=NETWORK and node=NODE-ID");
-  }
+  if (isExternal(spec)) return [];
   const [four, ...six] = chooseSubnets(view, spec);
   // The nodes are on this subnet too, and no task may get one of their addresses.
   const nodes = [...view.all("node")].flatMap(({ ID, Status: { Addr = "" } }) =>
@@ -39,4 +34,29 @@ export function nodeNetworkSubnets(view: View, spec: NetworkSpec): IPAMConfig[] 
     ...four,
     AuxiliaryAddresses: { ...four.AuxiliaryAddresses, ...Object.fromEntries(nodes) },
   }, ...six];
+}
+
+/** Names of the networks that the nodes' engines have of their own. */
+export function reportedNetworks(view: View): Set<string> {
+  return new Set(
+    [...view.all("node")].flatMap(({ Description }) => Description?.Overlay?.EngineNetworks ?? []),
+  );
+}
+
+/** Adds the node to an external network, if only one has that name. @throws FleetError invalid */
+export function withNode(view: View, spec: NetworkSpec): NetworkSpec {
+  if (!isExternal(spec)) return spec;
+  const { name = "", node } = spec.Driver?.Options ?? {};
+  const nodes = [...view.all("node")].filter(({ ID, Description }) =>
+    node ? ID === node : Description?.Overlay?.EngineNetworks?.includes(name)
+  );
+  if (name && nodes.length === 1) {
+    return { ...spec, Driver: { ...spec.Driver, Options: { name, node: nodes[0]!.ID } } };
+  }
+  throw new FleetError(
+    "invalid",
+    `${nodes.length} nodes have a network "${name}": choose one with "fleet network create -d external --scope swarm -o name=${
+      name || "NAME"
+    } -o node=ID ${spec.Name}"`,
+  );
 }

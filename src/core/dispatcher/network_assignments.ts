@@ -117,13 +117,12 @@ export function serviceOf(
   const assignment: ServiceAssignment = {
     name: service.Spec.Name ?? service.ID,
     networks: on.map(({ Target = "", Aliases = [], ...use }) => {
-      const { ipv4_address = [], ipv6_address = [] } = optionsOf(use);
-      const fixed = [ipv4_address, ipv6_address].flat();
+      const fixed = optionsOf(use).ipv4_address;
       const vip = service.Endpoint?.VirtualIPs?.find(({ NetworkID }) => NetworkID === Target);
       return {
         networkId: Target,
         aliases: Aliases,
-        ...(fixed.length > 0 ? { fixed } : {}),
+        ...(fixed ? { fixed } : {}),
         ...(vip?.Addr ? { vip: withoutLength(vip.Addr) } : {}),
       };
     }),

@@ -82,8 +82,10 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       return await passOn(c, engine);
     }
     requireManager(backend);
+    const isHere = request.Driver === EXTERNAL_DRIVER &&
+      await isEngines(c, engine, request.Options?.["name"] ?? "");
     const spec = specOf(
-      request.Driver === EXTERNAL_DRIVER
+      isHere
         ? { ...request, Options: { node: backend.localState().nodeId ?? "", ...request.Options } }
         : request,
     );

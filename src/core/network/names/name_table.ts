@@ -27,7 +27,7 @@ function servicesOn({ services }: Picture, networkId: string): ServiceNames[] {
   for (const { name, networks } of services.values()) {
     for (const network of networks) {
       if (network.networkId !== networkId) continue;
-      const vips = [network.vip ?? [], network.fixed ?? []].flat();
+      const vips = [network.fixed ?? network.vip ?? []].flat();
       found.push({ name, aliases: network.aliases, vips });
     }
   }
