@@ -43,6 +43,7 @@ import { hasReplicasWithData } from "../../src/model/data_warnings.ts";
 import { warningOnce } from "../warning_once.ts";
 import { withRestarts } from "../../src/core/stack/plan_restarts.ts";
 import { Recorder, verdictWriter } from "./recorder.ts";
+import { checkKnowsNetworks, onceSubnetIsFree } from "./network_checks.ts";
 
 export interface DeployFlags extends ComposeFlags {
   readonly build?: boolean;
@@ -150,6 +151,7 @@ export async function deployStack(
   if (problem !== undefined) throw new FleetError("invalid", problem);
   check?.(plan);
   await checkPolicy(context.client, plan);
+  await checkKnowsNetworks(context.client, plan);
   const policy = desired.services.some(hasReplicasWithData)
     ? await context.client.get<Policy>("/fleet/policy").catch(() => undefined)
     : undefined;
@@ -166,7 +168,7 @@ export async function deployStack(
   }
   const start = async (plan: StackPlan, takeover?: AbortSignal) => {
     const deployment = { stack, plan, files, prune: flags.prune === true };
-    const services = await record.during(apply(context, deployment, flags));
+    const services = await record.during(apply(context, deployment, flags, takeover));
     const version = await record.keep(plan);
     changed?.();
     if (flags.detach && !takeover) return;
@@ -199,6 +201,7 @@ async function apply(
   context: VerbContext,
   deployment: Deployment,
   flags: DeployFlags,
+  takeover?: AbortSignal,
 ): Promise<Map<string, AwaitedService>> {
   const { client } = context;
   const say = (line: string) => flags.quiet ? undefined : context.print(line);
@@ -206,7 +209,8 @@ async function apply(
     async send({ method, path, body, progress }) {
       if (progress !== undefined) say(progress);
       if (method === "DELETE") return void await client.remove(path);
-      return (await client.post<{ ID?: string } | undefined>(path, { body }))?.ID;
+      const post = () => client.post<{ ID?: string } | undefined>(path, { body });
+      return (await (takeover ? onceSubnetIsFree(context, post, takeover) : post()))?.ID;
     },
     idsOf: (specs, known) => withExternalIds(client, specs, known),
     putService: async (service, spec) => [

@@ -253,3 +253,15 @@ Deno.test("the cluster keeps the file of a deployment, unless its agent is too o
     assert.match((kept!.body as { File: string }).File, /image: reg\.example\/web:2/);
   }
 });
+
+Deno.test("a private port is not sent to a manager that would make it public", async () => {
+  await using agent = new FakeAgent((request) =>
+    request.path === "/fleet/info" ? { Version: "0.1.0" } : emptyCluster(request)
+  );
+  const stdin = 'services: {web: {image: x, ports: ["127.0.0.1:81:80"]}}';
+  const { err } = await runFleet(["stack", "deploy", "-c", "-", "shop"], {
+    host: agent.host,
+    stdin,
+  });
+  assert.match(err, /upgrade the cluster first/);
+});

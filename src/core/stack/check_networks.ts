@@ -21,6 +21,12 @@ export function checkNetworks(file: StackFile, fail: Fail, note: Note): void {
   const used = new Set<string>();
   const holders = new Map<string, string>();
   for (const [service, entry] of Object.entries(file.services)) {
+    if (entry.network_mode === "bridge" && (entry.links?.length || entry.external_links?.length)) {
+      fail(
+        ["services", service, "network_mode"],
+        "links need a network with names: remove network_mode from both services",
+      );
+    }
     for (const [key, use] of networkUses(entry)) {
       used.add(key);
       const path = ["services", service, "networks", key];
