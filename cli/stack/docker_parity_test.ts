@@ -57,7 +57,7 @@ function withoutIntended(written: readonly Written[]): unknown {
       // Docker ignores the address of a port, and container_name.
       delete (container["Labels"] as Record<string, string>)["fleet.ports"];
       for (const use of copy.body.TaskTemplate!.Networks) {
-        use.Aliases.splice(-2, 1);
+        if (use.Aliases.at(-2) === "w") use.Aliases.splice(-2, 1);
       }
       // Docker ignores tmpfs mounts in the short syntax. In the long syntax, it ignores `mode`.
       container.Mounts = container.Mounts?.filter((mount) => mount.Target !== "/run") ?? [];

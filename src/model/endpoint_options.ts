@@ -56,7 +56,7 @@ export function optionProblem(name: EndpointOption, text: string): string | unde
   return isValid(text) ? undefined : `"${text}" is not valid: write it like ${example}`;
 }
 
-export function usesOption(task: TaskSpec | undefined, names: readonly EndpointOption[]): boolean {
+function usesOption(task: TaskSpec | undefined, names: readonly EndpointOption[]): boolean {
   return task?.Networks?.some(({ DriverOpts }) =>
     DriverOpts && names.some((name) => name in DriverOpts)
   ) ?? false;
