@@ -7,12 +7,10 @@ import { desiredState } from "../../src/core/network/desired.ts";
 import type { DesiredState } from "../../src/core/network/desired.ts";
 import { nftRuleset } from "../../src/core/network/nftables/ruleset.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../src/core/network/picture.ts";
-import type { Cluster } from "../../src/model/cluster.ts";
 import type { NetworkSpec } from "../../src/model/network.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import type { Assignment } from "../../src/model/session.ts";
 import type { Task } from "../../src/model/task.ts";
-import { clusterOf } from "../../src/model/view.ts";
 import { TestCluster } from "../support/test_cluster.ts";
 
 class World extends TestCluster {
@@ -21,11 +19,10 @@ class World extends TestCluster {
   constructor(network: NetworkSpec = {}) {
     super();
     this.store.onApply((changes) => changes.forEach((change) => this.#allocator.apply(change)));
-    this.write((tx) => {
-      const [cluster, Policy] = [clusterOf(tx), { Devices: true }];
-      if (cluster) tx.update("cluster", { ...cluster, Policy });
-      else tx.create("cluster", { ID: "c", Spec: { Name: "default" }, Policy } as Cluster);
-    });
+    const RootCA = { CACert: "", JoinTokens: { Worker: "", Manager: "" } };
+    this.write((tx) =>
+      tx.create("cluster", { ID: "c", Spec: {}, RootCA, Policy: { Devices: true } })
+    );
     for (const n of [1, 2, 3]) {
       const Overlay = {
         Addr: `10.1.0.${n}`,
