@@ -96,6 +96,8 @@ export const NodeDescription = obj({
   Volumes: opt(VolumeSupport),
   /** Internal: the node's devices and runtimes. */
   Equipment: opt(Equipment),
+  /** Internal: the reason of each failure that needs a person, by kind; see `base/faults.ts`. */
+  Faults: opt(map(str)),
   /** Internal: the levels of the node's version; see `levels.ts`. */
   Levels: opt(map(int)),
 });

@@ -210,8 +210,10 @@ async function reload(
     const level = settingsLogLevel(readIfThere(settingsFile), settingsFile) ?? logLevel;
     logger.setLevel(level);
     certificates();
+    logger.faults?.end("settings-unread");
     logger.log("info", "settings reloaded", { logLevel: level });
   } catch (error) {
+    logger.faults?.note("settings-unread");
     logger.log("error", `not reloaded: ${messageOf(error)}`);
   }
   await serviceManager.ready("reloaded");

@@ -128,6 +128,7 @@ export class PortRelay {
   #hasRoom(): boolean {
     const full = this.#connections.size >= 2 * MAX_CONNECTIONS;
     if (full && !this.#full) {
+      this.#options.logger.faults?.note("ports-full");
       this.#options.logger.log("warn", "connections to published ports are refused", {
         relayed: MAX_CONNECTIONS,
       });

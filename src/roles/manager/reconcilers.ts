@@ -175,9 +175,12 @@ export function allocatorReconciler(logger: Logger): Reconciler {
     reconcile: (view, _key, nowMs) => {
       for (const usage of allocator.changedUsages(view)) {
         const { network, used, nodes, capacity } = usage;
-        if (used < CALM_AT * capacity) warned.delete(network.ID);
+        if (used < CALM_AT * capacity && warned.delete(network.ID) && warned.size === 0) {
+          logger.faults?.end("addresses-low");
+        }
         if (!isNearlyFull(usage) || warned.has(network.ID)) continue;
         warned.add(network.ID);
+        logger.faults?.note("addresses-low", network.Spec.Name);
         logger.log("warn", `network ${network.Spec.Name} is running out of addresses`, {
           network: network.ID,
           used,

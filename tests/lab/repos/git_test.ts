@@ -150,8 +150,8 @@ Deno.test("stacks follow a Git repository", async (t) => {
         for (
           const line of [
             `fleet ${deploy}`,
-            "fleet stack rollback hand",
-            "fleet service rollback hand_web",
+            "fleet stack rollback -d --yes hand",
+            "fleet service rollback -d hand_web",
             `docker -H "$FLEET_HOST" ${deploy}`,
           ]
         ) {

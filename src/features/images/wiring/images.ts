@@ -196,6 +196,7 @@ export class OwnImages {
    */
   async #replace(digest: string): Promise<void> {
     const message = "a file of an image was damaged on this disk, and is deleted";
+    this.#host.logger.faults?.note("disk-damage");
     this.#host.logger.log("warn", message, { digest });
     const cluster = this.cluster;
     const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(REPLACE_MS)]);

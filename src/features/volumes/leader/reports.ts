@@ -16,6 +16,8 @@ import { NodeData, VOLUME_NEWS_MS, volumesFingerprint } from "../../../model/vol
 import type { Volume } from "../../../model/volume.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
+import { nodeName } from "../../../model/node.ts";
+import { messageOf } from "../../../base/errors.ts";
 
 /**
  * How often the leader polls the nodes that send no fingerprint of their volumes, such as nodes of
@@ -139,9 +141,13 @@ export class VolumeReports {
       if (node?.Status.State !== "ready" || !node.Description?.Volumes) continue;
       this.#asked++;
       this.#ask(id, signal)
-        .catch((error: unknown) =>
-          noteFailure(this.#work.options, "a node did not list its volumes", error)
-        )
+        .catch((error: unknown) => {
+          this.#work.options.logger.faults?.note(
+            "volumes-unlisted",
+            `${nodeName(node)}: ${messageOf(error)}`,
+          );
+          noteFailure(this.#work.options, "a node did not list its volumes", error);
+        })
         .finally(() => {
           this.#asked--;
           this.#next(signal);
