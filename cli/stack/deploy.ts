@@ -1,4 +1,5 @@
 import { FleetError } from "../../src/base/errors.ts";
+import { placePaths } from "./place_paths.ts";
 import { applyPlan } from "../../src/core/stack/apply_plan.ts";
 import type { Deployment } from "../../src/core/stack/apply_plan.ts";
 import { planStack, pruneProblem, withResolvedImage } from "../../src/core/stack/plan.ts";
@@ -125,13 +126,13 @@ export async function deployStack(
     {},
 ): Promise<number | void> {
   const once = warningOnce(given);
-  const read = input ?? await readByItsRules(once, name, flags);
-  const { file, desired, lookup } = read;
+  const read = await placePaths(once, input ?? await readByItsRules(once, name, flags), flags);
+  const { file, desired, lookup, packed = [] } = read;
   const record = new Recorder(once, read);
   const { context, log } = record;
   const stack = desired.name;
   await requireManager(context.client);
-  const files = await prepareFiles(context, desired, lookup);
+  const files = [...await prepareFiles(context, desired, lookup), ...packed];
   const built = flags.dryRun
     ? new Map<string, Distribution>()
     : await record.during(buildImages(context, stack, file, { lookup, flags, runBuild, log }));

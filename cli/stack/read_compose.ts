@@ -63,6 +63,8 @@ const OVERRIDE_FILES = [
 ];
 
 export interface ReadStack extends LoadedStack {
+  /** The folder in which relative paths begin. */
+  readonly folder: string;
   /** The name by the rules of Docker Compose, if the flags ask for a project. */
   readonly project?: string | undefined;
   readonly texts: readonly ComposeText[];
@@ -146,6 +148,7 @@ export async function readCompose(
   for (const note of notes) context.warn(note);
   return {
     ...loaded,
+    folder,
     texts,
     project,
     lookup: (name) => lookup(name) ?? loaded.variables.get(name),

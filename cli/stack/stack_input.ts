@@ -1,4 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
+import { readPaths } from "./read_paths.ts";
+import type { ProjectPaths } from "./read_paths.ts";
 import { desiredStack } from "../../src/core/stack/desired.ts";
 import type { DesiredStack } from "../../src/core/stack/desired.ts";
 import type { Lookup } from "../../src/core/stack/interpolate.ts";
@@ -12,7 +14,8 @@ import type { ComposeFlags } from "./read_compose.ts";
 
 /** What a deployment takes from a stack's files. */
 export interface StackInput {
-  /** Only its services with `build:` and its secrets are used. */
+  readonly mounted?: ProjectPaths | undefined;
+  /** Without `mounted`, only its services with `build:` and its secrets are used. */
   readonly file: StackFile;
   readonly desired: DesiredStack;
   readonly lookup: Lookup;
@@ -39,9 +42,13 @@ export async function readStackInput(
     },
   };
   if (name !== undefined) checkStackName(name);
-  const { lookup, texts, file: whole, project, inactive } = await readCompose(context, flags, {
-    stack: name,
-  });
+  const { lookup, texts, file: whole, project, inactive, ...read } = await readCompose(
+    context,
+    flags,
+    {
+      stack: name,
+    },
+  );
   const file = await withSources(context, whole, flags.build ?? true);
   const stack = name ?? project ?? file.name ?? (lookup("COMPOSE_PROJECT_NAME") || undefined);
   if (stack === undefined) {
@@ -52,5 +59,14 @@ export async function readStackInput(
   }
   checkStackName(stack);
   const desired = desiredStack(stack, file);
-  return { file, desired, lookup, inactive, warnings, kept: () => keptText(stack, texts, file) };
+  const mounted = await readPaths(context.env, file, read);
+  return {
+    file,
+    desired,
+    mounted,
+    lookup,
+    inactive,
+    warnings,
+    kept: () => keptText(stack, texts, file),
+  };
 }

@@ -1,4 +1,5 @@
 import type { Levels } from "./levels.ts";
+import { hasBindSettings } from "./bind_settings.ts";
 import type { Task } from "./task.ts";
 import { clusterImage } from "./cluster_image.ts";
 import { sharesOf } from "./sharing.ts";
@@ -12,6 +13,7 @@ export function taskLevels(tasks: readonly Task[]): Levels {
   return {
     ...(specs.some((spec) => sharesOf(spec).length > 0) ? { kernel: 2 } : {}),
     ...(tasks.some(hasNewNetworks) ? { kernel: 2 } : {}),
+    ...(specs.some(hasBindSettings) ? { kernel: 2 } : {}),
     ...(specs.some((spec) => clusterImage(spec?.Image ?? "")) ? { images: 1 } : {}),
     ...(specs.some(hasSettings) ? { kernel: 2 } : {}),
     ...(specs.some(readsProxyFolder) ? { domains: 1 } : {}),

@@ -1,4 +1,5 @@
 import { FleetError } from "../base/errors.ts";
+import { checkBindSettings } from "./bind_settings.ts";
 import { NS_PER_MS } from "../base/duration.ts";
 import type { ContainerSpec, HealthConfig, Mount } from "./container_spec.ts";
 import { devicesOf, isPrivileged } from "./host_access.ts";
@@ -111,6 +112,7 @@ function validateContainer(container: ContainerSpec): void {
   checkUnhealthyLabel(container);
   isPrivileged(container);
   devicesOf(container);
+  checkBindSettings(container);
   validateMounts(container.Mounts ?? []);
   validateHealth(container.Healthcheck);
   validateFiles("secret", container.Secrets ?? [], (ref) => ref.SecretName ?? ref.SecretID);

@@ -34,6 +34,15 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
       }),
     exists: async (path) =>
       !(await nodePath()).isAbsolute(path) || await Deno.stat(path).then(() => true, () => false),
+    examinePath: async (path, packs) =>
+      (await import("../adapters/host/project_files.ts")).examinePath(
+        path,
+        packs ? Deno.readFile : undefined,
+      ),
+    createFolder: (path) => Deno.mkdir(path, { recursive: true }),
+    isMachine: (hostname, address) =>
+      Deno.hostname() === hostname &&
+      Deno.networkInterfaces().some((one) => one.address === address),
     replaceFile,
     now: () => Date.now(),
     sleep,

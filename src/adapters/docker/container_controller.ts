@@ -1,4 +1,5 @@
 import { pause } from "../../base/abortable.ts";
+import { withBindTexts } from "./bind_texts.ts";
 import { exitSentence, TemporaryError } from "../../core/task/controller.ts";
 import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
@@ -134,7 +135,7 @@ export class ContainerController implements Controller {
           const platform = settings.platform ? `&platform=${settings.platform}` : "";
           const path = `/containers/create?name=${name}${platform}`;
           const Image = await images.familiarName(wanted, image, signal);
-          const request = { body: { ...body, Image } };
+          const request = { body: { ...await withBindTexts(body, this.#task, !several), Image } };
           this.#id = (await engineJson<{ Id: string }>(engine, "POST", path, request)).Id;
           this.#fresh = true;
         } catch (error) {

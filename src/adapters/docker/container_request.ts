@@ -18,6 +18,8 @@ export interface MountedFile {
   readonly relabel?: boolean;
   /** Whether the container may write to `target`; read-only by default. */
   readonly isWritable?: boolean;
+  /** Replaces the spec's mount at `target`, and receives what the host mounts over `source`. */
+  readonly isSocket?: boolean;
 }
 
 type Json = Record<string, unknown>;
@@ -91,12 +93,17 @@ function hostConfig(
   return compact({
     NetworkMode: networks.mode,
     Mounts: [
-      ...(spec.Mounts ?? []).map((mount) => mountRequest(mount, text)),
-      ...files.filter(({ relabel }) => !relabel).map(({ source, target, isWritable }) => ({
+      ...(spec.Mounts ?? []).filter(({ Target }) =>
+        !files.some((file) => file.isSocket && file.target === Target)
+      ).map((mount) => mountRequest(mount, text)),
+      ...files.filter(({ relabel }) => !relabel).map((
+        { source, target, isWritable, isSocket },
+      ) => ({
         Type: "bind",
         Source: source,
         Target: target,
         ReadOnly: !isWritable,
+        ...(isSocket ? { BindOptions: { Propagation: "rslave" } } : {}),
       })),
     ],
     // `Binds` is the only way to request an SELinux label for a bind mount.

@@ -88,7 +88,9 @@ export class DockerExecutor implements Executor {
           throw new TemporaryError(messageOf(error));
         });
       const mounted = await files.prepare(task, node, containerRoot(info));
-      return labelsFiles(info) ? mounted.map((file) => ({ ...file, relabel: true })) : mounted;
+      return labelsFiles(info)
+        ? mounted.map((file) => ({ ...file, relabel: !file.isSocket }))
+        : mounted;
     };
     this.#parts = {
       engine,
@@ -108,7 +110,7 @@ export class DockerExecutor implements Executor {
       }),
       prepareFiles,
       restoreFiles: async (task, node) => {
-        if (!(await files.taskIds()).includes(task.ID)) await prepareFiles(task, node);
+        if (!await files.isPrepared(task.ID)) await prepareFiles(task, node);
       },
       removeFiles: (taskId) => files.remove(taskId),
       networks: (task, signal) => containerNetworks(task, options.overlays, signal),

@@ -8,7 +8,12 @@ import { limiter } from "./limiter.ts";
 import { runsHere } from "./emulation.ts";
 import { engineCall, EngineError, engineJson, isDiskFull, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
-import { clusterImage, IMAGE_REGISTRY, storedAs } from "../../model/cluster_image.ts";
+import {
+  clusterImage,
+  clusterReference,
+  IMAGE_REGISTRY,
+  storedAs,
+} from "../../model/cluster_image.ts";
 import type { ContainerSettings } from "../../model/container_settings.ts";
 
 /**
@@ -96,7 +101,7 @@ export interface ImageSources {
   ): Promise<{ readonly auth: string; readonly name: string } | undefined>;
   /**
    * Asks the cluster to fetch the image from its registry if necessary. Returns true if this node
-   * can then pull the image from the cluster. `image` must include a digest.
+   * can then pull the image from the cluster. Without a digest, asks for a pushed image.
    */
   share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean>;
   /** Called with the image name whenever an image is pulled or tagged on this node for a task. */
@@ -227,13 +232,22 @@ export class Images {
       if (!(error instanceof PullError)) throw error;
       const own = await this.#find(image, signal);
       if (shared) error.message += `; the cluster's copy failed too: ${shared.failure}`;
-      if (!own) throw error;
-      return await this.#checked(image, own);
+      if (own) return await this.#checked(image, own);
+      const pushed = await this.#pushed(image, pull);
+      if (pushed === undefined) throw error;
+      return pushed;
     }
     // Check the platform: the engine pulls a single-platform image even if this machine cannot run
     // it.
     const pulled = await this.#find(image, signal);
     return pulled ? await this.#checked(image, pulled) : image;
+  }
+
+  /** Pulls the image that was pushed to the cluster under this name, if the leader offers it. */
+  async #pushed(image: string, pull: Pull): Promise<string | undefined> {
+    if (image.includes("@") || clusterImage(image)) return undefined;
+    const isOffered = await this.#sources.share(image, undefined, pull.signal).catch(() => false);
+    return isOffered ? await this.#bring(clusterReference(image), undefined, pull) : undefined;
   }
 
   /**
@@ -276,7 +290,8 @@ export class Images {
    * Call this just before creating the container, because tags can move at any time.
    */
   async familiarName(image: string, found: string, signal: AbortSignal): Promise<string> {
-    if (found === image) return found;
+    // A pushed image gets no local tag, which would hide the next push and the public image.
+    if (found === image || !image.includes("@")) return found;
     const [usual = ""] = image.split("@", 1);
     return await this.#tagging(async () => {
       const wanted = await this.#find(found, signal);

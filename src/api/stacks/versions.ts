@@ -1,4 +1,6 @@
 import { FleetError, kindOf } from "../../base/errors.ts";
+import { PACKED_LABEL } from "../../model/packed_files.ts";
+import { fileIds } from "../../model/file_versions.ts";
 import { configText } from "../../core/stack/config_text.ts";
 import { STACK_LABEL } from "../../core/stack/naming.ts";
 import { runningFile } from "../../core/stack/running.ts";
@@ -184,8 +186,28 @@ export async function keepFile(
         if (kindOf(error) !== "not-found") throw error;
       });
     }
+    if (!aborted) await removeOldPacked(backend, stack, signal);
     return version;
   }
+}
+
+/**
+ * Removes the packed project files to which nothing can roll back. A secret that is newer than the
+ * oldest version stays, because a deployment may just have created it.
+ */
+async function removeOldPacked(backend: Backend, stack: string, signal: AbortSignal) {
+  const { value: old } = await backend.read((view) => {
+    const versions = versionsOfStack(view, stack).filter(wasApplied);
+    const texts = versions.map((version) => readKept(version).text);
+    const used = [...view.all("service")].flatMap(({ Spec, PreviousSpec }) => [Spec, PreviousSpec])
+      .flatMap((spec) => fileIds(spec?.TaskTemplate?.ContainerSpec, "secret"));
+    return [...view.all("secret")].filter(({ ID, CreatedAt, Spec: { Name = "", Labels } }) =>
+      Labels?.[STACK_LABEL] === stack && PACKED_LABEL in Labels && !used.includes(ID) &&
+      CreatedAt <= (versions.at(-1)?.CreatedAt ?? "") && !texts.some((text) => text.includes(Name))
+    );
+  });
+  // After a failure, the next deployment tries again.
+  for (const { ID: id } of old) await backend.call("secret.remove", { id }, signal).catch(() => {});
 }
 
 function runningParts(view: View, { stack, services }: NewVersion): string {

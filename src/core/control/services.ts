@@ -1,4 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
+import { checkPaths } from "./service_paths.ts";
 import { parseConstraints } from "../../model/constraint.ts";
 import { ingressPorts, isJobMode, isPaused, modeOf, replicasOf } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
@@ -262,6 +263,7 @@ function check(view: View, spec: ServiceSpec, id: string): void {
   scalingOf(spec);
   checkOwners(view, spec);
   checkFiles(view, spec);
+  checkPaths(view, spec, id);
   checkNetworks(view, spec);
   checkPublishedPorts(view, spec, id);
   checkNetworkSettings(view, spec, id);

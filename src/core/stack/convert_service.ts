@@ -17,7 +17,7 @@ import { privilegesOf } from "../../model/security_options.ts";
 import { convertSettings, resourcesOf } from "./convert_settings.ts";
 import { convertFiles } from "./convert_files.ts";
 import { modeNetwork, withSharing } from "./sharing.ts";
-import { convertMounts } from "./convert_mounts.ts";
+import { bindLabels, convertMounts } from "./convert_mounts.ts";
 import { builtImage, IMAGE_LABEL, networkName, runsBuiltImage, STACK_LABEL } from "./naming.ts";
 import type { Deploy, Rollout, ServiceEntry, StackFile } from "./stack_file.ts";
 import { ownLabel } from "../../model/own_labels.ts";
@@ -127,6 +127,7 @@ function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): 
       ...convertSettings(entry, rulesOf(file)),
       ...unlessSet(entry.labels, UNHEALTHY_LABEL, unhealthyValue(entry, file)),
       ...networkLabels(entry, file),
+      ...bindLabels(entry, file),
       ...entry.labels,
       [STACK_LABEL]: stack,
     },

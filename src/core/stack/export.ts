@@ -1,4 +1,5 @@
 import type { ContainerSpec, Mount } from "../../model/container_spec.ts";
+import { RECURSION_FIELDS } from "./convert_mounts.ts";
 import {
   dependenciesOf,
   DEPENDS_LABEL,
@@ -289,9 +290,14 @@ function volumeUse(mount: Mount, keys: Keys): VolumeUse {
     consistency: mount.Consistency,
     bind: dropEmpty({
       propagation: bind?.Propagation,
+      recursive: [...RECURSION_FIELDS].find(([, field]) => bind?.[field])?.[0],
       create_host_path: bind?.CreateMountpoint || undefined,
     }),
-    volume: dropEmpty({ nocopy: volume?.NoCopy || undefined, subpath: volume?.Subpath }),
+    volume: dropEmpty({
+      nocopy: volume?.NoCopy || undefined,
+      subpath: volume?.Subpath,
+      labels: volume?.Labels?.[STACK_LABEL] ? undefined : volume?.Labels,
+    }),
     tmpfs: dropEmpty({ size: tmpfs?.SizeBytes, mode: tmpfs?.Mode }),
     image: dropEmpty({ subpath: mount.ImageOptions?.Subpath }),
   });

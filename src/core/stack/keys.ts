@@ -160,14 +160,12 @@ export const SERVICE_KEYS: Keys = {
     "tmpfs",
     "tty",
     "ulimits",
+    "use_api_socket",
     "user",
     "volumes",
     "volumes_from",
     "working_dir",
     "x-domains",
-  ],
-  unsupported: [
-    "use_api_socket",
   ],
   ignored: {
     attach: "a deployment shows no logs; fleet logs does",

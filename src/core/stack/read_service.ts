@@ -76,6 +76,7 @@ function readKey(
     case "privileged":
     case "read_only":
     case "stdin_open":
+    case "use_api_socket":
     case "tty":
       out[key] = at.boolean();
       break;

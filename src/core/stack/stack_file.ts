@@ -121,6 +121,7 @@ export interface ServiceEntry extends SettingKeys {
   tmpfs?: string[];
   tty?: boolean;
   ulimits?: Record<string, { soft: number; hard: number }>;
+  use_api_socket?: boolean;
   user?: string;
   volumes?: VolumeUse[];
   volumes_from?: string[];
@@ -191,8 +192,8 @@ export interface VolumeUse {
   target?: string;
   read_only?: boolean;
   consistency?: string;
-  bind?: { propagation?: string; create_host_path?: boolean };
-  volume?: { nocopy?: boolean; subpath?: string };
+  bind?: { propagation?: string; create_host_path?: boolean; recursive?: string; selinux?: string };
+  volume?: { nocopy?: boolean; subpath?: string; labels?: Texts };
   tmpfs?: { size?: number; mode?: number };
   image?: { subpath?: string };
 }

@@ -41,7 +41,7 @@ Deno.test("stacks follow a Git repository", async (t) => {
         "apps/built/compose.yaml": "services: { web: { build: ., stop_grace_period: 1s } }\n",
         "apps/bind/compose.yaml": web("1").replace(
           "    stop",
-          "    volumes: [./word.txt:/w]\n    stop",
+          "    volumes: [../../../word.txt:/w]\n    stop",
         ),
         "apps/bad/compose.yaml": "services:\n  x:\n    imag: y\n",
         "apps/spy/compose.yaml": web("1", SECRET.replace("word.txt", "/etc/hostname")),
@@ -75,7 +75,7 @@ Deno.test("stacks follow a Git repository", async (t) => {
         assert.match(state, new RegExp(`web ${short} in step with ${short}`));
         assert.match(state, new RegExp(`built ${short} in step with ${short}`));
         assert.match(state, new RegExp(`bad ${short} failed: .*imag`));
-        assert.match(state, new RegExp(`bind ${short} failed: .* mounts apps/bind/word.txt`));
+        assert.match(state, new RegExp(`bind ${short} failed: .*outside the repository`));
         assert.match(state, new RegExp(`spy ${short} failed: .*outside the repository`));
         assert.equal(await versions(lab, "web_web"), "VERSION=1");
         assert.match(await lab.fleet("h1", "doctor", "--quiet"), /stack bad of repo home.*imag/);

@@ -1,4 +1,5 @@
 import { fnv32 } from "../../../base/fnv.ts";
+import { mayStandIn, pushedAs } from "./stand_in.ts";
 import type { EarlyUpload, Image } from "../model/image.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { Node } from "../../../model/node.ts";
@@ -55,7 +56,7 @@ export function isReachable(view: View, { Nodes }: Image, exceptId?: string): bo
 export function usedImages(view: View): Map<string, string[]> {
   const users = new Map<string, string[]>();
   const use = (image: string | undefined, user: string) => {
-    for (const { ID } of imagesIn(view, image)) {
+    for (const { ID } of imagesIn(view, image, view.byName("service", user)?.Spec.Labels)) {
       const known = users.get(ID) ?? [];
       if (!known.includes(user)) users.set(ID, [...known, user]);
     }
@@ -98,10 +99,19 @@ export function imagesOfServices(view: View): string[] {
   return [...images].filter((image) => image !== "").sort();
 }
 
-function imagesIn(view: View, reference: string | undefined): Image[] {
-  const named = storedAs(reference ?? "");
+/** Whether the node's tasks with this image, which has no digest, may run a pushed image. */
+export function offersPushed(view: View, nodeId: string, image: string): boolean {
+  const tasks = [...view.tasksOfNode(nodeId)]
+    .filter(({ Spec, Status }) => Spec.ContainerSpec?.Image === image && !isTerminal(Status.State));
+  return tasks.length > 0 &&
+    tasks.every((task) => imagesIn(view, image, task.ServiceAnnotations?.Labels).length > 0);
+}
+
+function imagesIn(view: View, reference = "", labels?: ServiceSpec["Labels"]): Image[] {
+  const stored = storedAs(reference);
+  const named = stored ?? pushedAs(reference);
   const image = named && findImage(view, named.name, named.reference);
-  return image ? partsOf(view, image) : [];
+  return image && (stored || mayStandIn(view, reference, labels)) ? partsOf(view, image) : [];
 }
 
 /**
@@ -112,7 +122,7 @@ function imagesIn(view: View, reference: string | undefined): Image[] {
 export function mayHave(view: View, nodeId: string, digest: string): boolean {
   for (const task of view.tasksOfNode(nodeId)) {
     if (isTerminal(task.Status.State)) continue;
-    const images = imagesIn(view, task.Spec.ContainerSpec?.Image);
+    const images = imagesIn(view, task.Spec.ContainerSpec?.Image, task.ServiceAnnotations?.Labels);
     if (images.some((image) => filesOf(view, image).has(digest))) return true;
   }
   return false;
