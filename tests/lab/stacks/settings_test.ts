@@ -52,6 +52,16 @@ const DEVICES = `${BASE}
     devices: ["/dev/zero:/dev/extra"]
     device_cgroup_rules: ["c 1:5 r"]
     post_start: [{command: "true", privileged: true}]
+  host:
+    <<: *base
+    cpu_period: 50ms
+    cpu_quota: 25000
+    mem_limit: 64m
+    memswap_limit: -1
+    security_opt: [systempaths=unconfined, "apparmor:unconfined", "label:disable"]
+    userns_mode: host
+    uts: host
+  optional: {<<: *base, privileged: true, devices: [/dev/ttyUSB77]}
   stick: {<<: *base, devices: [/dev/ttyUSB77]}
   model: {<<: *base, gpus: [{driver: nvidia, count: 64}]}
 `;
@@ -159,6 +169,14 @@ Deno.test("containers get the settings and devices of their compose file", async
         assert.equal(await inside(service, "head -c 3 /dev/extra | wc -c"), "3");
       }
       assert.deepEqual((await lab.containers("d_named")).map(({ host }) => host), ["h2", "h2"]);
+      await lab.converged("d_optional", 1, 60_000);
+      await lab.converged("d_host", 1, 60_000);
+      const { host, id } = (await lab.containers("d_host"))[0]!;
+      assert.equal(await inside("d_host", "hostname; grep /proc/sys /proc/mounts || true"), host);
+      assert.partialDeepStrictEqual(
+        JSON.parse(await lab.docker(host, "inspect", id))[0].HostConfig,
+        { CpuPeriod: 50_000, CpuQuota: 25_000, MemorySwap: -1, UsernsMode: "host" },
+      );
       await says("d_stick", "2 nodes lack the device /dev/ttyUSB77");
       await says("d_model", "2 nodes lack 64 GPUs of nvidia");
     });
