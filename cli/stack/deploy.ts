@@ -44,7 +44,8 @@ import { hasReplicasWithData } from "../../src/model/data_warnings.ts";
 import { warningOnce } from "../warning_once.ts";
 import { withRestarts } from "../../src/core/stack/plan_restarts.ts";
 import { Recorder, verdictWriter } from "./recorder.ts";
-import { checkKnowsNetworks, onceSubnetIsFree } from "./network_checks.ts";
+import { checkKnowsSettings } from "./manager_check.ts";
+import { onceSubnetIsFree } from "./network_checks.ts";
 
 export interface DeployFlags extends ComposeFlags {
   readonly build?: boolean;
@@ -152,7 +153,7 @@ export async function deployStack(
   if (problem !== undefined) throw new FleetError("invalid", problem);
   check?.(plan);
   await checkPolicy(context.client, plan);
-  await checkKnowsNetworks(context.client, plan);
+  await checkKnowsSettings(context.client, plan);
   const policy = desired.services.some(hasReplicasWithData)
     ? await context.client.get<Policy>("/fleet/policy").catch(() => undefined)
     : undefined;

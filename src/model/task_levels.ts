@@ -6,9 +6,12 @@ import { sharesOf } from "./sharing.ts";
 import { readsProxyFolder } from "./proxy_folder.ts";
 import { hasSettings } from "./container_settings.ts";
 import { hasNetworkSettings } from "./endpoint_options.ts";
+import type { ServiceSpec } from "./service_spec.ts";
+
+type Needs = Pick<Task, "Spec" | "NetworksAttachments">;
 
 /** The levels without which a node cannot start all of these tasks. */
-export function taskLevels(tasks: readonly Task[]): Levels {
+export function taskLevels(tasks: readonly Needs[]): Levels {
   const specs = tasks.map(({ Spec }) => Spec.ContainerSpec);
   return {
     ...(specs.some((spec) => sharesOf(spec).length > 0) ? { kernel: 2 } : {}),
@@ -20,6 +23,11 @@ export function taskLevels(tasks: readonly Task[]): Levels {
   };
 }
 
-function hasNewNetworks({ Spec, NetworksAttachments = [] }: Task): boolean {
+function hasNewNetworks({ Spec, NetworksAttachments = [] }: Needs): boolean {
   return hasNetworkSettings(Spec) || NetworksAttachments.some((on) => on.OnNode ?? on.Address6);
+}
+
+/** Whether a manager of 0.1.0 would store the spec and ignore some of its settings. */
+export function hasNewSettings({ TaskTemplate: Spec = {} }: ServiceSpec): boolean {
+  return "kernel" in taskLevels([{ Spec }]);
 }

@@ -224,7 +224,9 @@ export class Images {
       : undefined;
     if (typeof shared === "string") return shared;
     if (policy === "never" && !clusterImage(image)) {
-      throw new PullError("other", image, "pull_policy is never; load the image on this node");
+      const pushed = await this.#pushed(image, pull);
+      if (pushed !== undefined) return pushed;
+      throw new PullError("other", image, "pull_policy is never; run fleet image push where it is");
     }
     try {
       await this.#pullWithLogin(image, registryAuth, pull);

@@ -6,6 +6,13 @@ const LABELS = "ContainerSpec.Labels.";
 /** Fields and labels that fleet 0.1.0 never set from a compose file, with their keys. */
 const KEYS: readonly (readonly [RegExp, string])[] = [
   [/^Privileges/, "security_opt"],
+  [/\.fleet\.network-mode$/, "network_mode"],
+  [/\.fleet\.pid$/, "pid"],
+  [/\.fleet\.ipc$/, "ipc"],
+  [/\.fleet\.volumes-from$/, "volumes_from"],
+  [/\.fleet\.ports$/, "the host address of a port"],
+  [/\.fleet\.links$/, "links"],
+  [/\.fleet\.relabel$/, "z and Z of a bind mount"],
   [/\.setting\.device_requests$/, "gpus and reserved devices"],
   [/\.setting\.empty_entrypoint$/, "an empty entrypoint"],
   [/\.setting\.literal_environment$/, "{{ as plain text"],
