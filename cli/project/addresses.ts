@@ -5,6 +5,7 @@ import type { ApiClient } from "../client.ts";
 import { ownNodeId } from "../fleet_info.ts";
 import { filtersText } from "../query.ts";
 import { stackFilter } from "../stack/observe.ts";
+import { portAddresses } from "../../src/model/port_addresses.ts";
 
 /** Well-known container ports that no browser opens: SSH, mail, DNS, databases, brokers. */
 const NOT_WEB = [
@@ -45,16 +46,19 @@ export async function addressLines(client: ApiClient, stack: string): Promise<st
     const running = tasks.filter(({ ServiceID, Status }) =>
       ServiceID === ID && Status.State === "running"
     );
+    const boundTo = portAddresses(Spec);
+    const at = (port: PortConfig, nodeId?: string): string[] =>
+      (boundTo(port) ?? [hostOf(nodeId)]).map((host) => address(host, port));
     const all = [
       ...new Set([
         ...domains.filter(({ ServiceID }) => ServiceID === ID).map(({ Name, Signer, Problem }) =>
           `${Signer || Problem ? "https" : "http"}://${Name}`
         ),
-        ...(Endpoint?.Ports ?? []).filter(({ PublishMode }) => PublishMode !== "host").map((port) =>
-          address(hostOf(own), port)
-        ),
+        ...(Endpoint?.Ports ?? []).filter(({ PublishMode }) => PublishMode !== "host").flatMap((
+          port,
+        ) => at(port, own)),
         ...running.flatMap(({ NodeID, Status }) =>
-          (Status.PortStatus?.Ports ?? []).map((port) => address(hostOf(NodeID), port))
+          (Status.PortStatus?.Ports ?? []).flatMap((port) => at(port, NodeID))
         ),
       ]),
     ];
