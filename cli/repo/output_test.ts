@@ -53,6 +53,7 @@ const CASES = [
   ["repo", "add", "https://ann:pass@git.example.com/ann/home.git"],
   ["repo", "sync", "home"],
   ["repo", "approve", "--yes", "home"],
+  ["repo", "update", "-d", "--tag", "v*", "home"],
   ["repo", "pause", "home"],
   ["repo", "resume", "-d", "home"],
   ["repo", "rm", "home", "nope"],

@@ -246,6 +246,8 @@ export const PROGRAMS: readonly Program[] = [
     // Runs the arm64 build. The last package provides the C library that the build needs.
     ["qemu-aarch64-static", "qemu-user-static", "libgcc-s1-arm64-cross"],
   ]),
+  // Debian has no such package, so no task installs it.
+  { name: "gitea", packages: {}, users: [], without: "deno task gitea fails" },
   ...checked(["machines"], "there are no emulated machines", [
     ["qemu-system-x86_64", "qemu-system-x86"],
     ["depmod", "kmod"],

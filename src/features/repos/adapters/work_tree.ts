@@ -38,7 +38,7 @@ export async function listFiles(tree: WorkTree, ...args: string[]): Promise<stri
 }
 
 /** Leaves an empty folder. An existing folder keeps its mode, and a new one is private. */
-export async function ensureEmpty(folder: string): Promise<void> {
+async function ensureEmpty(folder: string): Promise<void> {
   await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
   for (const { name } of await Array.fromAsync(Deno.readDir(folder))) {
     await Deno.remove(`${folder}/${name}`, { recursive: true });
