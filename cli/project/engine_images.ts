@@ -27,9 +27,10 @@ export function engineImage(
 export async function pullImage(
   context: VerbContext,
   image: string,
+  platform?: string,
 ): Promise<EngineImage | undefined> {
   const response = await context.client.request("POST", "/images/create", {
-    query: { fromImage: taggedImage(image) },
+    query: { fromImage: taggedImage(image), platform },
     headers: { "X-Registry-Auth": await registryAuth(context.env, image) },
     signal: AbortSignal.timeout(PULL_TIMEOUT_MS),
   }).catch(refused);

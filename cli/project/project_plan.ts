@@ -17,6 +17,7 @@ import { digestOf, engineImage, pullImage } from "./engine_images.ts";
 import { takeoverOf } from "./takeover_plan.ts";
 import { NO_TAKEOVER, readTakeover } from "./takeover_record.ts";
 import type { Takeover } from "./takeover_record.ts";
+import { settingsOf } from "../../src/model/container_settings.ts";
 
 interface Options {
   readonly stack: string;
@@ -102,6 +103,9 @@ async function withLocalImage(
   if (image.includes("@") || !(ran || prefersLocal && image !== imageOf(service.current?.Spec))) {
     return service;
   }
+  // A takeover keeps the version that ran, whatever the policy is.
+  const { pull_policy: policy } = settingsOf(service.spec.TaskTemplate?.ContainerSpec);
+  if (policy === "always" && !ran) return service;
   const digest = digestOf(image, await engineImage(context, ran?.image.id ?? image));
   if (digest === undefined) return service;
   return {
@@ -125,9 +129,10 @@ async function withData(
     const tag = image.split("@")[0]!;
     let found = await engineImage(context, image) ??
       (clusterImage(image) && await engineImage(context, tag));
-    if (!found && mayPull) {
+    const { pull_policy: policy, platform } = settingsOf(spec.TaskTemplate?.ContainerSpec);
+    if (!found && mayPull && policy !== "never") {
       if (!quiet) context.print(`Pulling ${tag}`);
-      found = await pullImage(context, image);
+      found = await pullImage(context, image, platform);
       if (!found) {
         context.warn(
           `service ${name}: ${tag} cannot be read on this node, so only the volumes in the file outlive a task`,

@@ -144,13 +144,15 @@ Deno.test("containers get the settings and devices of their compose file", async
     );
 
     await t.step("a failing post_start and a missing image fail their tasks", async () => {
-      await deploy(
-        `${BASE}
+      const said = await deploy(
+        `x-fleet-rules: compose
+${BASE}
   hook: {<<: *base, post_start: [{command: "sh -c 'echo oh; exit 3'"}]}
   absent: {<<: *base, image: "localhost/absent:1"}`,
         "-d",
         "f",
       );
+      assert.doesNotMatch(said, /Pulling/);
       await says("f_hook", "post_start hook 1 exited with code 3: oh");
       await says("f_absent", "pull_policy is never");
       await lab.fleet("h1", "service", "rm", "f_hook", "f_absent");
@@ -159,7 +161,7 @@ Deno.test("containers get the settings and devices of their compose file", async
     await t.step("tasks go to the node with their device at the first try, or wait", async () => {
       await assert.rejects(
         deploy(DEVICES, "d"),
-        /d_named.*d_stick.*policy set --devices --privileged/,
+        /d_named.*d_stick.*policy set --privileged --devices/,
       );
       await lab.fleet("h1", "policy", "set", "--devices", "--privileged");
       await deploy(DEVICES, "-d", "d");
