@@ -1,14 +1,15 @@
 import { messageOf } from "../../src/base/errors.ts";
+import type { ApiClient } from "../client.ts";
 import type { PlannedFile } from "../../src/core/stack/apply_plan.ts";
 import { desiredStack } from "../../src/core/stack/desired.ts";
 import { keptText } from "../../src/core/stack/pasted.ts";
 import { placedFile } from "../../src/core/stack/placed_file.ts";
 import { newFolders, planPaths } from "../../src/core/stack/project_paths.ts";
-import type { Surroundings } from "../../src/core/stack/project_paths.ts";
+import type { Surroundings, UsedData } from "../../src/core/stack/project_paths.ts";
 import { rulesOf } from "../../src/core/stack/rules.ts";
 import type { Node } from "../../src/model/node.ts";
 import type { ApiInfo, ApiNode, ApiService } from "../api_types.ts";
-import { parseHost } from "../client.ts";
+import { ApiError, parseHost } from "../client.ts";
 import type { VerbContext } from "../verb.ts";
 import { requireManager } from "./observe.ts";
 import { packedSecrets } from "./packed_secrets.ts";
@@ -48,6 +49,7 @@ export async function placePaths(
   const { parts, packed } = await packedSecrets(context.client, [...travelling], around);
   const file = placedFile(input.file, binds, parts);
   const desired = desiredStack(stack, file);
+  if (JSON.stringify(desired) === JSON.stringify(input.desired)) return input;
   return { ...input, file, desired, packed, kept: () => keptText(stack, [], file) };
 }
 
@@ -58,15 +60,27 @@ async function createFolders({ env, warn }: VerbContext, folders: string[]): Pro
   }
 }
 
+async function usedData(client: ApiClient): Promise<UsedData[]> {
+  try {
+    const { Volumes } = await client.get<{ Volumes: UsedData[] }>("/fleet/volumes?brief=1");
+    return Volumes.sort((a, b) => (a.UsedAt ?? "") > (b.UsedAt ?? "") ? -1 : 1);
+  } catch (error) {
+    // Managers of 0.1 know nothing about data.
+    if (error instanceof ApiError && error.status === 404) return [];
+    throw error;
+  }
+}
+
 async function surroundings(
   { client, env }: VerbContext,
   stack: string,
   isCheckout: boolean,
 ): Promise<Surroundings> {
-  const [info, listed, services] = await Promise.all([
+  const [info, listed, services, used] = await Promise.all([
     client.get<ApiInfo>("/info"),
     client.get<ApiNode[]>("/nodes"),
     client.get<ApiService[]>("/services"),
+    usedData(client),
   ]);
   const nodes = listed.map((node) => ({ ...node, Role: node.Spec.Role }) as Node);
   const isHere = ({ ID, Description, Status }: Node) =>
@@ -74,5 +88,5 @@ async function surroundings(
       ? ID === info.Swarm?.NodeID
       : env.isMachine?.(Description?.Hostname ?? "", Status.Addr ?? "");
   const here = isCheckout ? undefined : nodes.find(isHere);
-  return { stack, nodes, here, running: services.map(({ Spec }) => Spec) };
+  return { stack, nodes, here, used, running: services.map(({ Spec }) => Spec) };
 }

@@ -2,7 +2,6 @@ import type { Remarks } from "../../src/core/stack/cursor.ts";
 import type { ProjectPath } from "../../src/core/stack/project_paths.ts";
 import { rulesOf } from "../../src/core/stack/rules.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
-import { isDataName } from "../../src/model/task_data.ts";
 import type { FileEnvironment } from "./file_context.ts";
 
 /** The sources of a stack's bind mounts, as the machine with the project has them. */
@@ -11,7 +10,7 @@ export interface ProjectPaths {
   readonly isCheckout: boolean;
 }
 
-/** Examines the sources of bind mounts, except sockets and system files. */
+/** Examines the sources of bind mounts, except sockets and devices. */
 export async function readPaths(
   { examinePath, checkout }: FileEnvironment,
   file: StackFile,
@@ -26,7 +25,7 @@ export async function readPaths(
     const { isRelative = false, isShort = false } = remarks.binds?.get(source) ?? {};
     const isOwn = isRelative || (isCheckout && `${source}/`.startsWith(`${checkout}/`));
     if (!(isOwn && isCheckout) && source.includes("{{")) continue;
-    if (!isOwn && !(isCompose && isDataName(source))) continue;
+    if (!isOwn && (!isCompose || /^\/dev\/|\.sock(et)?$/.test(source))) continue;
     const found = isCheckout && !isOwn
       ? { state: "missing" } as const
       : await examinePath(source, isOwn && (isCompose || isCheckout));

@@ -8,7 +8,7 @@ import type { Node } from "../../model/node.ts";
 import { ownLabel } from "../../model/own_labels.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { isListedAsShared } from "../../model/shared_data.ts";
-import { overlaps } from "../../model/task_data.ts";
+import { isDataName, isFolder, overlaps } from "../../model/task_data.ts";
 import { VOLUMES_LABEL } from "../../model/volume.ts";
 import { STACK_LABEL } from "./naming.ts";
 import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
@@ -39,6 +39,15 @@ export interface Surroundings {
   readonly here: Node | undefined;
   /** The services of all stacks. */
   readonly running: readonly ServiceSpec[];
+  /** The data that tasks have used, newest first. It outlives `fleet down`. */
+  readonly used: readonly UsedData[];
+}
+
+export interface UsedData {
+  readonly Name: string;
+  readonly Node: string;
+  readonly UsedAt?: string;
+  readonly UsedBy?: readonly string[];
 }
 
 interface Bind {
@@ -64,7 +73,13 @@ export function planPaths(
   paths: readonly ProjectPath[],
   around: Surroundings,
 ): PlannedBind[] {
-  const binds = bindsOf(file, paths);
+  const isSystem = ({ relative, source }: ProjectPath) => !relative && !isDataName(source);
+  const binds = bindsOf(file, paths.filter((path) => !isSystem(path)));
+  const system = bindsOf(file, paths.filter(isSystem)).map((bind): PlannedBind => {
+    const { source, state } = bind.path;
+    const isNew = around.here !== undefined && state === "missing";
+    return { ...bind, source, travels: false, creates: creates(bind, { source, isNew }, around) };
+  });
   const isWritten = ({ path }: Bind) =>
     binds.some((other) => !other.use.read_only && overlaps(other.path.source, path.source)) ||
     isWrittenByOthers(path.source, around);
@@ -80,7 +95,7 @@ export function planPaths(
       !other.path.relative === !path.relative && overlaps(other.path.source, path.source)
     );
   const groups = [...Map.groupBy(staying, outermost).values()];
-  return [...copied, ...groups.flatMap((group) => planGroup(group, staying, around))];
+  return [...system, ...copied, ...groups.flatMap((group) => planGroup(group, staying, around))];
 }
 
 /** The missing folders of the project to which a service will write, and that none mounts yet. */
@@ -113,26 +128,42 @@ function planGroup(group: Bind[], all: Bind[], around: Surroundings): PlannedBin
   return group.map((bind) => {
     const { path, use } = bind;
     const source = folder + path.source.slice(outer.source.length);
-    const before = mountBefore(bind, around);
-    const isKnown = before?.Source === source;
+    const isKnown = mountBefore(bind, around)?.Source === source ||
+      around.used.some(({ Name }) => Name === source);
     const isMoved = source !== path.source && isInCluster(source, around);
     const obstacle = path.obstacle ?? (path.hasDatabase ? "contains a database" : undefined);
     if (isMoved && obstacle && !isKnown) throw cannotTravel(bind, obstacle, around);
     if (isMoved && path.state === "missing") checkMissing(bind, group);
     // Only a folder that was missing is created, so an empty folder never stands in for data.
     const isNew = isHere && !isGlobal(bind) ? path.state === "missing" : !use.read_only;
-    const creates = isMoved ||
-      mayCreate(bind) && (isKnown ? before.BindOptions?.CreateMountpoint === true : isNew);
     const travels = isMoved && !obstacle && path.packed !== undefined;
     const note = isHere || !path.relative
       ? undefined
       : path.state === "filled" && !travels
       ? `${path.relative} is not sent: its services keep ${source} on their node`
-      : isKnown
+      : isKnown && isMoved
       ? undefined
       : `${path.relative} is kept in ${source} on the node of its services`;
-    return { ...bind, source, travels, creates, note, node: isFree(bind) ? undefined : node };
+    return {
+      ...bind,
+      source,
+      travels,
+      creates: isMoved || creates(bind, { source, isNew }, around),
+      note,
+      node: isFree(bind) ? undefined : node,
+    };
   });
+}
+
+/** A running service keeps its setting, or the folder's creation would change its spec. */
+function creates(
+  bind: Bind,
+  { source, isNew }: { readonly source: string; readonly isNew: boolean },
+  around: Surroundings,
+): boolean {
+  const before = mountBefore(bind, around);
+  return mayCreate(bind) &&
+    (before?.Source === source ? before.BindOptions?.CreateMountpoint === true : isNew);
 }
 
 /** The path on the node for a group's outermost folder. */
@@ -140,19 +171,48 @@ function folderOf(group: Bind[], around: Surroundings): string {
   const { here, stack } = around;
   const { source, relative, state, packed } = group[0]!.path;
   if (relative === undefined || group.some(isListed)) return source;
+  const names = relative.split("/").filter((name) => name !== ".");
+  const own = [STACKS_FOLDER, stack, ...names.map((name) => name === ".." ? "_up" : name)].join(
+    "/",
+  );
+  const ending = names.flatMap((name) => name === ".." ? [] : `/${name}`).join("");
   // The stack keeps its data when it is deployed from another machine or another checkout.
   for (const bind of group) {
-    const before = mountBefore(bind, around)?.Source;
     const inner = bind.path.source.slice(source.length);
-    if (!before?.endsWith(relative.replace(/^\.\.?(\/\.\.(?=\/|$))*/, "") + inner)) continue;
-    const hasMoved = here && state === "filled" && !isInCluster(before, around) &&
-      (nodeBefore(bind, around) ?? nodeName(here)) === nodeName(here);
-    return hasMoved ? source : before.slice(0, before.length - inner.length);
+    for (const { Name, Node } of foldersBefore(bind, around)) {
+      if (Name === own + inner) return own;
+      if (isInCluster(Name, around) || !Name.endsWith(ending + inner)) continue;
+      const hasMoved = here && state === "filled" && [undefined, nodeName(here)].includes(Node);
+      return hasMoved ? source : Name.slice(0, Name.length - inner.length);
+    }
   }
   const isForAll = state === "filled" && packed !== undefined && group.every(isGlobal);
-  if (here && !isForAll && group.every((bind) => canRun(bind, here))) return source;
-  const names = relative.split("/").filter((name) => name !== ".");
-  return [STACKS_FOLDER, stack, ...names.map((name) => name === ".." ? "_up" : name)].join("/");
+  return here && !isForAll && group.every((bind) => canRun(bind, here)) ? source : own;
+}
+
+/** The folder that the service mounts at the target, or the folders that it had until its removal. */
+function foldersBefore(
+  bind: Bind,
+  around: Surroundings,
+): { Name: string; Node: string | undefined }[] {
+  if (specBefore(bind, around)) {
+    const Name = mountBefore(bind, around)?.Source;
+    return Name === undefined ? [] : [{ Name, Node: nodeBefore(bind, around) }];
+  }
+  const slot = `${around.stack}_${bind.service}.1`;
+  const others = bind.entry.volumes!.filter((use) => use !== bind.use).map(({ source }) => source);
+  // Of `/app/data` and `/app/db/data`, the shorter is `./data`.
+  return around.used.filter(({ Name, UsedBy }) =>
+    isFolder(Name) && UsedBy?.includes(slot) && !others.includes(Name)
+  ).filter(({ Name }, _, all) =>
+    !all.some((other) => isDeeperNamesake(Name, other.Name, bind.path.relative!))
+  );
+}
+
+function isDeeperNamesake(name: string, other: string, relative: string): boolean {
+  const ending = relative.slice(1);
+  return name.length > other.length && other.endsWith(ending) &&
+    name.startsWith(`${other.slice(0, other.length - ending.length)}/`);
 }
 
 /** The project's node, or one node for all services that share a folder of the project. */
@@ -203,7 +263,7 @@ const nodeBefore = (bind: Bind, around: Surroundings): string | undefined =>
 const isInCluster = (source: string, { stack }: Surroundings): boolean =>
   `${source}/`.startsWith(`${STACKS_FOLDER}/${stack}/`);
 
-/** Whether the mount is a folder on a node to which a service outside this deployment writes. */
+/** Whether another service writes to the mounted folder. It may be outside this deployment. */
 function hasFolderInCluster(bind: Bind, around: Surroundings): boolean {
   const source = mountBefore(bind, around)?.Source;
   return source !== undefined &&

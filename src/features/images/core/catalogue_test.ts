@@ -1,8 +1,6 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import {
-  CONTROL_NOW,
-  controlContext,
-} from "../../../../tests/support/control_context.ts";
+import { mayStandIn } from "./stand_in.ts";
+import { CONTROL_NOW, controlContext } from "../../../../tests/support/control_context.ts";
 import type { PushedImage } from "../model/image.ts";
 import { timeText } from "../../../model/meta.ts";
 import type { Node } from "../../../model/node.ts";
@@ -10,16 +8,8 @@ import type { Task } from "../../../model/task.ts";
 import { placeImage, putImage, removeImage } from "./control.ts";
 import { createService } from "../../../core/control/services.ts";
 import { earlyPlaces, mayHave, nextCopy } from "./catalogue.ts";
-import {
-  listImages,
-  lookUpImage,
-  supersededImages,
-  unneededImages,
-} from "./listing.ts";
-import {
-  clusterReference,
-  IMAGE_REGISTRY,
-} from "../../../model/cluster_image.ts";
+import { listImages, lookUpImage, supersededImages, unneededImages } from "./listing.ts";
+import { clusterReference, IMAGE_REGISTRY } from "../../../model/cluster_image.ts";
 import { PARTS_LABEL, partsText } from "../../../model/stack_parts.ts";
 
 const digest = (letter: string) => `sha256:${letter.repeat(64)}`;
@@ -166,8 +156,7 @@ Deno.test("each image is on two nodes: managers first, then nodes with images of
 
 Deno.test("layers are copied early to the node that will store the image, in a small cluster to all nodes", () => {
   const { tx, node, push } = world();
-  const early = (pusher: string) =>
-    earlyPlaces(tx, { name: "shop/web" }, pusher, "m1");
+  const early = (pusher: string) => earlyPlaces(tx, { name: "shop/web" }, pusher, "m1");
   deepStrictEqual(early("w1"), ["m1", "w2"]);
   const places = early("m1");
   deepStrictEqual(places.toSorted(), ["w1", "w2"]);
@@ -212,8 +201,7 @@ Deno.test("an image that a service runs or can roll back to is not removed", () 
   const id = push("a");
   const service = use("web", `${IMAGE_REGISTRY}/shop/web@${digest("a")}`);
   throws(() => removeImage(context, { id, force: false }), /needed by web/);
-  const unneeded = (all: boolean) =>
-    unneededImages(tx, all, CONTROL_NOW).length;
+  const unneeded = (all: boolean) => unneededImages(tx, all, CONTROL_NOW).length;
   strictEqual(unneeded(true), 0);
   deepStrictEqual(listImages(tx)[0]?.Services, ["web"]);
   tx.remove("service", service);
@@ -231,9 +219,7 @@ Deno.test("an image that a service runs or can roll back to is not removed", () 
 Deno.test("on a full disk, old builds are removed, but neither the newest one nor images that services need", () => {
   const { tx, push, use } = world();
   // All images have the same age here, so the image whose id sorts first counts as the newest.
-  const [, needed, old] = ["a", "b", "c"].map((letter) =>
-    push(letter, { Tag: `v${letter}` })
-  );
+  const [, needed, old] = ["a", "b", "c"].map((letter) => push(letter, { Tag: `v${letter}` }));
   const found = (nodeId: string, beforeMs = CONTROL_NOW) =>
     supersededImages(tx, nodeId, beforeMs).map(({ ID }) => ID);
   deepStrictEqual(found("m1"), [needed, old]);
@@ -299,8 +285,7 @@ Deno.test("an image that is named without its tag or digest is refused with its 
   const { tx, push } = world();
   push("a", { Name: "docker.io/library/nginx", Tag: undefined as never });
   push("b", { Tag: "2" });
-  const look = (name: string) => () =>
-    lookUpImage(tx, `${IMAGE_REGISTRY}/${name}`);
+  const look = (name: string) => () => lookUpImage(tx, `${IMAGE_REGISTRY}/${name}`);
   throws(
     look("docker.io/library/nginx"),
     /: write docker\.io\/library\/nginx@sha256:aaa/,
@@ -349,4 +334,18 @@ Deno.test("a built image is not pruned while a version of a stack needs it", () 
   deepStrictEqual(unneededImages(tx, false, Infinity).map(({ ID }) => ID), [
     id,
   ]);
+});
+
+Deno.test("a pushed image stands in for its name, but not for a public image or in another stack", () => {
+  const { context, tx, use } = world();
+  const stack = (name: string) => ({ "com.docker.stack.namespace": name });
+  const TaskTemplate = { ContainerSpec: { Image: clusterReference("nginx:1") } };
+  createService(context, { spec: { Name: "shop_web", Labels: stack("shop"), TaskTemplate } });
+  use("cache", `redis:7@${digest("a")}`);
+  const allowed = (name: string) =>
+    ["solo:1", "nginx:1", "shop/api:1", "redis:7"].filter((one) =>
+      mayStandIn(tx, one, stack(name))
+    );
+  deepStrictEqual(allowed("blog"), ["solo:1"]);
+  deepStrictEqual(allowed("shop"), ["solo:1", "nginx:1", "shop/api:1"]);
 });
