@@ -127,10 +127,10 @@ export async function deployStack(
     {},
 ): Promise<number | void> {
   const once = warningOnce(given);
-  const read = await placePaths(once, input ?? await readByItsRules(once, name, flags), flags);
-  const { file, desired, lookup, packed = [] } = read;
-  const record = new Recorder(once, read);
+  const record = new Recorder(once, input ?? await readByItsRules(once, name, flags));
   const { context, log } = record;
+  record.input = await placePaths(context, record.input, flags);
+  const { file, desired, lookup, packed = [] } = record.input;
   const stack = desired.name;
   await requireManager(context.client);
   const files = [...await prepareFiles(context, desired, lookup), ...packed];

@@ -16,11 +16,12 @@ export class Recorder {
   readonly log: BuildLog = new BuildLog();
   /** Warnings through this context become a part of the record. */
   readonly context: VerbContext;
-  readonly #input: StackInput;
+  /** The files that the version keeps. */
+  input: StackInput;
   readonly #warnings: string[];
 
   constructor(given: VerbContext, input: StackInput) {
-    this.#input = input;
+    this.input = input;
     this.#warnings = (input.warnings ?? []).filter((line) => !SOURCES.test(line));
     this.context = {
       ...given,
@@ -45,7 +46,10 @@ export class Recorder {
 
   /** Stores the applied plan as a version of the stack, and returns its number. */
   async keep({ services }: StackPlan): Promise<number | undefined> {
-    const Services = services.map(({ name, step }) => ({ Name: name, Changed: step !== "none" }));
+    const changed = new Set(services.filter(({ step }) => step !== "none").map(({ name }) => name));
+    // The plan of `fleet up SERVICE` has only a part of the file's services.
+    const Services = this.input.desired.services
+      .map(({ Name = "" }) => ({ Name, Changed: changed.has(Name) }));
     try {
       return await this.#send("versions", { Services });
     } catch (error) {
@@ -55,7 +59,7 @@ export class Recorder {
   }
 
   async #send(route: string, rest: object): Promise<number | undefined> {
-    const { desired, kept } = this.#input;
+    const { desired, kept } = this.input;
     const body = { File: await kept(), Warnings: this.#warnings, Output: this.log.text(), ...rest };
     const path = `/fleet/stacks/${segment(desired.name)}/${route}`;
     return (await this.context.client.post<{ Version?: number } | undefined>(path, { body }))
