@@ -8,6 +8,7 @@ import {
   withVolumes,
 } from "../../src/core/stack/unnamed_volumes.ts";
 import { clusterImage } from "../../src/model/cluster_image.ts";
+import { sharesOf } from "../../src/model/sharing.ts";
 import { pinnedSpec } from "../../src/model/pinned_image.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
@@ -123,9 +124,15 @@ async function withData(
 ): Promise<ServicePlan> {
   const { name, current } = service;
   const image = imageOf(service.spec);
-  if (!hasOneReplica(service.spec) || image === imageOf(current?.Spec)) return service;
+  const isKnown = current && image === imageOf(current.Spec) &&
+    rulesOfServices([current.Spec]) === "compose";
+  if (!hasOneReplica(service.spec) || isKnown) return service;
   let spec = current ? service.spec : withVolumes(service.spec, volumes[name] ?? {});
-  if (hasEngine && rulesOfServices([spec]) === "compose") {
+  // A volume of its own would hide the one that `volumes_from` brings to the same path.
+  const inherits = sharesOf(spec.TaskTemplate?.ContainerSpec).some(({ key }) =>
+    key === "volumes_from"
+  );
+  if (hasEngine && !inherits && rulesOfServices([spec]) === "compose") {
     const tag = image.split("@")[0]!;
     let found = await engineImage(context, image) ??
       (clusterImage(image) && await engineImage(context, tag));

@@ -1,7 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
-import type { ApiNetwork, ApiService, ApiTask } from "../api_types.ts";
+import type { ApiNetwork, ApiNode, ApiService, ApiTask } from "../api_types.ts";
 import { ApiError } from "../client.ts";
 import { filtersText } from "../query.ts";
 import { stackFilter } from "../stack/observe.ts";
@@ -22,7 +22,7 @@ export async function removeServices(
   stack: string,
   names: readonly string[] = [],
 ): Promise<ApiService[]> {
-  const { client, env, print, warn } = context;
+  const { client, print, warn } = context;
   const query = { filters: filtersText([], stackFilter(stack)) };
   const all = await client.get<ApiService[]>("/services", { query });
   const services = names.length === 0 ? all : names.map((name) => {
@@ -37,31 +37,7 @@ export async function removeServices(
     print(`Removing service ${Spec.Name}`);
     await client.remove(`/services/${ID}`);
   }
-  const isRemoved = (id?: string) => names.length === 0 || services.some(({ ID }) => ID === id);
-  const graces = services.map(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.StopGracePeriod ?? 0);
-  const untilMs = env.now() + Math.max(0, ...graces) / 1e6 + STOP_MARGIN_MS;
-  for (;;) {
-    const [tasks, containers] = await Promise.all([
-      client.get<ApiTask[]>("/tasks", { query }),
-      labelled<{ Labels: Record<string, string> }>(
-        client,
-        "/containers/json",
-        `${STACK_LABEL}=${stack}`,
-      ),
-    ]);
-    const live = [
-      ...tasks.filter(({ Status }) => !isTerminal(Status.State)).map(({ ServiceID }) => ServiceID),
-      ...containers.flatMap(({ Labels }) => Labels["com.docker.swarm.service.id"] ?? []),
-    ];
-    if (!live.some(isRemoved)) break;
-    if (env.now() >= untilMs) {
-      throw new FleetError(
-        "timeout",
-        `tasks of ${stack} have not stopped: see "fleet stack ps ${stack}"`,
-      );
-    }
-    await env.sleep(POLL_MS);
-  }
+  await untilStopped(context, stack, services, names.length === 0);
   if (names.length > 0) return services;
   for (const { Id, Name, Scope } of await client.get<ApiNetwork[]>("/networks", { query })) {
     if (Scope !== "swarm") continue;
@@ -72,4 +48,44 @@ export async function removeServices(
     });
   }
   return services;
+}
+
+/** With `isAll`, also waits for this node's containers of services that were removed earlier. */
+async function untilStopped(
+  { client, env, warn }: VerbContext,
+  stack: string,
+  services: readonly ApiService[],
+  isAll: boolean,
+): Promise<void> {
+  const ids = new Set(services.map(({ ID }) => ID));
+  const graces = services.map(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.StopGracePeriod ?? 0);
+  const untilMs = env.now() + Math.max(0, ...graces) / 1e6 + STOP_MARGIN_MS;
+  while (env.now() < untilMs) {
+    const [tasks, nodes, containers] = await Promise.all([
+      client.get<ApiTask[]>("/tasks", { query: { filters: filtersText([], stackFilter(stack)) } }),
+      client.get<ApiNode[]>("/nodes"),
+      labelled<{ Labels: Record<string, string> }>(
+        client,
+        "/containers/json",
+        `${STACK_LABEL}=${stack}`,
+      ),
+    ]);
+    const live = tasks.filter(({ ServiceID = "", Status }) =>
+      ids.has(ServiceID) && !isTerminal(Status.State)
+    );
+    const busy = nodes.filter(({ ID }) => live.some(({ NodeID }) => NodeID === ID));
+    const runsHere = containers.flatMap(({ Labels }) => Labels["com.docker.swarm.service.id"] ?? [])
+      .some((id) => isAll || ids.has(id));
+    if (!runsHere && busy.every(({ Status }) => Status.State === "down")) {
+      for (const { ID, Description } of busy) {
+        warn(`node ${Description?.Hostname ?? ID} is down: it stops its tasks when it is back`);
+      }
+      return;
+    }
+    await env.sleep(POLL_MS);
+  }
+  throw new FleetError(
+    "timeout",
+    `tasks of ${stack} have not stopped: see "fleet stack ps ${stack}"`,
+  );
 }

@@ -15,6 +15,7 @@ interface Flags extends SettingFlags {
   readonly name?: string;
   readonly path?: string;
   readonly prune?: boolean;
+  readonly rules?: string;
   readonly webhook?: boolean;
 }
 
@@ -34,6 +35,11 @@ export const verb: Verb<Flags> = {
       .value("--key-file <path>", "File with a private SSH key that may read the repository")
       .value("--age-key-file <path>", "File with the age key of files that sops has encrypted")
       .flag("--prune", "Remove stacks and services that leave the repository")
+      .value(
+        "--rules <word>",
+        "Read files without x-fleet-rules as compose or swarm does",
+        choice("compose", "swarm"),
+      )
       .flag("--approve", "Wait for fleet repo approve before each change")
       .flag("--webhook", "Print a secret for webhooks, so that changes arrive at once")
       .value(
@@ -60,7 +66,9 @@ export const verb: Verb<Flags> = {
     if (flags.tokenFile !== undefined && url.startsWith("http:")) {
       context.warn("Others in the network can read the token: use an address with https://");
     }
-    if ((flags.tag ?? flags.reportUrl) !== undefined) await refuseOldManager(context);
+    if ((flags.tag ?? flags.reportUrl ?? flags.rules) !== undefined) {
+      await refuseOldManager(context);
+    }
     const { Hook } = await client.post<{ Hook?: string }>("/fleet/repos", {
       body: {
         Name: name,
@@ -68,6 +76,7 @@ export const verb: Verb<Flags> = {
         ...await settingsOf(context, flags),
         ...given("Path", flags.path?.replace(/^(\.?\/)+|\/+$/g, "") || undefined),
         ...given("Prune", flags.prune),
+        ...given("Rules", flags.rules),
         ...given("Approve", flags.approve ?? flags.dryRun),
         ...given("Report", flags.dryRun ? undefined : flags.report),
         ...given("Hook", flags.dryRun ? undefined : flags.webhook),

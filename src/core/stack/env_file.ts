@@ -177,13 +177,13 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '"': '"',
   "\\": "\\",
 };
-const COMPOSE_ESCAPES: typeof ESCAPES = { ...ESCAPES, a: "\x07", b: "\b", f: "\f", v: "\v" };
+const ALL_ESCAPES: typeof ESCAPES = { ...ESCAPES, a: "\x07", b: "\b", f: "\f", v: "\v" };
 
 /**
  * Replaces the escapes of a double-quoted value. `\$` becomes `$$`, which {@link substituteLoosely}
  * later turns into a single dollar sign.
  */
 function unescape(text: string, rules: Rules | undefined): string {
-  const escapes = rules === "compose" ? COMPOSE_ESCAPES : ESCAPES;
+  const escapes = rules === "compose" ? ALL_ESCAPES : ESCAPES;
   return text.replace(/\\(.)/gs, (whole, c: string) => c === "$" ? "$$" : escapes[c] ?? whole);
 }

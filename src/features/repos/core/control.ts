@@ -62,8 +62,9 @@ export function createRepo(
 /** @throws FleetError unavailable if a manager would drop a setting */
 export function checkSettingsKnown(
   view: View,
-  { Tag, ReportURL, Paused }: Pick<RepoSpec, "Tag" | "ReportURL" | "Paused">,
+  { Tag, ReportURL, Paused, Rules }: Pick<RepoSpec, "Tag" | "ReportURL" | "Paused" | "Rules">,
 ): void {
+  if (Rules) checkManagersKnow(view, "repos", "repositories with --rules", 2);
   if (Tag || ReportURL || Paused) {
     checkManagersKnow(view, "repos", "--tag, --report-url and paused repositories", 2);
   }

@@ -225,7 +225,13 @@ class Follower {
         leading.throwIfAborted();
         const known = repo.Stacks.find(({ Name }) => Name === stack.name);
         if (!known || known.Commit !== commit || known.Problem !== undefined) continue;
-        const lines = await tools.plan({ ...job, stack, prune: false, all: false }, false)
+        const lines = await tools.plan({
+          ...job,
+          stack,
+          rules: repo.Spec.Rules,
+          prune: false,
+          all: false,
+        }, false)
           .catch(() => undefined);
         if (lines === undefined) this.isTouched = true;
         if (!lines || lines.join("\n") === (known.Changed ?? []).join("\n")) continue;

@@ -227,6 +227,7 @@ export class RepoRound {
       commit: this.commit,
       stack,
       prune: Spec.Prune === true,
+      rules: Spec.Rules,
       all: Wish?.All === true,
     };
     try {

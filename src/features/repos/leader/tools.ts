@@ -14,6 +14,7 @@ export interface RepoJob {
   readonly commit: string;
   readonly stack: FoundStack;
   readonly prune: boolean;
+  readonly rules?: Repo["Spec"]["Rules"];
   /**
    * If true, the digests of all images are looked up in their registries. Otherwise, only images
    * that have changed in the compose file are looked up.

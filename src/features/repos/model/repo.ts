@@ -19,6 +19,8 @@ export const RepoSpec = obj({
   EveryMs: int,
   /** Whether a stack that is deleted from the repository is also removed from the cluster. */
   Prune: opt(bool),
+  /** The rules for files that name none. If absent, a running stack keeps its rules. */
+  Rules: opt(oneOf(["compose", "swarm"])),
   /** Whether a person must approve each change. */
   Approve: opt(bool),
   /** The kind of Git hosting service to which fleet reports the status of each commit. */

@@ -35,6 +35,7 @@ const RepoBody = obj({
   ...changeable,
   Path: opt(str),
   Prune: opt(bool),
+  Rules: opt(oneOf(["compose", "swarm"])),
   Approve: opt(bool),
   Report: opt(oneOf(FORGES)),
   /** Whether to create a secret that authenticates webhooks from the Git server. */

@@ -12,6 +12,7 @@ import { MAX_ANSWER_CHARS, tooLarge } from "../../../adapters/reader/protocol.ts
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import type { DesiredStack } from "../../../core/stack/desired.ts";
 import type { Lookup } from "../../../core/stack/interpolate.ts";
+import type { Rules } from "../../../core/stack/rules.ts";
 import type { ServiceEntry, StackFile } from "../../../core/stack/stack_file.ts";
 import { withoutValues } from "../../../core/stack/without_values.ts";
 import type { FoundStack } from "../model/repo.ts";
@@ -20,6 +21,7 @@ export interface RepoStackPlace {
   /** The real path of the checkout. */
   readonly root: string;
   readonly stack: FoundStack;
+  readonly rules?: Rules;
   readonly ageKey?: string | undefined;
 }
 
@@ -50,7 +52,7 @@ export async function readRepoStack(place: RepoStackPlace): Promise<ReadRepoStac
   }
 }
 
-async function read({ root, stack, ageKey }: RepoStackPlace): Promise<ReadRepoStack> {
+async function read({ root, stack, ageKey, rules }: RepoStackPlace): Promise<ReadRepoStack> {
   const files = new RepoFiles(root, stack.folder);
   const env: FileEnvironment = {
     // A compose file named `-` is an ordinary file here.
@@ -67,7 +69,7 @@ async function read({ root, stack, ageKey }: RepoStackPlace): Promise<ReadRepoSt
   const { desired, file, lookup, kept, mounted } = await readStackInput(
     { env, warn },
     stack.name,
-    {},
+    { rules },
   );
   const used = recorded(env, lookup);
   // Count each use: many configs can have the same file, and the agent copies it for each.
