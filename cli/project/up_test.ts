@@ -14,7 +14,8 @@ async function up(
   files: Record<string, string> = {},
   answers: Record<string, unknown> = {},
 ) {
-  await using agent = new FakeAgent((request) => answers[request.path] ?? emptyCluster(request));
+  const all: typeof answers = { "/images/create": {}, ...answers };
+  await using agent = new FakeAgent((request) => all[request.path] ?? emptyCluster(request));
   const result = await runFleet(`up ${args}`.trim().split(" "), {
     host: agent.host,
     files: { "compose.yaml": FILE, ...files },

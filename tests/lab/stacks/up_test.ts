@@ -200,6 +200,23 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
       await fleet("down");
     });
 
+    await t.step(
+      "stack deploy takes a stopped project over, and leaves no constraint",
+      async () => {
+        await compose("-p", "resting", "up", "-d", "db");
+        await until("db answers", async () => await read("word") !== "");
+        await compose("-p", "resting", "stop");
+        await fleet("stack", "deploy", "resting");
+        assert.doesNotMatch(
+          await fleet("service", "inspect", "-f", "{{json .Spec}}", "resting_db"),
+          /node\.id/,
+        );
+        assert.match(await read("image/starts"), /^\w+\n\w+\n$/);
+        assert.equal((await lab.tasks("resting_db")).length, 1);
+        await fleet("down", "-p", "resting");
+      },
+    );
+
     await t.step("a new project's anonymous volumes outlive its tasks", async () => {
       await fleet("up", "-p", "fresh", "db");
       await fleet("up", "-p", "fresh", "--force-recreate", "db");
