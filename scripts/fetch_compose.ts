@@ -5,3 +5,5 @@ export async function fetchCompose(): Promise<string> {
   await fetchEngine("sid");
   return `${engineFolder("sid")}/cli-plugins/docker-compose`;
 }
+
+if (import.meta.main) console.log(await fetchCompose());

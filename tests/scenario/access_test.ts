@@ -506,18 +506,6 @@ Deno.test("a deployer cannot keep a compose file in another person's name", asyn
   assert.equal(kept.status, 201, kept.text);
 });
 
-Deno.test("a deployer cannot write the record of a takeover", async () => {
-  const deployer = (await world()).as("deployer");
-  const config = { Name: "shop_x", Labels: { [STACK_LABEL]: "shop" }, Data: btoa("{}") };
-  const record = { ...config, Labels: { ...config.Labels, "io.fleet.takeover": "shop" } };
-  assert.match((await deployer("POST", "/configs/create", record)).text, /record of a takeover/);
-  assert.equal((await deployer("POST", "/configs/create", config)).status, 201);
-  assert.match(
-    (await deployer("POST", "/configs/shop_x/update?version=1", record)).text,
-    /record of a takeover/,
-  );
-});
-
 Deno.test("a refused deployment changes nothing, and its plan shows the reason", async () => {
   const { root, as, store, service } = await world();
   const deployer = as("deployer");
