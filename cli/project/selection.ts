@@ -2,7 +2,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { withSpec } from "../../src/core/stack/plan.ts";
 import type { ObservedStack, StackPlan } from "../../src/core/stack/plan.ts";
-import { dependenciesOf } from "../../src/model/dependencies.ts";
+import { awaitedServices } from "../../src/model/dependencies.ts";
 
 export interface Selection {
   readonly stack: string;
@@ -35,7 +35,7 @@ export function selected(
   const replicas = new Map(scale.map(([key, count]) => [fullName(key), count]));
   const wanted = new Set(named);
   for (const name of noDeps ? [] : wanted) {
-    for (const other of dependenciesOf(specs.get(name) ?? {})) wanted.add(other.name);
+    for (const other of awaitedServices(specs.get(name) ?? {})) wanted.add(other.name);
   }
   return {
     ...plan,

@@ -1,4 +1,4 @@
-import { dependenciesOf } from "../../src/model/dependencies.ts";
+import { awaitedServices } from "../../src/model/dependencies.ts";
 import type { ApiService, ApiTask } from "../api_types.ts";
 import { knownFailure } from "../render/progress_failure.ts";
 import { INITIAL_PROGRESS } from "../render/progress_state.ts";
@@ -25,7 +25,7 @@ export function applyKnownOutcomes(states: Map<string, ProgressState>, look: Loo
       states.set(id, INITIAL_PROGRESS);
     }
     if (state.outcome) continue;
-    const cause = dependenciesOf(service.Spec)
+    const cause = awaitedServices(service.Spec)
       .find(({ name }) => failed.has(name) && tasks.some((task) => waitsFor(task, name)));
     if (cause) {
       const message = `it waits for ${cause.name}, which has failed`;
