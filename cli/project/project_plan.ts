@@ -12,6 +12,7 @@ import { sharesOf } from "../../src/model/sharing.ts";
 import { pinnedSpec } from "../../src/model/pinned_image.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
+import { withOwnersVolumes } from "../../src/core/stack/owners_volumes.ts";
 import type { VerbContext } from "../verb.ts";
 import { oldContainers, oldNetworks } from "./compose_project.ts";
 import { digestOf, engineImage, pullImage } from "./engine_images.ts";
@@ -33,6 +34,7 @@ interface Options {
   readonly resolve: (plan: StackPlan) => Promise<StackPlan>;
 }
 
+const specsOf = ({ services }: StackPlan): ServiceSpec[] => services.map(({ spec }) => spec);
 const imageOf = (spec?: ServiceSpec): string => spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
 
 /** `takeover` is set if containers or networks of Docker Compose must make way. */
@@ -46,7 +48,12 @@ export async function projectPlan(
     ...plan,
     services: await Promise.all(plan.services.map((one) => step(context, one, takeover, options))),
   });
-  const plan = await each(await options.resolve(await each(draft, withLocalImage)), withData);
+  const named = await each(await options.resolve(await each(draft, withLocalImage)), withData);
+  const specs = withOwnersVolumes(specsOf(named), specsOf(draft));
+  const services = named.services.map((one, i) =>
+    specs[i] === one.spec ? one : withSpec(one, specs[i]!, options.observed)
+  );
+  const plan = { ...named, services };
   return takeover.containers.length + takeover.networks.length > 0 ? { plan, takeover } : { plan };
 }
 

@@ -50,6 +50,7 @@ export async function observeStack(
     client.get<ApiNetwork[]>("/networks"),
   ]);
   checkExternalNetworks(desired, networks);
+  const unlisted = await unlistedNetworks(client, services, networks);
   const byService = Map.groupBy(tasks, ({ ServiceID }) => ServiceID);
   const clusterWide = networks.filter(({ Scope }) => Scope === "swarm");
   for (const sentence of changedNetworks(desired, clusterWide)) warn(sentence);
@@ -66,7 +67,7 @@ export async function observeStack(
     engineNetworks: new Set(
       networks.filter(({ Scope }) => Scope !== "swarm").map(({ Name }) => Name),
     ),
-    networkNames: new Map(networks.map(({ Id, Name }) => [Id, Name])),
+    networkNames: new Map([...networks, ...unlisted].map(({ Id, Name }) => [Id, Name])),
     files: new Map(files.map(({ kind, name, step }) => [`${kind} ${name}`, step])),
     fileIds: new Map(
       files.flatMap(({ kind, name, current }) => current ? [[`${kind} ${name}`, current.ID]] : []),
@@ -172,4 +173,24 @@ async function compareFile(
     if (!Same) return "rotate";
   }
   return hasFileLabels(stack, file, current.Spec.Labels ?? {}) ? "none" : "labels";
+}
+
+/** The cluster's `host`, `none` and `bridge` that services use. Lists have only the engine's. */
+export async function unlistedNetworks(
+  client: ApiClient,
+  services: readonly ApiService[],
+  listed: readonly { readonly Id: string; readonly Name: string }[],
+): Promise<{ Id: string; Name: string }[]> {
+  const used = services.flatMap(({ Spec }) => Spec.TaskTemplate?.Networks ?? [])
+    .map(({ Target = "" }) => Target)
+    .filter((target) => !listed.some(({ Id, Name }) => Id === target || Name === target));
+  const found: ApiNetwork[] = [];
+  for (const id of new Set(used)) {
+    try {
+      found.push(await client.get<ApiNetwork>(`/networks/${id}`, { query: { scope: "swarm" } }));
+    } catch (error) {
+      if (!(error instanceof FleetError && error.kind === "not-found")) throw error;
+    }
+  }
+  return found.map(({ Id, Name }) => ({ Id, Name }));
 }

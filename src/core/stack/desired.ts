@@ -5,6 +5,7 @@ import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { FileRequest } from "./convert_files.ts";
 import { convertService, dropEmpty } from "./convert_service.ts";
 import { modeNetwork, predecessorsOf } from "./sharing.ts";
+import { withOwnersVolumes } from "./owners_volumes.ts";
 import { nameOf, networkName, STACK_LABEL } from "./naming.ts";
 import type { NetworkEntry, StackFile } from "./stack_file.ts";
 import { isBridge } from "./convert_networks.ts";
@@ -67,9 +68,11 @@ export function desiredStack(stack: string, file: StackFile): DesiredStack {
     externalNetworks: external.map((key) => networkName(stack, key, file))
       .concat([...modes].filter((name) => !made.includes(name))).sort(),
     files,
-    services: inOrder(file)
-      .map((name) => convertService(stack, name, file.services[name]!, file))
-      .map((spec) => rulesOf(file) === "compose" ? underCompose(spec) : spec),
+    services: withOwnersVolumes(
+      inOrder(file)
+        .map((name) => convertService(stack, name, file.services[name]!, file))
+        .map((spec) => rulesOf(file) === "compose" ? underCompose(spec) : spec),
+    ),
   };
 }
 

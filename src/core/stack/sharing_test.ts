@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { desiredStack } from "./desired.ts";
 import { exportStack } from "./export.ts";
+import { withOwnersVolumes } from "./owners_volumes.ts";
+import { unnamedVolumes, withVolumeNames } from "./unnamed_volumes.ts";
 import { load } from "./test_support.ts";
 
 const fileOf = (services: Record<string, string>): string =>
@@ -47,4 +49,11 @@ Deno.test("what cannot be shared is refused at its key", async () => {
       ["ipc: service:vpn", "ipc: private", /change that to shareable/],
     ] as const
   ) await assert.rejects(stackOf({ a, vpn }), why);
+});
+
+Deno.test("the volume of a member's image does not hide the owner's", async () => {
+  const { services } = await stackOf({ a: "", b: "volumes_from: [a]", c: "volumes_from: [a:ro]" });
+  const named = services.map((spec) => withVolumeNames(spec, ["/www"]));
+  const owners = { "/www": "s_a.www" };
+  assert.deepEqual(withOwnersVolumes(named, services).map(unnamedVolumes), [owners, owners, {}]);
 });

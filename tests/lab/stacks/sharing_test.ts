@@ -68,6 +68,13 @@ Deno.test("services that share namespaces run, restart and move together", async
       const { code, stdout, stderr } = await deploy("one");
       assert.equal(code, 0, stdout + stderr);
     });
+    await t.step("the same file changes nothing, and an export has the keys", async () => {
+      assert.doesNotMatch((await deploy("one")).stdout, /Updating/);
+      assert.match(
+        await fleet("stack export s"),
+        /network_mode: host[^]*network_mode: service:vpn/,
+      );
+    });
     await t.step("host, none, bridge and a plain container", async () => {
       assert.match(await inside("hub", "ls /sys/class/net; ps"), /docker0[^]*dockerd/);
       assert.doesNotMatch(await inside("alone", "ls /sys/class/net"), /eth|^$/);
