@@ -14,6 +14,7 @@ import { withoutHealth, withShortMonitors } from "../project/quick_look.ts";
 import type { Verdict } from "../../src/model/stack_version.ts";
 
 const POLL_MS = 300;
+const UP_POLL_MS = 125;
 /** `fleet up` confirms its first look at once, because unchanged services need no more. */
 const SECOND_LOOK_MS = 5;
 /** A takeover gives up on a service after so many failed tasks, because the project is down. */
@@ -88,8 +89,8 @@ export async function waitForStack(
           (error instanceof ApiError && error.status >= 500);
         if (!passing || ++failures > MAX_FAILURES) throw error;
       }
-      if (open().length > 0) await env.sleep(pollMs, controller.signal);
-      pollMs = POLL_MS;
+      if (open().length > 0) await env.sleep(failures > 0 ? POLL_MS : pollMs, controller.signal);
+      pollMs = goal ? UP_POLL_MS : POLL_MS;
     }
   } catch (error) {
     takeover?.throwIfAborted();
