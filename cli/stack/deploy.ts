@@ -129,8 +129,9 @@ export async function deployStack(
   const once = warningOnce(given);
   const record = new Recorder(once, input ?? await readByItsRules(once, name, flags));
   const { context, log } = record;
-  record.input = await placePaths(context, record.input, flags);
-  const { file, desired, lookup, packed = [] } = record.input;
+  const placed = await placePaths(context, record.input, flags);
+  record.input = placed;
+  const { file, desired, lookup, packed = [] } = placed;
   const stack = desired.name;
   await requireManager(context.client);
   const files = [...await prepareFiles(context, desired, lookup), ...packed];

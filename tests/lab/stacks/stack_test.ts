@@ -155,7 +155,7 @@ Deno.test("stacks are deployed, changed, rolled back and removed", async (t) => 
       });
 
       await t.step(
-        "a changed config is a new version; the old one is removed later",
+        "a changed config is a new version; the old one is kept",
         async () => {
           await write("site.conf", "second\n");
           assert.deepEqual(await diff(), [
