@@ -5,31 +5,18 @@ import { must } from "../../src/adapters/lab_hosts/process.ts";
 import { fromRoot } from "../../scripts/run.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
 import { violations } from "./support/accessibility.ts";
-import {
-  BINARY,
-  type FleetLab,
-  withFleetLab,
-} from "../lab/support/fleet_lab.ts";
-import {
-  askUi,
-  cookieOfApp,
-  UI,
-  UI_ARGS,
-} from "../lab/support/dashboard_attacks.ts";
+import { BINARY, type FleetLab, withFleetLab } from "../lab/support/fleet_lab.ts";
+import { askUi, cookieOfApp, UI, UI_ARGS } from "../lab/support/dashboard_attacks.ts";
 import { getIn, withPrometheus } from "../lab/support/prometheus.ts";
-import {
-  expressions,
-  metricsOf,
-  scraped,
-} from "../support/prometheus_names.ts";
+import { expressions, metricsOf, scraped } from "../support/prometheus_names.ts";
 import { until } from "../support/until.ts";
+import { STACK } from "./support/shop_stack.ts";
 
 const METRICS = "127.0.0.1:9323";
 const AGENT_ARGS = [...UI_ARGS, "--metrics-addr", METRICS];
 /** Folder for screenshots. Every run overwrites them. */
 const SHOTS = fromRoot("dist/screenshots");
-const EVIL =
-  '<img src=x onerror="window.hacked=1"><script>window.hacked=1</script>';
+const EVIL = '<img src=x onerror="window.hacked=1"><script>window.hacked=1</script>';
 const TIMEOUT_MS = 120_000;
 /** The highest cumulative layout shift that Core Web Vitals rates as "good". */
 const GOOD_SHIFT = 0.1;
@@ -39,17 +26,6 @@ declare global {
   var shifts: { readonly startTime: number; readonly value: number }[];
 }
 const VALUE = "the-value-of-a-secret";
-const STACK = `
-services:
-  db:
-    image: busybox
-    command: sleep 1000
-    deploy: { replicas: 1 }
-    secrets: [token]
-    networks: [back]
-secrets: { token: { file: ./token } }
-networks: { back: }
-`;
 
 const boxes = (page: Page, service: string) =>
   page.locator(`.box.tone-ok:has(.box-name:text-matches("^${service}\\\\."))`);
@@ -171,9 +147,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         "{{.ID}}",
       ))
         .trim();
-      const task = (await lab.running("web")).find(({ NodeID }) =>
-        NodeID !== undefined
-      )!;
+      const task = (await lab.running("web")).find(({ NodeID }) => NodeID !== undefined)!;
 
       await t.step(
         "a link works once, and a second attempt shows the reason",
@@ -354,9 +328,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
       await t.step(
         "a terminal opens on another node, and accepts input",
         async () => {
-          const remote = (await lab.running("web")).find(({ NodeID }) =>
-            NodeID !== task.NodeID
-          ) ??
+          const remote = (await lab.running("web")).find(({ NodeID }) => NodeID !== task.NodeID) ??
             task;
           await open(page, `#/terminal/${remote.ID}`);
           await page.waitForSelector("[data-terminal=connected]");
@@ -530,9 +502,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         await page.reload();
         await page.waitForSelector("[data-link=live]");
         const focused = () =>
-          page.evaluate(() =>
-            document.activeElement?.textContent?.trim() ?? ""
-          );
+          page.evaluate(() => document.activeElement?.textContent?.trim() ?? "");
         await page.keyboard.press("Tab");
         assert.equal(await focused(), "To the content");
         const reached = new Set<string>();
@@ -542,9 +512,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         }
         for (const name of ["Services", "Audit", "h1", "web.1"]) {
           assert.ok(
-            [...reached].some((text) =>
-              text.includes(name)
-            ),
+            [...reached].some((text) => text.includes(name)),
             `${name} is not reached`,
           );
         }
@@ -600,9 +568,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
                 return performance.now();
               });
               await open(page, hash);
-              await page.waitForFunction(() =>
-                !document.querySelector(".skeleton, .loading")
-              );
+              await page.waitForFunction(() => !document.querySelector(".skeleton, .loading"));
               if (ready[name]) await page.waitForSelector(ready[name]);
               const shifted = await page.evaluate(
                 (since) =>
@@ -689,9 +655,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         async () => {
           await withPrometheus(h1, METRICS, async () => {
             const ask = async (query: string) => {
-              const at = `http://127.0.0.1:9090/api/v1/query?query=${
-                encodeURIComponent(query)
-              }`;
+              const at = `http://127.0.0.1:9090/api/v1/query?query=${encodeURIComponent(query)}`;
               const { data } = await getIn(h1, at) as {
                 data: {
                   result: {
@@ -725,9 +689,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
                 0,
             );
             for (const { from, expr } of await expressions()) {
-              const at = `http://127.0.0.1:9090/api/v1/query?query=${
-                encodeURIComponent(expr)
-              }`;
+              const at = `http://127.0.0.1:9090/api/v1/query?query=${encodeURIComponent(expr)}`;
               const { status } = await getIn(h1, at) as { status: string };
               assert.equal(status, "success", `${from}: ${expr}`);
             }
