@@ -5,7 +5,10 @@ import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 
 const on = (host: string) => ({
-  deploy: { placement: { constraints: [`node.hostname==${host}`] } },
+  deploy: {
+    update_config: { monitor: "1s" },
+    placement: { constraints: [`node.hostname==${host}`] },
+  },
 });
 const BASE = { image: "busybox:latest", command: "sleep 9999", stop_signal: "SIGKILL" };
 const compose = (services: Record<string, object>, more = {}) =>
