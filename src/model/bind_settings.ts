@@ -14,7 +14,7 @@ export const RELABEL_LABEL = "io.fleet.relabel";
 export const SOCKET_LABEL = "fleet.socket";
 /** Has a folder for each stack whose project is on no node. */
 export const STACKS_FOLDER = "/var/lib/fleet-stacks";
-export const DOCKER_SOCKET = "/var/run/docker.sock";
+export const ENGINE_SOCKET = "/var/run/docker.sock";
 
 /**
  * What a mounted `docker.sock` shows: the bare `engine`, the API of the `node` as in Swarm, or that
@@ -26,7 +26,7 @@ export const socketView = (container: ContainerSpec | undefined): string =>
   ownLabel(container?.Labels, SOCKET_LABEL) ?? "node";
 
 export const isDockerSocket = ({ Type = "bind", Source }: Mount): boolean =>
-  Type === "bind" && (Source === DOCKER_SOCKET || Source === "/run/docker.sock");
+  Type === "bind" && (Source === ENGINE_SOCKET || Source === "/run/docker.sock");
 
 /** Whether the container gets the agent's API instead of the engine's socket that it mounts. */
 export const getsAgentSocket = (container: ContainerSpec | undefined): boolean =>

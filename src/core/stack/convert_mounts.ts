@@ -2,7 +2,7 @@ import type { Mount } from "../../model/container_spec.ts";
 import { rulesOf } from "./rules.ts";
 import { ownLabel } from "../../model/own_labels.ts";
 import {
-  DOCKER_SOCKET,
+  ENGINE_SOCKET,
   isDockerSocket,
   RELABEL_LABEL,
   SOCKET_LABEL,
@@ -18,8 +18,8 @@ import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
 export function convertMounts(stack: string, entry: ServiceEntry, file: StackFile): Mount[] {
   return [
     ...(entry.volumes ?? []).map((use) => convertVolume(stack, use, file)),
-    ...(entry.use_api_socket && !entry.volumes?.some(({ target }) => target === DOCKER_SOCKET)
-      ? [{ Type: "bind", Source: DOCKER_SOCKET, Target: DOCKER_SOCKET }]
+    ...(entry.use_api_socket && !entry.volumes?.some(({ target }) => target === ENGINE_SOCKET)
+      ? [{ Type: "bind", Source: ENGINE_SOCKET, Target: ENGINE_SOCKET }]
       : []),
     ...(entry.tmpfs ?? []).filter(fitsMount).map(convertTmpfs),
   ];

@@ -1,4 +1,5 @@
 import type { ServiceSpec, TaskSpec } from "../../model/service_spec.ts";
+import { partOf } from "../../model/packed_files.ts";
 import { plainVolumes, withPlainVolumes } from "../../model/plain_volumes.ts";
 import { STACK_SIZE_LABEL } from "../../model/compose_labels.ts";
 import { rulesOfServices } from "./rules.ts";
@@ -196,6 +197,7 @@ function compared(plan: ServicePlan, observed: ObservedStack): ServicePlan {
   const changes = [
     ...specDifferences(byName(betweenRuns(current.Spec, spec), observed), byName(spec, observed)),
     ...rotated(spec, observed),
+    ...packedChanges(current.Spec, spec),
   ];
   const replaced = changes.some((change) => change.replaces);
   return {
@@ -267,7 +269,9 @@ function byName(spec: ServiceSpec, { networkNames, fileIds }: ObservedStack): Se
       ContainerSpec: {
         ...task.ContainerSpec,
         Privileges: { ...privileges, CredentialSpec: credentials },
-        Secrets: (task.ContainerSpec?.Secrets ?? []).map(({ SecretID, SecretName, ...rest }) => ({
+        Secrets: (task.ContainerSpec?.Secrets ?? []).filter(({ File }) => !partOf(File?.Name)).map((
+          { SecretID, SecretName, ...rest },
+        ) => ({
           ...rest,
           SecretName: versioned("secret", SecretName, SecretID),
         })),
@@ -278,6 +282,24 @@ function byName(spec: ServiceSpec, { networkNames, fileIds }: ObservedStack): Se
       },
     },
   };
+}
+
+/** The changes of the project's files that travel with a service. New content has a new name. */
+function packedChanges(before: ServiceSpec, after: ServiceSpec): FieldChange[] {
+  const namesOf = ({ TaskTemplate }: ServiceSpec) =>
+    new Map((TaskTemplate?.ContainerSpec?.Secrets ?? []).flatMap(({ File, SecretName }) => {
+      const found = partOf(File?.Name);
+      return found?.part === 0 ? [[found.target, SecretName] as const] : [];
+    }));
+  const [old, next] = [namesOf(before), namesOf(after)];
+  return [...new Set([...old.keys(), ...next.keys()])].sort()
+    .filter((target) => old.get(target) !== next.get(target))
+    .map((target) => ({
+      field: `mount ${target}`,
+      before: "",
+      after: next.has(target) ? "new content from the project" : "no longer sent",
+      replaces: true,
+    }));
 }
 
 function rotated(spec: ServiceSpec, observed: ObservedStack): FieldChange[] {

@@ -72,7 +72,10 @@ Deno.test("the paths of a project", async (t) => {
     await t.step("only a change redeploys, and a rollback brings the old files back", async () => {
       assert.doesNotMatch(await up("touch static/run"), /Updating|Creating/);
       const db = await container("shop_db");
-      await up("sed -i s/one/two/ static/run; echo second >app.conf");
+      const said = await up(
+        "sed -i s/one/two/ static/run; echo second >app.conf; fleet stack diff shop",
+      );
+      assert.match(said, /mount \/static: new content from the project/);
       assert.equal(await inside("shop_web", "/static/run; cat /app.conf"), "two\nsecond");
       await lab.fleet("h1", "stack", "rollback", "-y", "shop");
       assert.equal(await inside("shop_web", "/static/run; cat /app.conf"), "one\nfirst");
