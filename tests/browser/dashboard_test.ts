@@ -10,7 +10,6 @@ import { askUi, cookieOfApp, UI, UI_ARGS } from "../lab/support/dashboard_attack
 import { getIn, withPrometheus } from "../lab/support/prometheus.ts";
 import { expressions, metricsOf, scraped } from "../support/prometheus_names.ts";
 import { until } from "../support/until.ts";
-import { STACK } from "./support/shop_stack.ts";
 
 const METRICS = "127.0.0.1:9323";
 const AGENT_ARGS = [...UI_ARGS, "--metrics-addr", METRICS];
@@ -26,6 +25,17 @@ declare global {
   var shifts: { readonly startTime: number; readonly value: number }[];
 }
 const VALUE = "the-value-of-a-secret";
+const STACK = `
+services:
+  db:
+    image: busybox
+    command: sleep 1000
+    deploy: { replicas: 1 }
+    secrets: [token]
+    networks: [back]
+secrets: { token: { file: ./token } }
+networks: { back: }
+`;
 
 const boxes = (page: Page, service: string) =>
   page.locator(`.box.tone-ok:has(.box-name:text-matches("^${service}\\\\."))`);
@@ -48,11 +58,7 @@ const open = async (page: Page, hash: string) => {
 };
 
 /** Calls `begin` and returns the milliseconds until the page contains the element. */
-async function timed(
-  page: Page,
-  selector: string,
-  begin: () => Promise<void> | void,
-) {
+async function timed(page: Page, selector: string, begin: () => Promise<void> | void) {
   const started = performance.now();
   await begin();
   await page.waitForSelector(selector, { timeout: TIMEOUT_MS });
@@ -73,15 +79,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
       "1s",
     ];
     const back = ["--rollback-parallelism", "0", "--rollback-monitor", "1s"];
-    const create = [
-      "service",
-      "create",
-      "-q",
-      "--no-resolve-image",
-      ...quick,
-      ...back,
-      "--name",
-    ];
+    const create = ["service", "create", "-q", "--no-resolve-image", ...quick, ...back, "--name"];
     await lab.fleet(
       "h1",
       ...create,
@@ -122,42 +120,28 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
     );
     const browser = await launchBrowser(h1.layout.namespace);
     try {
-      const context = await browser.newContext({
-        viewport: { width: 1280, height: 860 },
-      });
+      const context = await browser.newContext({ viewport: { width: 1280, height: 860 } });
       const url = await link(lab);
       await context.addInitScript(() => {
         globalThis.shifts = [];
         new PerformanceObserver((list) => {
           for (const entry of list.getEntries()) {
-            const { startTime, value } = entry as PerformanceEntry & {
-              readonly value: number;
-            };
+            const { startTime, value } = entry as PerformanceEntry & { readonly value: number };
             shifts.push({ startTime, value });
           }
         }).observe({ type: "layout-shift" });
       });
       const { page, complaints } = await logIn(context, url);
-      const web = (await lab.fleet(
-        "h1",
-        "service",
-        "inspect",
-        "web",
-        "--format",
-        "{{.ID}}",
-      ))
+      const web = (await lab.fleet("h1", "service", "inspect", "web", "--format", "{{.ID}}"))
         .trim();
       const task = (await lab.running("web")).find(({ NodeID }) => NodeID !== undefined)!;
 
-      await t.step(
-        "a link works once, and a second attempt shows the reason",
-        async () => {
-          const stranger = await (await browser.newContext()).newPage();
-          await stranger.goto(url);
-          await stranger.waitForSelector("text=used already");
-          await stranger.context().close();
-        },
-      );
+      await t.step("a link works once, and a second attempt shows the reason", async () => {
+        const stranger = await (await browser.newContext()).newPage();
+        await stranger.goto(url);
+        await stranger.waitForSelector("text=used already");
+        await stranger.context().close();
+      });
 
       await t.step(
         "an app on another port gets the cookie, but no access",
@@ -166,25 +150,11 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
           const cookie = await cookieOfApp(h1, async (url) => {
             await tab.goto(url);
             // The app's page also cannot read the session's secret from `localStorage`.
-            assert.equal(
-              await tab.evaluate(() => localStorage.getItem("session")),
-              null,
-            );
+            assert.equal(await tab.evaluate(() => localStorage.getItem("session")), null);
           });
           await tab.close();
-          assert.match(
-            cookie,
-            /^fleet-session=/,
-            "browsers send it to every port",
-          );
-          for (
-            const path of [
-              "/session",
-              "/live/snapshot",
-              "/api/services",
-              "/api/fleet/audit",
-            ]
-          ) {
+          assert.match(cookie, /^fleet-session=/, "browsers send it to every port");
+          for (const path of ["/session", "/live/snapshot", "/api/services", "/api/fleet/audit"]) {
             const { status, body } = await askUi(h1, path, { cookie });
             assert.equal(status, 403, `${path}: ${body}`);
             assert.match(body, /the cookie alone opens nothing/);
@@ -192,54 +162,42 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         },
       );
 
-      await t.step(
-        "a session survives a reload, and works in other tabs",
-        async () => {
-          await page.reload();
-          await page.waitForSelector("[data-link=live]");
-          const other = await logIn(context, `${UI}/#/services`);
-          assert.equal(await other.page.textContent("h1"), "Services");
-          // A read-only link that is opened in one tab makes all tabs read-only.
-          await other.page.goto(await link(lab, "--read-only"));
-          await other.page.waitForSelector("button[title^=read-only]");
-          await page.waitForSelector("button[title^=read-only]");
-          await page.goto(await link(lab));
-          await other.page.waitForSelector("button[title^=operator]");
-          await page.waitForSelector("[data-link=live]");
-          // Logging out reloads the tab. Wait for that: closing a tab while it loads can hang.
-          await Promise.all([
-            other.page.waitForEvent("load"),
-            other.page.click("button[title^=operator]"),
-          ]);
-          await other.page.waitForSelector("text=You are not logged in");
-          await page.waitForSelector("text=You are not logged in");
-          assert.deepEqual(other.complaints, []);
-          await other.page.close();
-          await page.goto(await link(lab));
-          await page.waitForSelector("[data-link=live]");
-        },
-      );
+      await t.step("a session survives a reload, and works in other tabs", async () => {
+        await page.reload();
+        await page.waitForSelector("[data-link=live]");
+        const other = await logIn(context, `${UI}/#/services`);
+        assert.equal(await other.page.textContent("h1"), "Services");
+        // A read-only link that is opened in one tab makes all tabs read-only.
+        await other.page.goto(await link(lab, "--read-only"));
+        await other.page.waitForSelector("button[title^=read-only]");
+        await page.waitForSelector("button[title^=read-only]");
+        await page.goto(await link(lab));
+        await other.page.waitForSelector("button[title^=operator]");
+        await page.waitForSelector("[data-link=live]");
+        // Logging out reloads the tab. Wait for that: closing a tab while it loads can hang.
+        await Promise.all([
+          other.page.waitForEvent("load"),
+          other.page.click("button[title^=operator]"),
+        ]);
+        await other.page.waitForSelector("text=You are not logged in");
+        await page.waitForSelector("text=You are not logged in");
+        assert.deepEqual(other.complaints, []);
+        await other.page.close();
+        await page.goto(await link(lab));
+        await page.waitForSelector("[data-link=live]");
+      });
 
       await t.step(
         "a service is scaled after a preview, with its progress shown",
         async () => {
           await open(page, "#/");
           await boxes(page, "web").nth(2).waitFor();
-          assert.match(
-            (await page.textContent(".problems"))!,
-            /too-big.*no suitable node/s,
-          );
-          assert.match(
-            (await page.textContent("[data-tolerance]"))!,
-            /Leader h1.*1 manager/,
-          );
+          assert.match((await page.textContent(".problems"))!, /too-big.*no suitable node/s);
+          assert.match((await page.textContent("[data-tolerance]"))!, /Leader h1.*1 manager/);
           await open(page, `#/service/${web}`);
           await page.click("text=Scale…");
           await page.fill("dialog input", "5");
-          assert.match(
-            (await page.textContent(".plan"))!,
-            /2 more tasks will start; 3 run now/,
-          );
+          assert.match((await page.textContent(".plan"))!, /2 more tasks will start; 3 run now/);
           await page.click("text=Scale to 5");
           await page.waitForSelector("text=5 of 5 running");
           await open(page, "#/");
@@ -247,50 +205,29 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         },
       );
 
-      await t.step(
-        "the page shows an update's progress, and can roll it back",
-        async () => {
-          await open(page, `#/service/${web}`);
-          // Watch the page while the command runs, because the update may end before the command
-          // does.
-          await Promise.all([
-            page.waitForSelector(".update:has-text('updating')"),
-            lab.fleet(
-              "h1",
-              "service",
-              "update",
-              "-d",
-              "-q",
-              "--env-add",
-              "A=1",
-              "web",
-            ),
-          ]);
-          await page.waitForSelector(".update:has-text('completed')", {
-            timeout: TIMEOUT_MS,
-          });
-          await page.click("text=Roll back…");
-          await page.click(".diff >> text=Show values");
-          await page.waitForSelector(".diff:has-text('A=1')");
-          await page.click("dialog button.danger");
-          await page.waitForSelector(".update:has-text('rollback completed')", {
-            timeout: TIMEOUT_MS,
-          });
-        },
-      );
+      await t.step("the page shows an update's progress, and can roll it back", async () => {
+        await open(page, `#/service/${web}`);
+        // Watch the page while the command runs, because the update may end before the command
+        // does.
+        await Promise.all([
+          page.waitForSelector(".update:has-text('updating')"),
+          lab.fleet("h1", "service", "update", "-d", "-q", "--env-add", "A=1", "web"),
+        ]);
+        await page.waitForSelector(".update:has-text('completed')", { timeout: TIMEOUT_MS });
+        await page.click("text=Roll back…");
+        await page.click(".diff >> text=Show values");
+        await page.waitForSelector(".diff:has-text('A=1')");
+        await page.click("dialog button.danger");
+        await page.waitForSelector(".update:has-text('rollback completed')", {
+          timeout: TIMEOUT_MS,
+        });
+      });
 
       await t.step(
         "a node's page shows its state, and a service's page the nodes that answer its port",
         async () => {
           for (const host of [h1, h2]) {
-            const id = (await lab.fleet(
-              "h1",
-              "node",
-              "inspect",
-              host.name,
-              "--format",
-              "{{.ID}}",
-            ))
+            const id = (await lab.fleet("h1", "node", "inspect", host.name, "--format", "{{.ID}}"))
               .trim();
             await open(page, `#/node/${id}`);
             const fact = async (name: string, words: RegExp) => {
@@ -315,185 +252,112 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
             await page.waitForSelector("text=Drain…");
           }
           await open(page, `#/service/${web}`);
-          await page.waitForSelector(
-            `text=answered by: h1 (${h1.address}), h2 (${h2.address})`,
-          );
+          await page.waitForSelector(`text=answered by: h1 (${h1.address}), h2 (${h2.address})`);
           await open(page, "#/networks");
-          await page.waitForSelector(
-            "tr:has-text('ingress') >> text=/^\\d+ of \\d+$/",
-          );
+          await page.waitForSelector("tr:has-text('ingress') >> text=/^\\d+ of \\d+$/");
         },
       );
 
-      await t.step(
-        "a terminal opens on another node, and accepts input",
-        async () => {
-          const remote = (await lab.running("web")).find(({ NodeID }) => NodeID !== task.NodeID) ??
-            task;
-          await open(page, `#/terminal/${remote.ID}`);
-          await page.waitForSelector("[data-terminal=connected]");
-          await page.keyboard.type("echo $((6*7))-$(hostname)\n");
-          const container = remote.Status.ContainerStatus!.ContainerID!.slice(
-            0,
-            12,
-          );
-          await page.waitForSelector(`.xterm:has-text("42-${container}")`);
-        },
-      );
+      await t.step("a terminal opens on another node, and accepts input", async () => {
+        const remote = (await lab.running("web")).find(({ NodeID }) => NodeID !== task.NodeID) ??
+          task;
+        await open(page, `#/terminal/${remote.ID}`);
+        await page.waitForSelector("[data-terminal=connected]");
+        await page.keyboard.type("echo $((6*7))-$(hostname)\n");
+        const container = remote.Status.ContainerStatus!.ContainerID!.slice(0, 12);
+        await page.waitForSelector(`.xterm:has-text("42-${container}")`);
+      });
 
-      await t.step(
-        "logs of all nodes are merged, and hostile lines are only text",
-        async () => {
-          await open(page, `#/logs/service/${web}`);
-          await page.waitForSelector(".log-line:has-text('hello from')");
-          await page.fill("input[type=search]", "no such line");
-          await page.waitForSelector("text=No line has this");
-          const id = (await lab.fleet(
-            "h1",
-            "service",
-            "inspect",
-            "evil",
-            "--format",
-            "{{.ID}}",
-          ))
-            .trim();
-          await open(page, `#/logs/service/${id}`);
-          await page.waitForSelector(".log-line:has-text('<script>')");
-          await page.waitForSelector(".log-line:has-text('red')");
-          assert.doesNotMatch((await page.textContent(".log"))!, /\[31m/);
-          assert.ok((await page.textContent(".log"))!.length < 500_000);
-          await open(page, `#/service/${id}`);
-          await page.waitForSelector("code:has-text('onerror')");
-          assert.equal(await page.evaluate("window.hacked"), undefined);
-        },
-      );
+      await t.step("logs of all nodes are merged, and hostile lines are only text", async () => {
+        await open(page, `#/logs/service/${web}`);
+        await page.waitForSelector(".log-line:has-text('hello from')");
+        await page.fill("input[type=search]", "no such line");
+        await page.waitForSelector("text=No line has this");
+        const id = (await lab.fleet("h1", "service", "inspect", "evil", "--format", "{{.ID}}"))
+          .trim();
+        await open(page, `#/logs/service/${id}`);
+        await page.waitForSelector(".log-line:has-text('<script>')");
+        await page.waitForSelector(".log-line:has-text('red')");
+        assert.doesNotMatch((await page.textContent(".log"))!, /\[31m/);
+        assert.ok((await page.textContent(".log"))!.length < 500_000);
+        await open(page, `#/service/${id}`);
+        await page.waitForSelector("code:has-text('onerror')");
+        assert.equal(await page.evaluate("window.hacked"), undefined);
+      });
 
-      await t.step(
-        "a read-only session can neither change nor type anything",
-        async () => {
-          const watcher = await logIn(
-            await browser.newContext(),
-            await link(lab, "--read-only"),
-          );
-          await open(watcher.page, `#/service/${web}`);
-          await watcher.page.waitForSelector("text=5 of 5 running");
-          assert.equal(await watcher.page.locator("text=Scale…").count(), 0);
-          const status = await watcher.page.evaluate(async (id) => {
-            const answer = await fetch(`/api/services/${id}/update?version=1`, {
-              method: "POST",
-              headers: { "x-fleet-csrf": localStorage.getItem("session")! },
-              body: "{}",
-            });
-            return answer.status;
-          }, web);
-          assert.equal(status, 403);
-          await watcher.page.context().close();
-        },
-      );
-
-      await t.step(
-        "a compose file is compared with the running stack",
-        async () => {
-          await open(page, "#/stacks/new");
-          await page.fill("input[placeholder=shop]", "shop");
-          await page.setInputFiles("input[type=file]", {
-            name: "compose.yaml",
-            mimeType: "application/yaml",
-            buffer: Buffer.from(STACK),
+      await t.step("a read-only session can neither change nor type anything", async () => {
+        const watcher = await logIn(await browser.newContext(), await link(lab, "--read-only"));
+        await open(watcher.page, `#/service/${web}`);
+        await watcher.page.waitForSelector("text=5 of 5 running");
+        assert.equal(await watcher.page.locator("text=Scale…").count(), 0);
+        const status = await watcher.page.evaluate(async (id) => {
+          const answer = await fetch(`/api/services/${id}/update?version=1`, {
+            method: "POST",
+            headers: { "x-fleet-csrf": localStorage.getItem("session")! },
+            body: "{}",
           });
-          await page.waitForSelector(
-            "[data-plan]:has-text('service shop_db: is created')",
-          );
-          await page.waitForSelector(
-            ".failure:has-text('secret shop_token does not exist')",
-          );
-          const folder = await Deno.makeTempDir({ prefix: "fleet-stack-" });
-          await Deno.writeTextFile(`${folder}/token`, VALUE);
-          await Deno.writeTextFile(`${folder}/compose.yaml`, STACK);
-          const deploy = [
-            "stack",
-            "deploy",
-            "-d",
-            "--resolve-image",
-            "never",
-            "-c",
-          ];
-          await lab.fleet("h1", ...deploy, `${folder}/compose.yaml`, "shop");
-          await Deno.remove(folder, { recursive: true });
-          // The cluster stores a stack's compose file even if the stack was deployed from the command
-          // line.
-          await open(page, "#/stack/shop");
-          await page.waitForSelector(
-            "tr:has-text('shop_db'):has-text('1 of 1')",
-          );
-          await page.waitForSelector(
-            "tr:has-text('1 (now)'):has-text('root (uid 0)')",
-          );
-          await open(page, "#/stack/shop/edit");
-          await page.waitForFunction(() =>
-            document.querySelector("textarea")?.value.includes("db:")
-          );
-          await page.fill(
-            "textarea",
-            STACK.replace("replicas: 1", "replicas: 3, labels: [a=$UNSET]"),
-          );
-          await page.waitForSelector("[data-plan]:has-text('Replicas')");
-          assert.match(
-            (await page.textContent("[data-plan]"))!,
-            /shop_db[^]*1[^]*3/,
-          );
-          await page.click("button:text-is('Deploy')");
-          await page.waitForSelector(
-            "tr:has-text('shop_db'):has-text('3 of 3')",
-          );
-          assert.match(
-            await lab.fleet("h1", "stack", "history", "shop"),
-            /^2 .*dashboard \(operator/m,
-          );
-          await page.waitForSelector(
-            "[data-record]:has-text('2: converged'):has-text('UNSET')",
-          );
-          await page.click("a:text('Roll back to this')");
-          await page.waitForSelector(
-            "p:has-text('version 1 has no digest of busybox')",
-          );
-          await open(page, "#/stack/shop");
-          await lab.fleet(
-            "h1",
-            "stack",
-            "rollback",
-            "--yes",
-            "--quiet",
-            "shop",
-          );
-          await page.waitForSelector(
-            "tr:has-text('shop_db'):has-text('1 of 1')",
-          );
-        },
-      );
+          return answer.status;
+        }, web);
+        assert.equal(status, 403);
+        await watcher.page.context().close();
+      });
 
-      await t.step(
-        "secrets and networks are shown with their users, without values",
-        async () => {
-          await open(page, "#/files");
-          await page.waitForSelector(
-            "tr:has-text('shop_token'):has-text('shop_db')",
-          );
-          await open(page, "#/networks");
-          await page.waitForSelector(
-            "tr:has-text('shop_back'):has-text('shop_db')",
-          );
-          await page.waitForSelector("tr:has-text('ingress'):has-text('web')");
-          const whole = await page.evaluate(async () => {
-            const headers = {
-              "x-fleet-csrf": localStorage.getItem("session")!,
-            };
-            return await (await fetch("/live/snapshot", { headers })).text();
-          });
-          assert.match(whole, /shop_token/);
-          assert.ok(!whole.includes(VALUE) && !whole.includes(btoa(VALUE)));
-        },
-      );
+      await t.step("a compose file is compared with the running stack", async () => {
+        await open(page, "#/stacks/new");
+        await page.fill("input[placeholder=shop]", "shop");
+        await page.setInputFiles("input[type=file]", {
+          name: "compose.yaml",
+          mimeType: "application/yaml",
+          buffer: Buffer.from(STACK),
+        });
+        await page.waitForSelector("[data-plan]:has-text('service shop_db: is created')");
+        await page.waitForSelector(".failure:has-text('secret shop_token does not exist')");
+        const folder = await Deno.makeTempDir({ prefix: "fleet-stack-" });
+        await Deno.writeTextFile(`${folder}/token`, VALUE);
+        await Deno.writeTextFile(`${folder}/compose.yaml`, STACK);
+        const deploy = ["stack", "deploy", "-d", "--resolve-image", "never", "-c"];
+        await lab.fleet("h1", ...deploy, `${folder}/compose.yaml`, "shop");
+        await Deno.remove(folder, { recursive: true });
+        // The cluster stores a stack's compose file even if the stack was deployed from the command
+        // line.
+        await open(page, "#/stack/shop");
+        await page.waitForSelector("tr:has-text('shop_db'):has-text('1 of 1')");
+        await page.waitForSelector("tr:has-text('1 (now)'):has-text('root (uid 0)')");
+        await open(page, "#/stack/shop/edit");
+        await page.waitForFunction(() => document.querySelector("textarea")?.value.includes("db:"));
+        await page.fill(
+          "textarea",
+          STACK.replace("replicas: 1", "replicas: 3, labels: [a=$UNSET]"),
+        );
+        await page.waitForSelector("[data-plan]:has-text('Replicas')");
+        assert.match((await page.textContent("[data-plan]"))!, /shop_db[^]*1[^]*3/);
+        await page.click("button:text-is('Deploy')");
+        await page.waitForSelector("tr:has-text('shop_db'):has-text('3 of 3')");
+        assert.match(
+          await lab.fleet("h1", "stack", "history", "shop"),
+          /^2 .*dashboard \(operator/m,
+        );
+        await page.waitForSelector("[data-record]:has-text('2: converged'):has-text('UNSET')");
+        await page.click("a:text('Roll back to this')");
+        await page.waitForSelector("p:has-text('version 1 has no digest of busybox')");
+        await open(page, "#/stack/shop");
+        await lab.fleet("h1", "stack", "rollback", "--yes", "--quiet", "shop");
+        await page.waitForSelector("tr:has-text('shop_db'):has-text('1 of 1')");
+      });
+
+      await t.step("secrets and networks are shown with their users, without values", async () => {
+        await open(page, "#/files");
+        await page.waitForSelector("tr:has-text('shop_token'):has-text('shop_db')");
+        await open(page, "#/networks");
+        await page.waitForSelector("tr:has-text('shop_back'):has-text('shop_db')");
+        await page.waitForSelector("tr:has-text('ingress'):has-text('web')");
+        const whole = await page.evaluate(async () => {
+          const headers = { "x-fleet-csrf": localStorage.getItem("session")! };
+          return await (await fetch("/live/snapshot", { headers })).text();
+        });
+        assert.match(whole, /shop_token/);
+        assert.ok(!whole.includes(VALUE) && !whole.includes(btoa(VALUE)));
+      });
 
       await t.step("the keyboard alone is enough for everything", async () => {
         await open(page, "#/");
@@ -511,10 +375,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
           reached.add(await focused());
         }
         for (const name of ["Services", "Audit", "h1", "web.1"]) {
-          assert.ok(
-            [...reached].some((text) => text.includes(name)),
-            `${name} is not reached`,
-          );
+          assert.ok([...reached].some((text) => text.includes(name)), `${name} is not reached`);
         }
         await open(page, `#/service/${web}`);
         await page.focus("text=Scale…");
@@ -525,81 +386,60 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         assert.equal(await focused(), "Scale…");
       });
 
-      await t.step(
-        "every page is accessible, in light and in dark, wide and narrow",
-        async () => {
-          await Deno.mkdir(SHOTS, { recursive: true });
-          const [shown] = await lab.running("web");
-          /**
-           * Some pages show their heading before their data has loaded. This maps each such page to a
-           * selector that matches once the data is shown.
-           */
-          const ready: Record<string, string> = {
-            logs: ".log-line",
-            terminal: "[data-terminal=connected]",
-            events: "td",
-            node: "dd:text('days left')",
-          };
-          const pages = {
-            topology: "#/",
-            services: "#/services",
-            service: `#/service/${web}`,
-            stacks: "#/stacks",
-            nodes: "#/nodes",
-            node: `#/node/${task.NodeID}`,
-            networks: "#/networks",
-            files: "#/files",
-            logs: `#/logs/service/${web}`,
-            terminal: `#/terminal/${shown!.ID}`,
-            events: "#/events",
-            audit: "#/audit",
-          };
-          for (
-            const [theme, width] of [["light", 1280], ["dark", 390]] as const
-          ) {
-            await page.emulateMedia({ colorScheme: theme });
-            await page.setViewportSize({ width, height: 860 });
-            for (const [name, hash] of Object.entries(pages)) {
-              const since = await page.evaluate(async () => {
-                // Wait two frames, because the resize itself shifts the layout in the next frame.
-                for (let i = 0; i < 2; i++) {
-                  await new Promise((done) => requestAnimationFrame(done));
-                }
-                return performance.now();
-              });
-              await open(page, hash);
-              await page.waitForFunction(() => !document.querySelector(".skeleton, .loading"));
-              if (ready[name]) await page.waitForSelector(ready[name]);
-              const shifted = await page.evaluate(
-                (since) =>
-                  shifts.reduce(
-                    (sum, s) => s.startTime < since ? sum : sum + s.value,
-                    0,
-                  ),
-                since,
-              );
-              assert.ok(
-                shifted <= GOOD_SHIFT,
-                `${name} in ${theme}: layout shift ${shifted}`,
-              );
-              await page.screenshot({
-                path: `${SHOTS}/${name}-${theme}-${width}.png`,
-              });
-              assert.deepEqual(
-                await violations(page),
-                [],
-                `${name} in ${theme}`,
-              );
-              const sideways = await page.evaluate(() =>
-                document.documentElement.scrollWidth -
-                document.documentElement.clientWidth
-              );
-              assert.equal(sideways, 0, `${name} scrolls sideways at ${width}`);
-            }
+      await t.step("every page is accessible, in light and in dark, wide and narrow", async () => {
+        await Deno.mkdir(SHOTS, { recursive: true });
+        const [shown] = await lab.running("web");
+        /**
+         * Some pages show their heading before their data has loaded. This maps each such page to a
+         * selector that matches once the data is shown.
+         */
+        const ready: Record<string, string> = {
+          logs: ".log-line",
+          terminal: "[data-terminal=connected]",
+          events: "td",
+          node: "dd:text('days left')",
+        };
+        const pages = {
+          topology: "#/",
+          services: "#/services",
+          service: `#/service/${web}`,
+          stacks: "#/stacks",
+          nodes: "#/nodes",
+          node: `#/node/${task.NodeID}`,
+          networks: "#/networks",
+          files: "#/files",
+          logs: `#/logs/service/${web}`,
+          terminal: `#/terminal/${shown!.ID}`,
+          events: "#/events",
+          audit: "#/audit",
+        };
+        for (const [theme, width] of [["light", 1280], ["dark", 390]] as const) {
+          await page.emulateMedia({ colorScheme: theme });
+          await page.setViewportSize({ width, height: 860 });
+          for (const [name, hash] of Object.entries(pages)) {
+            const since = await page.evaluate(async () => {
+              // Wait two frames, because the resize itself shifts the layout in the next frame.
+              for (let i = 0; i < 2; i++) await new Promise((done) => requestAnimationFrame(done));
+              return performance.now();
+            });
+            await open(page, hash);
+            await page.waitForFunction(() => !document.querySelector(".skeleton, .loading"));
+            if (ready[name]) await page.waitForSelector(ready[name]);
+            const shifted = await page.evaluate(
+              (since) => shifts.reduce((sum, s) => s.startTime < since ? sum : sum + s.value, 0),
+              since,
+            );
+            assert.ok(shifted <= GOOD_SHIFT, `${name} in ${theme}: layout shift ${shifted}`);
+            await page.screenshot({ path: `${SHOTS}/${name}-${theme}-${width}.png` });
+            assert.deepEqual(await violations(page), [], `${name} in ${theme}`);
+            const sideways = await page.evaluate(() =>
+              document.documentElement.scrollWidth - document.documentElement.clientWidth
+            );
+            assert.equal(sideways, 0, `${name} scrolls sideways at ${width}`);
           }
-          await page.setViewportSize({ width: 1280, height: 860 });
-        },
-      );
+        }
+        await page.setViewportSize({ width: 1280, height: 860 });
+      });
 
       await t.step("the audit log shows who changed what", async () => {
         const lines = await lab.fleet(
@@ -609,29 +449,23 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
           "{{.Actor}} {{.Action}} {{.Object}} {{.Result}}",
         );
         assert.match(lines, /^root \(uid 0\) service\.create web done$/m);
-        assert.match(
-          lines,
-          /^dashboard \(operator of root \(uid 0\)\) service\.update web done$/m,
-        );
+        assert.match(lines, /^dashboard \(operator of root \(uid 0\)\) service\.update web done$/m);
         assert.match(
           lines,
           /^dashboard \(operator of root \(uid 0\)\) terminal\.open web\.\d\S* done$/m,
         );
         await lab.try("h1", ...create, "web", "-d", "busybox");
-        await until(
-          "the refusal is noted",
-          async () =>
-            /service\.create web .*name conflict/.test(
-              await lab.fleet(
-                "h1",
-                "audit",
-                "--filter",
-                "result=refused",
-                "--format",
-                "{{.Action}} {{.Object}} {{.Result}}",
-              ),
+        await until("the refusal is noted", async () =>
+          /service\.create web .*name conflict/.test(
+            await lab.fleet(
+              "h1",
+              "audit",
+              "--filter",
+              "result=refused",
+              "--format",
+              "{{.Action}} {{.Object}} {{.Result}}",
             ),
-        );
+          ));
       });
 
       await t.step("events include past ones, with reasons", async () => {
@@ -650,117 +484,70 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         assert.match(events, / task update .*error=no suitable node/);
       });
 
-      await t.step(
-        "a real Prometheus scrapes the metrics and discovers the nodes",
-        async () => {
-          await withPrometheus(h1, METRICS, async () => {
-            const ask = async (query: string) => {
-              const at = `http://127.0.0.1:9090/api/v1/query?query=${encodeURIComponent(query)}`;
-              const { data } = await getIn(h1, at) as {
-                data: {
-                  result: {
-                    metric: Record<string, string>;
-                    value: [number, string];
-                  }[];
-                };
-              };
-              return data.result;
+      await t.step("a real Prometheus scrapes the metrics and discovers the nodes", async () => {
+        await withPrometheus(h1, METRICS, async () => {
+          const ask = async (query: string) => {
+            const at = `http://127.0.0.1:9090/api/v1/query?query=${encodeURIComponent(query)}`;
+            const { data } = await getIn(h1, at) as {
+              data: { result: { metric: Record<string, string>; value: [number, string] }[] };
             };
-            await until(
-              "targets found in both ways",
-              async () =>
-                (await ask('up{job="fleet"} == 1')).length === 1 &&
-                (await ask('up{job="found"}')).length === 2,
-              90_000,
-              500,
-            );
-            assert.equal(
-              (await ask('fleet_service_replicas_running{service="web"}'))[0]!
-                .value[1],
-              "5",
-            );
-            assert.equal((await ask("fleet_raft_leader"))[0]!.value[1], "1");
-            assert.ok(
-              Number(
-                (await ask(
-                  'fleet_scheduler_refusals_total{reason="resources"}',
-                ))[0]!.value[1],
-              ) >
-                0,
-            );
-            for (const { from, expr } of await expressions()) {
-              const at = `http://127.0.0.1:9090/api/v1/query?query=${encodeURIComponent(expr)}`;
-              const { status } = await getIn(h1, at) as { status: string };
-              assert.equal(status, "success", `${from}: ${expr}`);
-            }
-            const rules = await getIn(
-              h1,
-              "http://127.0.0.1:9090/api/v1/rules",
-            ) as {
-              data: {
-                groups: { rules: { health: string; lastError?: string }[] }[];
-              };
-            };
-            for (
-              const rule of rules.data.groups.flatMap((group) => group.rules)
-            ) {
-              assert.notEqual(rule.health, "err", rule.lastError);
-            }
-          });
-          const text = await getIn(h1, `http://${METRICS}/metrics`) as string;
-          await must(["promtool", "check", "metrics"], { stdin: text });
-          const there = scraped(text);
+            return data.result;
+          };
+          await until(
+            "targets found in both ways",
+            async () =>
+              (await ask('up{job="fleet"} == 1')).length === 1 &&
+              (await ask('up{job="found"}')).length === 2,
+            90_000,
+            500,
+          );
+          assert.equal(
+            (await ask('fleet_service_replicas_running{service="web"}'))[0]!.value[1],
+            "5",
+          );
+          assert.equal((await ask("fleet_raft_leader"))[0]!.value[1], "1");
+          assert.ok(
+            Number((await ask('fleet_scheduler_refusals_total{reason="resources"}'))[0]!.value[1]) >
+              0,
+          );
           for (const { from, expr } of await expressions()) {
-            for (const name of metricsOf(expr)) {
-              assert.ok(there.has(name), `${from}: no ${name}`);
-            }
+            const at = `http://127.0.0.1:9090/api/v1/query?query=${encodeURIComponent(expr)}`;
+            const { status } = await getIn(h1, at) as { status: string };
+            assert.equal(status, "success", `${from}: ${expr}`);
           }
-          assert.match(
-            text,
-            /^fleet_mesh_backend\{backend="(nftables|ipvs)"\} 1$/m,
-          );
-          assert.match(text, /^fleet_mesh_virtual_servers\{kind="port"\} 1$/m);
-          assert.match(
-            text,
-            /^fleet_mesh_real_servers\{kind="port",weight="1"\} 5$/m,
-          );
-        },
-      );
+          const rules = await getIn(h1, "http://127.0.0.1:9090/api/v1/rules") as {
+            data: { groups: { rules: { health: string; lastError?: string }[] }[] };
+          };
+          for (const rule of rules.data.groups.flatMap((group) => group.rules)) {
+            assert.notEqual(rule.health, "err", rule.lastError);
+          }
+        });
+        const text = await getIn(h1, `http://${METRICS}/metrics`) as string;
+        await must(["promtool", "check", "metrics"], { stdin: text });
+        const there = scraped(text);
+        for (const { from, expr } of await expressions()) {
+          for (const name of metricsOf(expr)) assert.ok(there.has(name), `${from}: no ${name}`);
+        }
+        assert.match(text, /^fleet_mesh_backend\{backend="(nftables|ipvs)"\} 1$/m);
+        assert.match(text, /^fleet_mesh_virtual_servers\{kind="port"\} 1$/m);
+        assert.match(text, /^fleet_mesh_real_servers\{kind="port",weight="1"\} 5$/m);
+      });
 
-      await t.step(
-        "a port in use is named, and the agent does not start",
-        async () => {
-          for (
-            const [flag, address] of [["--ui-addr", "127.0.0.1:2380"], [
-              "--metrics-addr",
-              METRICS,
-            ]]
-          ) {
-            const folder = await Deno.makeTempDir({ prefix: "fleet-second-" });
-            const { code, stdout, stderr } = await h1.exec([
-              ...[
-                BINARY,
-                "agent",
-                "--data-dir",
-                `${folder}/data`,
-                "--socket",
-                `${folder}/s.sock`,
-              ],
-              ...[
-                "--docker-host",
-                `unix://${h1.layout.engineSocket}`,
-                flag!,
-                address!,
-              ],
-            ], { timeoutMs: TIMEOUT_MS });
-            await Deno.remove(folder, { recursive: true });
-            assert.notEqual(code, 0);
-            const sentence =
-              `${flag} ${address}: another program has this port; choose another one`;
-            assert.ok((stdout + stderr).includes(sentence), stdout + stderr);
-          }
-        },
-      );
+      await t.step("a port in use is named, and the agent does not start", async () => {
+        for (
+          const [flag, address] of [["--ui-addr", "127.0.0.1:2380"], ["--metrics-addr", METRICS]]
+        ) {
+          const folder = await Deno.makeTempDir({ prefix: "fleet-second-" });
+          const { code, stdout, stderr } = await h1.exec([
+            ...[BINARY, "agent", "--data-dir", `${folder}/data`, "--socket", `${folder}/s.sock`],
+            ...["--docker-host", `unix://${h1.layout.engineSocket}`, flag!, address!],
+          ], { timeoutMs: TIMEOUT_MS });
+          await Deno.remove(folder, { recursive: true });
+          assert.notEqual(code, 0);
+          const sentence = `${flag} ${address}: another program has this port; choose another one`;
+          assert.ok((stdout + stderr).includes(sentence), stdout + stderr);
+        }
+      });
 
       // This step kills only the agent. If the whole machine lost power, the page would show it as
       // down only after three missed heartbeats.
@@ -769,44 +556,30 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         const times: number[] = [];
         // Try up to three times, because a busy test machine may miss the limit.
         for (let i = 0; i < 3 && !times.some((ms) => ms < 2_000); i++) {
-          await page.waitForSelector("[data-node=h2]:not(.down)", {
-            timeout: TIMEOUT_MS,
-          });
+          await page.waitForSelector("[data-node=h2]:not(.down)", { timeout: TIMEOUT_MS });
           times.push(
-            await timed(
-              page,
-              "[data-node=h2].down",
-              () => h2.signal("agent", "SIGKILL"),
-            ),
+            await timed(page, "[data-node=h2].down", () => h2.signal("agent", "SIGKILL")),
           );
           await h2.startAgent();
         }
-        assert.ok(
-          times.some((ms) => ms < 2_000),
-          `${times.map(Math.round)} ms`,
-        );
-        await page.waitForSelector("[data-node=h2]:not(.down)", {
-          timeout: TIMEOUT_MS,
-        });
+        assert.ok(times.some((ms) => ms < 2_000), `${times.map(Math.round)} ms`);
+        await page.waitForSelector("[data-node=h2]:not(.down)", { timeout: TIMEOUT_MS });
       });
 
-      await t.step(
-        "the page reports a lost connection, and reconnects by itself",
-        async () => {
-          h1.signal("agent", "SIGSTOP");
-          try {
-            await page.waitForSelector(".banner:has-text('lost')");
-          } finally {
-            h1.signal("agent", "SIGCONT");
-          }
-          await page.waitForSelector("[data-link=live]");
-          await boxes(page, "web").nth(4).waitFor();
-          // Restarting the agent invalidates its dashboard sessions.
-          await h1.stop("agent");
-          await h1.startAgent();
-          await page.waitForSelector("text=Your session has ended");
-        },
-      );
+      await t.step("the page reports a lost connection, and reconnects by itself", async () => {
+        h1.signal("agent", "SIGSTOP");
+        try {
+          await page.waitForSelector(".banner:has-text('lost')");
+        } finally {
+          h1.signal("agent", "SIGCONT");
+        }
+        await page.waitForSelector("[data-link=live]");
+        await boxes(page, "web").nth(4).waitFor();
+        // Restarting the agent invalidates its dashboard sessions.
+        await h1.stop("agent");
+        await h1.startAgent();
+        await page.waitForSelector("text=Your session has ended");
+      });
       assert.deepEqual(complaints, []);
     } finally {
       await browser.close();

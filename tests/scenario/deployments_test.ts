@@ -4,10 +4,7 @@ import { deploymentVerdict } from "../../src/core/orchestrator/deployment_verdic
 import { forgetSuperseded } from "../../src/core/orchestrator/superseded.ts";
 import { Transaction } from "../../src/core/store/transaction.ts";
 import { timeMs } from "../../src/model/meta.ts";
-import {
-  MAX_ABORTED_VERSIONS,
-  MAX_STACK_VERSIONS,
-} from "../../src/model/stack_version.ts";
+import { MAX_ABORTED_VERSIONS, MAX_STACK_VERSIONS } from "../../src/model/stack_version.ts";
 import type { StackVersion } from "../../src/model/stack_version.ts";
 import type { Task } from "../../src/model/task.ts";
 import { makeTask } from "../support/make_task.ts";
@@ -34,15 +31,10 @@ async function cluster() {
     async deployFiles(letter: string): Promise<number> {
       await deploy(withFiles(`content: ${letter}`));
       const image = { Image: pinned(letter) };
-      await update(
-        "administrator",
-        "shop_web",
-        (spec) => withContainer(spec, image),
-      );
+      await update("administrator", "shop_web", (spec) => withContainer(spec, image));
       return (await root("POST", `${SHOP}/versions`, { File })).Version;
     },
-    versions: (): Promise<StackVersion[]> =>
-      root("GET", `${SHOP}/versions?all=1`),
+    versions: (): Promise<StackVersion[]> => root("GET", `${SHOP}/versions?all=1`),
     write(change: (tx: Transaction) => void) {
       const tx = new Transaction(store, 0);
       change(tx);
@@ -55,33 +47,17 @@ Deno.test("a deployer's rollback restores configs and digests, and names a chang
   const { deployFiles, as, root, service, store } = await cluster();
   const From = await deployFiles("a");
   await deployFiles("b");
-  const { status, text } = await as("deployer")("POST", `${SHOP}/deploy`, {
-    File,
-    From,
-  });
+  const { status, text } = await as("deployer")("POST", `${SHOP}/deploy`, { File, From });
   assert.equal(status, 200, text);
-  const { Image, Configs, Secrets } = service("shop_web").Spec.TaskTemplate!
-    .ContainerSpec!;
+  const { Image, Configs, Secrets } = service("shop_web").Spec.TaskTemplate!.ContainerSpec!;
   assert.equal(Image, pinned("a"));
-  assert.equal(
-    store.get("config", Configs![0]!.ConfigID!)!.Spec.Data,
-    btoa("a"),
-  );
-  assert.equal(
-    store.get("secret", Secrets![0]!.SecretID!)!.Spec.Data,
-    btoa("b"),
-  );
+  assert.equal(store.get("config", Configs![0]!.ConfigID!)!.Spec.Data, btoa("a"));
+  assert.equal(store.get("secret", Secrets![0]!.SecretID!)!.Spec.Data, btoa("b"));
   const { Warnings } = await root("GET", `${SHOP}/versions/latest/record`);
-  assert.match(
-    Warnings.join(),
-    /^secret shop_pw has changed since version 2, and stays/,
-  );
+  assert.match(Warnings.join(), /^secret shop_pw has changed since version 2, and stays/);
   await root("DELETE", "/configs/shop_page.v1");
   const { Notes } = await root("POST", `${SHOP}/plan`, { File, From });
-  assert.match(
-    Notes[0],
-    /^config shop_page has changed .* its old data was removed/,
-  );
+  assert.match(Notes[0], /^config shop_page has changed .* its old data was removed/);
 });
 
 Deno.test("an old config stays as long as a version needs it", async () => {
@@ -102,11 +78,7 @@ Deno.test("aborted deployments displace no version, and are no target of a rollb
   assert.equal((await versions()).length, MAX_ABORTED_VERSIONS + 1);
   assert.equal((await versions()).find(({ Previous }) => Previous)?.Version, 1);
   assert.equal((await root("GET", `${SHOP}/versions/latest`)).File, PLAIN);
-  assert.equal(
-    (await root("GET", `${SHOP}/versions`)).length,
-    1,
-    "as older clients ask",
-  );
+  assert.equal((await root("GET", `${SHOP}/versions`)).length, 1, "as older clients ask");
 });
 
 Deno.test("a viewer sees a deployment's result, but neither warnings nor output", async () => {
@@ -117,14 +89,8 @@ Deno.test("a viewer sees a deployment's result, but neither warnings nor output"
   assert.match(text, /"Result":"aborted","WarningCount":1/);
   const { Spec } = await root("GET", "/configs/shop.compose.1");
   assert.doesNotMatch(text + JSON.stringify(Spec.Labels), /hunter2/);
-  assert.equal(
-    (await as("viewer")("GET", `${SHOP}/versions/1/record`)).status,
-    403,
-  );
-  assert.match(
-    (await as("deployer")("GET", `${SHOP}/versions/1/record`)).text,
-    /hunter2/,
-  );
+  assert.equal((await as("viewer")("GET", `${SHOP}/versions/1/record`)).status, 403);
+  assert.match((await as("deployer")("GET", `${SHOP}/versions/1/record`)).text, /hunter2/);
 });
 
 Deno.test("a deployer records results only for their own stacks", async () => {
@@ -139,15 +105,9 @@ Deno.test("a deployer records results only for their own stacks", async () => {
 
 Deno.test("an output that does not fit loses its middle, and the file stays whole", async () => {
   const { root } = await cluster();
-  await root("POST", `${SHOP}/versions`, {
-    File,
-    Output: `first${"€".repeat(900_000)}last`,
-  });
+  await root("POST", `${SHOP}/versions`, { File, Output: `first${"€".repeat(900_000)}last` });
   const { Output } = await root("GET", `${SHOP}/versions/1/record`);
-  assert.equal(
-    Output.replaceAll("€", ""),
-    "first\n[too long: the middle is left out]\nlast",
-  );
+  assert.equal(Output.replaceAll("€", ""), "first\n[too long: the middle is left out]\nlast");
   assert.equal((await root("GET", `${SHOP}/versions/1`)).File, File);
 });
 
@@ -166,26 +126,15 @@ Deno.test("the leader's verdict follows the tasks and the update", async () => {
       })
     );
   assert.equal(after(10), undefined);
-  write((tx) =>
-    tx.create("task", makeTask("t", { ServiceID, Spec: Spec.TaskTemplate! }))
-  );
+  write((tx) => tx.create("task", makeTask("t", { ServiceID, Spec: Spec.TaskTemplate! })));
   setTask({ State: "pending", Err: "no suitable node" });
   assert.equal(after(599), undefined);
-  assert.equal(
-    after(600)?.Reason,
-    "shop_web: did not converge within 600 s: no suitable node",
-  );
+  assert.equal(after(600)?.Reason, "shop_web: did not converge within 600 s: no suitable node");
   setTask({ State: "running" });
   assert.deepEqual([after(1), after(10)], [undefined, { Result: "converged" }]);
-  const UpdateStatus = {
-    State: "rollback_completed",
-    Message: "rollback completed",
-  } as const;
+  const UpdateStatus = { State: "rollback_completed", Message: "rollback completed" } as const;
   write((tx) => tx.update("service", { ...service("shop_web"), UpdateStatus }));
-  assert.deepEqual(after(10), {
-    Result: "failed",
-    Reason: "shop_web: rollback completed",
-  });
+  assert.deepEqual(after(10), { Result: "failed", Reason: "shop_web: rollback completed" });
   await deploy(`${PLAIN} # next`);
   assert.deepEqual(after(10), { Result: "replaced" });
 });

@@ -31,24 +31,16 @@ export function boundedLog(
 
 /** Returns base64. The output is shortened until it fits beside the file. */
 export function keptData(text: string, log: DeploymentLog): string {
-  const isEmpty = log.Warnings.length === 0 && !log.Output && !log.Reason &&
-    !text.includes(MARK);
-  for (
-    let { Output } = log;;
-    Output = withoutMiddle(Output, Output.length / 2)
-  ) {
+  const isEmpty = log.Warnings.length === 0 && !log.Output && !log.Reason && !text.includes(MARK);
+  for (let { Output } = log;; Output = withoutMiddle(Output, Output.length / 2)) {
     const comment = isEmpty ? "" : MARK + JSON.stringify({ ...log, Output });
     const data = encoded(text + comment);
     if (data.length * 3 / 4 < MAX_BYTES || Output === "") return data;
   }
 }
 
-export function readKept(
-  { Spec }: Config,
-): { readonly text: string; readonly log: DeploymentLog } {
-  const whole = new TextDecoder().decode(
-    Uint8Array.fromBase64(Spec.Data ?? ""),
-  );
+export function readKept({ Spec }: Config): { readonly text: string; readonly log: DeploymentLog } {
+  const whole = new TextDecoder().decode(Uint8Array.fromBase64(Spec.Data ?? ""));
   const at = whole.lastIndexOf(MARK);
   if (at < 0) return { text: whole, log: NO_LOG };
   try {

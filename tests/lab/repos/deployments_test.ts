@@ -40,27 +40,12 @@ Deno.test("a deployment runs its own build, is recorded, and can be restored", a
     const fleet = (...args: string[]) => lab.fleet("h1", ...args);
     const inside = async (name: string, line = "cat /word") =>
       (await fleet("exec", `${name}.1`, "--", "sh", "-c", line)).trim();
-    const deploy = async (
-      files: Record<string, string>,
-      ...flags: string[]
-    ) => {
+    const deploy = async (files: Record<string, string>, ...flags: string[]) => {
       for (const [path, text] of Object.entries(files)) {
         await Deno.writeTextFile(`${folder}/${path}`, text);
       }
-      const args = [
-        "stack",
-        "deploy",
-        ...flags,
-        "-c",
-        `${folder}/own/compose.yaml`,
-      ];
-      return await host.exec([
-        "env",
-        `DOCKER_CONFIG=${folder}`,
-        "fleet",
-        ...args,
-        "own",
-      ], {
+      const args = ["stack", "deploy", ...flags, "-c", `${folder}/own/compose.yaml`];
+      return await host.exec(["env", `DOCKER_CONFIG=${folder}`, "fleet", ...args, "own"], {
         timeoutMs: 120_000,
       });
     };
@@ -80,92 +65,56 @@ Deno.test("a deployment runs its own build, is recorded, and can be restored", a
       const added = await lab.try("h1", "repo", "add", ...token, server.http);
       assert.equal(added.code, 0, added.stdout + added.stderr);
 
-      await t.step(
-        "builds with one image name do not mix, and leave no tag behind",
-        async () => {
-          const names = ["prod_web", "prod_side", "staging_web"];
-          const words = await Promise.all(names.map((name) => inside(name)));
-          assert.deepEqual(words, ["red", "sky", "tan"]);
-          const images = await fleet("image", "ls") +
-            await lab.docker("h1", "images");
-          assert.doesNotMatch(images, /fleet-build/);
-        },
-      );
+      await t.step("builds with one image name do not mix, and leave no tag behind", async () => {
+        const names = ["prod_web", "prod_side", "staging_web"];
+        const words = await Promise.all(names.map((name) => inside(name)));
+        assert.deepEqual(words, ["red", "sky", "tan"]);
+        const images = await fleet("image", "ls") + await lab.docker("h1", "images");
+        assert.doesNotMatch(images, /fleet-build/);
+      });
 
-      await t.step(
-        "a deployment from Git has its warnings, output and result",
-        async () => {
-          assert.match(added.stderr, /prod: not set, .*PASSWORD/);
-          const record = await fleet("stack", "history", "--log", "prod");
-          assert.match(
-            record,
-            /by repo .*: converged\n[^]*not set, .*PASSWORD[^]* 42 …/,
-          );
-          assert.doesNotMatch(record, /hunter2/);
-        },
-      );
+      await t.step("a deployment from Git has its warnings, output and result", async () => {
+        assert.match(added.stderr, /prod: not set, .*PASSWORD/);
+        const record = await fleet("stack", "history", "--log", "prod");
+        assert.match(record, /by repo .*: converged\n[^]*not set, .*PASSWORD[^]* 42 …/);
+        assert.doesNotMatch(record, /hunter2/);
+      });
 
-      await t.step(
-        "a failed build is recorded, and unchanged builds replace nothing",
-        async () => {
-          await server.push({
-            "staging/Dockerfile": `${DOCKERFILE}RUN seq 3000; false\n`,
-          });
-          const name = (await fleet("repo", "ls", "-q")).trim();
-          assert.equal((await lab.try("h1", "repo", "sync", name)).code, 1);
-          const record = await fleet("stack", "history", "--log", "staging");
-          assert.match(record, /: aborted\n[^]* 7\n[^]* 3000\n/);
-          assert.equal(
-            await fleet("stack", "history", "--format", "{{.Version}}", "prod"),
-            "1\n",
-          );
-        },
-      );
+      await t.step("a failed build is recorded, and unchanged builds replace nothing", async () => {
+        await server.push({ "staging/Dockerfile": `${DOCKERFILE}RUN seq 3000; false\n` });
+        const name = (await fleet("repo", "ls", "-q")).trim();
+        assert.equal((await lab.try("h1", "repo", "sync", name)).code, 1);
+        const record = await fleet("stack", "history", "--log", "staging");
+        assert.match(record, /: aborted\n[^]* 7\n[^]* 3000\n/);
+        assert.equal(await fleet("stack", "history", "--format", "{{.Version}}", "prod"), "1\n");
+      });
 
-      await t.step(
-        "the leader records the result if no client waits",
-        async () => {
-          const files = {
-            ...project("own", compose("A")),
-            "own/.env": "PASSWORD=a",
-          };
-          const { code, stderr } = await deploy(files, "--detach", "--quiet");
-          assert.equal(code, 0, stderr);
-          assert.doesNotMatch(stderr, / 42 /);
-          await until(
-            "the record has a result",
-            async () =>
-              /: converged\n[^]* 42 …/.test(
-                await fleet("stack", "history", "--log", "own"),
-              ),
-          );
-        },
-      );
+      await t.step("the leader records the result if no client waits", async () => {
+        const files = { ...project("own", compose("A")), "own/.env": "PASSWORD=a" };
+        const { code, stderr } = await deploy(files, "--detach", "--quiet");
+        assert.equal(code, 0, stderr);
+        assert.doesNotMatch(stderr, / 42 /);
+        await until(
+          "the record has a result",
+          async () =>
+            /: converged\n[^]* 42 …/.test(await fleet("stack", "history", "--log", "own")),
+        );
+      });
 
-      await t.step(
-        "a rollback restores the config, the variable and the image",
-        async () => {
-          const state = () =>
-            inside("own_web", "echo $(cat /word /page) $PASSWORD");
-          const b = {
-            "own/compose.yaml": compose("B"),
-            "own/.env": "PASSWORD=b",
-          };
-          assert.equal(
-            (await deploy({ ...b, "own/page.txt": "second\n" })).code,
-            0,
-          );
-          assert.equal((await deploy({ "own/page.txt": "broken\n" })).code, 3);
-          await fleet("stack", "rollback", "--yes", "own");
-          assert.equal(await state(), "B second b");
-          await fleet("stack", "rollback", "--yes", "--to", "1", "own");
-          assert.equal(await state(), "A first a");
-          assert.equal(
-            await fleet("stack", "history", "--format", "{{.Result}}", "own"),
-            "converged\nconverged\nfailed\nconverged\nconverged\n",
-          );
-        },
-      );
+      await t.step("a rollback restores the config, the variable and the image", async () => {
+        const state = () => inside("own_web", "echo $(cat /word /page) $PASSWORD");
+        const b = { "own/compose.yaml": compose("B"), "own/.env": "PASSWORD=b" };
+        assert.equal((await deploy({ ...b, "own/page.txt": "second\n" })).code, 0);
+        assert.equal((await deploy({ "own/page.txt": "broken\n" })).code, 3);
+        await fleet("stack", "rollback", "--yes", "own");
+        assert.equal(await state(), "B second b");
+        await fleet("stack", "rollback", "--yes", "--to", "1", "own");
+        assert.equal(await state(), "A first a");
+        assert.equal(
+          await fleet("stack", "history", "--format", "{{.Result}}", "own"),
+          "converged\nconverged\nfailed\nconverged\nconverged\n",
+        );
+      });
     } finally {
       await server.close();
     }

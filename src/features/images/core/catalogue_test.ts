@@ -28,11 +28,7 @@ function world() {
     } as Node);
   node("m1", { Role: "manager" });
   for (const id of ["w1", "w2"]) node(id);
-  const push = (
-    letter: string,
-    more: Partial<PushedImage> = {},
-    nodeId = "m1",
-  ) => {
+  const push = (letter: string, more: Partial<PushedImage> = {}, nodeId = "m1") => {
     const image = {
       Name: "shop/web",
       Digest: digest(letter),
@@ -57,26 +53,17 @@ const free = { copying: () => 0, isBlocked: () => false, leaderId: "m1" };
 Deno.test("a tag belongs to the image that was pushed last", () => {
   const { tx, push } = world();
   const [old, now] = [push("a"), push("b")];
-  deepStrictEqual([tx.get("image", old)?.Tags, tx.get("image", now)?.Tags], [
-    [],
-    ["latest"],
-  ]);
+  deepStrictEqual([tx.get("image", old)?.Tags, tx.get("image", now)?.Tags], [[], ["latest"]]);
   strictEqual(push("b", {}, "w1"), now, "the same bytes are one image");
   deepStrictEqual(tx.get("image", now)?.Nodes, ["m1", "w1"]);
   strictEqual(lookUpImage(tx, "shop/web").image.ID, now);
-  strictEqual(
-    lookUpImage(tx, `${IMAGE_REGISTRY}/shop/web@${digest("a")}`).image.ID,
-    old,
-  );
+  strictEqual(lookUpImage(tx, `${IMAGE_REGISTRY}/shop/web@${digest("a")}`).image.ID, old);
 });
 
 Deno.test("a worker cannot replace an image that was pushed on another node", () => {
   const { push } = world();
   push("a");
-  throws(
-    () => push("b", {}, "w1"),
-    /pushed on another node, and w1 is a worker: push it on a man/,
-  );
+  throws(() => push("b", {}, "w1"), /pushed on another node, and w1 is a worker: push it on a man/);
   push("c", { Name: "own" }, "w1");
   push("d", { Name: "own" }, "w1");
 });
@@ -99,10 +86,7 @@ Deno.test("a malformed report about an image is refused", () => {
 Deno.test("managers of an older version are upgraded before images are stored", () => {
   const { node, push } = world();
   node("m2", { Role: "manager", Description: { Hostname: "m2" } });
-  throws(
-    () => push("a"),
-    /manager m2 has a version of fleet that does not know images/,
-  );
+  throws(() => push("a"), /manager m2 has a version of fleet that does not know images/);
 });
 
 Deno.test("a worker gets only images of its own tasks, whatever images it claims to store", () => {
@@ -118,10 +102,7 @@ Deno.test("a worker gets only images of its own tasks, whatever images it claims
     Status: { State: "running" },
   } as unknown as Task;
   tx.create("task", task);
-  deepStrictEqual([mayHave(tx, "w1", layer), mayHave(tx, "w2", layer)], [
-    true,
-    false,
-  ]);
+  deepStrictEqual([mayHave(tx, "w1", layer), mayHave(tx, "w2", layer)], [true, false]);
   placeImage(context, { id, nodeId: "w2", isThere: true });
   strictEqual(mayHave(tx, "w2", layer), false);
 });
@@ -147,10 +128,7 @@ Deno.test("each image is on two nodes: managers first, then nodes with images of
   tx.update("node", down(11));
   strictEqual(next(), "w1");
   node("w3", { Description: { Hostname: "w3", Images: { Problem: "disk" } } });
-  const blocked = {
-    ...free,
-    isBlocked: (_: string, nodeId: string) => nodeId === "w1",
-  };
+  const blocked = { ...free, isBlocked: (_: string, nodeId: string) => nodeId === "w1" };
   strictEqual(nextCopy(tx, tx.all("image"), CONTROL_NOW, blocked), undefined);
 });
 
@@ -169,10 +147,7 @@ Deno.test("layers are copied early to the node that will store the image, in a s
 
 Deno.test("an image that no running node has is not copied, so that it does not hold up others", () => {
   const { context, tx, push } = world();
-  const [gone, here] = [
-    push("a", {}, "w1"),
-    push("b", { Name: "other" }, "w2"),
-  ];
+  const [gone, here] = [push("a", {}, "w1"), push("b", { Name: "other" }, "w2")];
   placeImage(context, { id: gone, nodeId: "w1", isThere: false });
   const next = () => nextCopy(tx, tx.all("image"), CONTROL_NOW, free)?.image.ID;
   strictEqual(next(), here);
@@ -185,11 +160,7 @@ Deno.test("an image that no running node has is not copied, so that it does not 
 Deno.test("the parts of an index come to the same node, also when they are copied at once", () => {
   const { tx, push } = world();
   const part = push("a", { Name: "multi", Tag: undefined as never });
-  const index = push("b", {
-    Name: "multi",
-    Blobs: [],
-    Manifests: [digest("a")],
-  });
+  const index = push("b", { Name: "multi", Blobs: [], Manifests: [digest("a")] });
   const nodes = [part, index].map((id) =>
     nextCopy(tx, [tx.get("image", id)!], CONTROL_NOW, free)?.node.ID
   );
@@ -207,11 +178,7 @@ Deno.test("an image that a service runs or can roll back to is not removed", () 
   tx.remove("service", service);
   strictEqual(unneeded(false), 0, "the image has a tag");
   strictEqual(unneeded(true), 1);
-  strictEqual(
-    unneededImages(tx, true, CONTROL_NOW - 1).length,
-    0,
-    "the image is new",
-  );
+  strictEqual(unneededImages(tx, true, CONTROL_NOW - 1).length, 0, "the image is new");
   removeImage(context, { id, force: false });
   strictEqual(tx.count("image"), 0);
 });
@@ -231,11 +198,7 @@ Deno.test("on a full disk, old builds are removed, but neither the newest one no
 Deno.test("an image index is listed as one image, and is removed with the images of its platforms", () => {
   const { context, tx, push } = world();
   const part = push("a", { Name: "multi", Tag: undefined as never });
-  const index = push("b", {
-    Name: "multi",
-    Blobs: [],
-    Manifests: [digest("a")],
-  });
+  const index = push("b", { Name: "multi", Blobs: [], Manifests: [digest("a")] });
   const [row, ...more] = listImages(tx);
   deepStrictEqual([row?.ID, row?.Size, more.length], [index, 12, 0]);
   removeImage(context, { id: index, tag: "latest", force: false });
@@ -245,17 +208,10 @@ Deno.test("an image index is listed as one image, and is removed with the images
 Deno.test("an image that an index contains loses only its tags", () => {
   const { context, tx, push } = world();
   const part = push("a", { Name: "multi", Tag: "amd64" });
-  const index = push("b", {
-    Name: "multi",
-    Blobs: [],
-    Manifests: [digest("a")],
-  });
+  const index = push("b", { Name: "multi", Blobs: [], Manifests: [digest("a")] });
   removeImage(context, { id: part, tag: "amd64", force: false });
   deepStrictEqual(tx.get("image", part)?.Tags, []);
-  throws(
-    () => removeImage(context, { id: part, force: false }),
-    /is a part of multi:latest/,
-  );
+  throws(() => removeImage(context, { id: part, force: false }), /is a part of multi:latest/);
   removeImage(context, { id: index, tag: "latest", force: false });
   strictEqual(tx.count("image"), 0);
 });
@@ -266,10 +222,7 @@ Deno.test("an image that an index contains keeps a tag that a service needs", ()
   push("b", { Name: "multi", Blobs: [], Manifests: [digest("a")] });
   use("all", `${IMAGE_REGISTRY}/multi:latest`);
   use("web", `${IMAGE_REGISTRY}/multi:amd64`);
-  throws(
-    () => removeImage(context, { id: part, tag: "amd64", force: false }),
-    /needed by web \(/,
-  );
+  throws(() => removeImage(context, { id: part, tag: "amd64", force: false }), /needed by web \(/);
   removeImage(context, { id: part, tag: "amd64", force: true });
   deepStrictEqual(tx.get("image", part)?.Tags, []);
 });
@@ -286,30 +239,19 @@ Deno.test("an image that is named without its tag or digest is refused with its 
   push("a", { Name: "docker.io/library/nginx", Tag: undefined as never });
   push("b", { Tag: "2" });
   const look = (name: string) => () => lookUpImage(tx, `${IMAGE_REGISTRY}/${name}`);
-  throws(
-    look("docker.io/library/nginx"),
-    /: write docker\.io\/library\/nginx@sha256:aaa/,
-  );
+  throws(look("docker.io/library/nginx"), /: write docker\.io\/library\/nginx@sha256:aaa/);
   throws(look("shop/web"), /: write shop\/web:2$/);
   throws(look("other"), /: see fleet image ls$/);
 });
 
 Deno.test("every image name has a valid counterpart in the cluster's registry", () => {
-  const names = [
-    "web",
-    "shop/My_Web:2",
-    "localhost:5000/a:1",
-    "ghcr.io/a/web:2@sha256:ab",
-  ];
-  deepStrictEqual(
-    names.map((name) => clusterReference(name).slice(IMAGE_REGISTRY.length)),
-    [
-      "/web",
-      "/shop/my_web:2",
-      "/localhost-5000/a:1",
-      "/ghcr.io/a/web:2",
-    ],
-  );
+  const names = ["web", "shop/My_Web:2", "localhost:5000/a:1", "ghcr.io/a/web:2@sha256:ab"];
+  deepStrictEqual(names.map((name) => clusterReference(name).slice(IMAGE_REGISTRY.length)), [
+    "/web",
+    "/shop/my_web:2",
+    "/localhost-5000/a:1",
+    "/ghcr.io/a/web:2",
+  ]);
 });
 
 Deno.test("a built image is not pruned while a version of a stack needs it", () => {
@@ -317,23 +259,12 @@ Deno.test("a built image is not pruned while a version of a stack needs it", () 
   const id = push("a");
   push("b");
   const Image = `${IMAGE_REGISTRY}/shop/web:latest@${digest("a")}`;
-  const parts = partsText([{
-    Name: "shop_web",
-    TaskTemplate: { ContainerSpec: { Image } },
-  }], []);
-  tx.create("config", {
-    ID: "v1",
-    Spec: { Name: "v1", Labels: { [PARTS_LABEL]: parts } },
-  });
+  const parts = partsText([{ Name: "shop_web", TaskTemplate: { ContainerSpec: { Image } } }], []);
+  tx.create("config", { ID: "v1", Spec: { Name: "v1", Labels: { [PARTS_LABEL]: parts } } });
   deepStrictEqual(unneededImages(tx, false, Infinity), []);
-  throws(
-    () => removeImage(context, { id, force: false }),
-    /is needed by shop_web/,
-  );
+  throws(() => removeImage(context, { id, force: false }), /is needed by shop_web/);
   tx.remove("config", "v1");
-  deepStrictEqual(unneededImages(tx, false, Infinity).map(({ ID }) => ID), [
-    id,
-  ]);
+  deepStrictEqual(unneededImages(tx, false, Infinity).map(({ ID }) => ID), [id]);
 });
 
 Deno.test("a pushed image stands in for its name, but not for a public image or in another stack", () => {
