@@ -96,7 +96,7 @@ export class Restic {
     if (hopeless !== undefined) {
       throw new FleetError(
         "unavailable",
-        `restic cannot open ${shownUrl(url)} (${hopeless}): check the address and its server`,
+        `restic: cannot open ${shownUrl(url)} (${hopeless}): check the address and its server`,
       );
     }
     if (code === INCOMPLETE) return unreadable(text);
