@@ -11,7 +11,6 @@ import { fetchNames } from "../tasks.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { masked } from "./list.ts";
 import { chosenServices } from "./services.ts";
-import { portHosts } from "../../src/model/port_addresses.ts";
 
 const DEFAULT_LINES = 20;
 
@@ -46,9 +45,8 @@ export const verb: Verb<{ readonly lines?: number }> = {
       client.get<ApiTask[]>("/tasks", { query: { filters: filtersText([], { service: [ID] }) } }),
       fetchNames(client),
     ]);
-    const hostOf = portHosts(Spec);
     const ports = (Endpoint?.Ports ?? []).map((port) =>
-      `${hostOf(port)}:${port.PublishedPort ?? ""}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
+      `*:${port.PublishedPort ?? ""}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
     );
     const summary = new Blocks().line("Service", Spec.Name)
       .line("Image", Spec.TaskTemplate?.ContainerSpec?.Image)

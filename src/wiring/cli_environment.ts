@@ -34,15 +34,6 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
       }),
     exists: async (path) =>
       !(await nodePath()).isAbsolute(path) || await Deno.stat(path).then(() => true, () => false),
-    examinePath: async (path, packs) =>
-      (await import("../adapters/host/project_files.ts")).examinePath(
-        path,
-        packs ? Deno.readFile : undefined,
-      ),
-    createFolder: (path) => Deno.mkdir(path, { recursive: true }),
-    isMachine: (hostname, address) =>
-      Deno.hostname() === hostname &&
-      Deno.networkInterfaces().some((one) => one.address === address),
     replaceFile,
     now: () => Date.now(),
     sleep,
@@ -203,15 +194,15 @@ function onResize(handler: () => void): () => void {
 async function runProgram(
   command: string,
   args: readonly string[],
-  { variables, input, output }: Parameters<CliEnvironment["runProgram"]>[2],
+  { variables, input }: Parameters<CliEnvironment["runProgram"]>[2],
 ): Promise<number | undefined> {
   try {
     const child = new Deno.Command(command, {
       args: [...args],
       env: { ...variables },
       stdin: input === undefined ? "null" : "piped",
-      stdout: output ? "piped" : "inherit",
-      stderr: output ? "piped" : "inherit",
+      stdout: "inherit",
+      stderr: "inherit",
     }).spawn();
     if (input !== undefined) {
       const writer = child.stdin.getWriter();
@@ -219,11 +210,6 @@ async function runProgram(
       // error.
       await writer.write(encoder.encode(input)).catch(() => {});
       await writer.close().catch(() => {});
-    }
-    if (output) {
-      await Promise.all([child.stdout, child.stderr].map(async (stream) => {
-        for await (const text of stream.pipeThrough(new TextDecoderStream())) output(text);
-      }));
     }
     return (await child.status).code;
   } catch (error) {

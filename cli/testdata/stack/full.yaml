@@ -114,6 +114,7 @@ services:
     deploy: {mode: replicated-job, replicas: 4}
     restart: on-failure:4
     healthcheck: {disable: true}
+    network_mode: host
   gj:
     image: busybox
     command: sh -c "echo $$HOME"

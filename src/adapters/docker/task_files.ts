@@ -1,5 +1,4 @@
 import { Buffer } from "node:buffer";
-import { partOf } from "../../model/packed_files.ts";
 import { statfs } from "node:fs";
 import { promisify } from "node:util";
 import { FleetError, messageOf } from "../../base/errors.ts";
@@ -31,20 +30,6 @@ export interface TaskFolders {
   prepare(task: Task, inside: string): Promise<MountedFile>;
 }
 
-/** Provides mounts that are outside the task's folder in memory. */
-export interface TaskMounts {
-  isFor(task: Task): boolean;
-  prepare(task: Task, context: MountContext): Promise<MountedFile[]>;
-  taskIds(): Promise<string[]>;
-  remove(taskId: string): Promise<void>;
-}
-
-export interface MountContext {
-  /** A secret's data in base64. */
-  readonly secret: (id: string) => string;
-  readonly root: HostUser;
-}
-
 export interface HostUser {
   readonly uid: number;
   readonly gid: number;
@@ -73,16 +58,9 @@ export class TaskFiles {
   readonly #folder: string;
   readonly #fileObjects: FileObjects;
   readonly #folders: TaskFolders | undefined;
-  readonly #mounts: readonly TaskMounts[];
   #ready: Promise<void> | undefined;
 
-  constructor(
-    folder: string,
-    fileObjects: FileObjects,
-    folders?: TaskFolders,
-    mounts: readonly TaskMounts[] = [],
-  ) {
-    this.#mounts = mounts;
+  constructor(folder: string, fileObjects: FileObjects, folders?: TaskFolders) {
     this.#folder = folder;
     this.#fileObjects = fileObjects;
     this.#folders = folders;
@@ -90,8 +68,7 @@ export class TaskFiles {
 
   /** Whether the task has any secrets, configs or other files to prepare. */
   hasAny(task: Task): boolean {
-    return wantedFiles(task).length > 0 || this.#folders?.isFor(task) === true ||
-      this.#mounts.some((mounts) => mounts.isFor(task));
+    return wantedFiles(task).length > 0 || this.#folders?.isFor(task) === true;
   }
 
   /**
@@ -123,14 +100,10 @@ export class TaskFiles {
       mounted.push({ source, target: name.startsWith("/") ? name : item.folder + name });
     }
     if (this.#folders?.isFor(task)) mounted.push(await this.#folders.prepare(task, folder));
-    const secret = (id: string) => this.#find({ kind: "secret", id }).data;
-    for (const mounts of this.#mounts) {
-      if (mounts.isFor(task)) mounted.push(...await mounts.prepare(task, { secret, root }));
-    }
     return mounted;
   }
 
-  #find({ kind, id }: Pick<Wanted, "kind" | "id">): Content {
+  #find({ kind, id }: Wanted): Content {
     const found = this.#fileObjects[kind](id);
     if (!found) throw new FleetError("not-found", `${kind} ${id} was not sent to this node`);
     return found;
@@ -161,19 +134,19 @@ export class TaskFiles {
   }
 
   async remove(taskId: string): Promise<void> {
-    for (const mounts of this.#mounts) await mounts.remove(taskId);
-    await removeTree(`${this.#folder}/${taskId}`);
+    await Deno.remove(`${this.#folder}/${taskId}`, { recursive: true }).catch((error: unknown) => {
+      if (!(error instanceof Deno.errors.NotFound)) throw error;
+    });
   }
 
   /** Ids of the tasks that have files here. */
   async taskIds(): Promise<string[]> {
-    const lists = [namesIn(this.#folder), ...this.#mounts.map((mounts) => mounts.taskIds())];
-    return [...new Set((await Promise.all(lists)).flat())];
-  }
-
-  /** Whether the task was prepared since the machine started. */
-  async isPrepared(taskId: string): Promise<boolean> {
-    return (await namesIn(this.#folder)).includes(taskId);
+    try {
+      return (await Array.fromAsync(Deno.readDir(this.#folder))).map(({ name }) => name);
+    } catch (error) {
+      if (error instanceof Deno.errors.NotFound) return [];
+      throw error;
+    }
   }
 
   /**
@@ -186,7 +159,9 @@ export class TaskFiles {
     if (mounts.split("\n").some((line) => line.split(" ")[4] === this.#folder)) {
       await mountTool("umount", [this.#folder]);
     }
-    await removeTree(this.#folder);
+    await Deno.remove(this.#folder, { recursive: true }).catch((error: unknown) => {
+      if (!(error instanceof Deno.errors.NotFound)) throw error;
+    });
   }
 
   #ensureInMemory(): Promise<void> {
@@ -196,26 +171,10 @@ export class TaskFiles {
   }
 }
 
-export async function removeTree(path: string): Promise<void> {
-  await Deno.remove(path, { recursive: true }).catch((error: unknown) => {
-    if (!(error instanceof Deno.errors.NotFound)) throw error;
-  });
-}
-
-/** The names in a folder that may not exist. */
-export async function namesIn(folder: string): Promise<string[]> {
-  try {
-    return (await Array.fromAsync(Deno.readDir(folder))).map(({ name }) => name);
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return [];
-    throw error;
-  }
-}
-
 function wantedFiles(task: Task): Wanted[] {
   const spec = task.Spec.ContainerSpec;
   return [
-    ...(spec?.Secrets ?? []).filter((ref) => !partOf(ref.File?.Name)).map((ref): Wanted => ({
+    ...(spec?.Secrets ?? []).map((ref): Wanted => ({
       kind: "secret",
       id: ref.SecretID ?? "",
       name: ref.SecretName,
@@ -279,10 +238,7 @@ async function ensureMemoryFolder(folder: string): Promise<void> {
 }
 
 /** Runs `mount` or `umount`; returns the error message, or undefined on success. */
-export async function mountTool(
-  command: "mount" | "umount",
-  args: string[],
-): Promise<string | undefined> {
+async function mountTool(command: "mount" | "umount", args: string[]): Promise<string | undefined> {
   try {
     const { code, stderr } = await new Deno.Command(command, {
       args,

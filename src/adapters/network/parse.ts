@@ -111,9 +111,7 @@ export function parseNeighbours(text: string): Map<string, Map<string, string>> 
     readonly state?: readonly string[];
   }
   for (const { dst, dev, lladdr, state } of rows<Row>(text)) {
-    if (!VXLAN.test(dev) || !lladdr || !state?.includes("PERMANENT") || /^fe80:/.test(dst)) {
-      continue;
-    }
+    if (!VXLAN.test(dev) || !lladdr || !state?.includes("PERMANENT") || dst.includes(":")) continue;
     const of = found.get(dev) ?? new Map<string, string>();
     found.set(dev, of.set(dst, lladdr));
   }

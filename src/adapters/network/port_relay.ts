@@ -30,7 +30,7 @@ interface Listening {
 /** Relays TCP connections from published ports to tasks. */
 export class PortRelay {
   readonly #options: PortRelayOptions;
-  readonly #listening = new Map<string, Listening>();
+  readonly #listening = new Map<number, Listening>();
   readonly #connections = new Set<Deno.TcpConn>();
   readonly #loops = new Set<Promise<void>>();
   #full = false;
@@ -45,28 +45,19 @@ export class PortRelay {
    */
   serve(ports: readonly RelayedPort[]): ReadonlyMap<string, string> {
     const problems = new Map<string, string>();
-    const { hostname: all = "::" } = this.#options;
-    const wanted = new Map(
-      ports.flatMap((port) =>
-        (port.addresses ?? [all]).map((
-          hostname,
-        ) => [`${hostname} ${port.published}` as string, { hostname, port }])
-      ),
-    );
-    for (const [key, { listener }] of this.#listening) {
-      if (wanted.has(key)) continue;
-      this.#listening.delete(key);
+    const wanted = new Set(ports.map(({ published }) => published));
+    for (const [published, { listener }] of this.#listening) {
+      if (wanted.has(published)) continue;
+      this.#listening.delete(published);
       listener.close();
     }
-    for (const [key, { hostname, port }] of wanted) {
-      const known = this.#listening.get(key);
+    for (const port of ports) {
+      const known = this.#listening.get(port.published);
       if (known) known.port = port;
       else {
         try {
-          this.#listen(key, hostname, port);
+          this.#listen(port);
         } catch (error) {
-          // Another node has this address.
-          if (port.addresses && error instanceof Deno.errors.AddrNotAvailable) continue;
           problems.set(relayedKey(port), messageOf(error));
         }
       }
@@ -75,7 +66,7 @@ export class PortRelay {
   }
 
   listensAt(port: number): boolean {
-    return this.#listening.values().some((one) => one.port.published === port);
+    return this.#listening.has(port);
   }
 
   /** Closes all ports and connections. */
@@ -85,7 +76,8 @@ export class PortRelay {
     await Promise.all(this.#loops);
   }
 
-  #listen(key: string, hostname: string, port: RelayedPort): void {
+  #listen(port: RelayedPort): void {
+    const { hostname = "::" } = this.#options;
     const open = (at: string) => Deno.listen({ hostname: at, port: port.published });
     let listener: Deno.TcpListener;
     try {
@@ -96,8 +88,8 @@ export class PortRelay {
       listener = open("0.0.0.0");
     }
     const listening: Listening = { port, next: 0, listener };
-    this.#listening.set(key, listening);
-    this.#go(this.#accept(key, listening));
+    this.#listening.set(port.published, listening);
+    this.#go(this.#accept(listening));
   }
 
   #go(work: Promise<void>): void {
@@ -105,13 +97,13 @@ export class PortRelay {
     this.#loops.add(loop);
   }
 
-  async #accept(key: string, listening: Listening): Promise<void> {
+  async #accept(listening: Listening): Promise<void> {
     for (;;) {
       let client: Deno.TcpConn;
       try {
         client = await listening.listener.accept();
       } catch (error) {
-        if (this.#listening.get(key) !== listening) return;
+        if (this.#listening.get(listening.port.published) !== listening) return;
         // The client has already disconnected, or file descriptors have temporarily run out.
         this.#options.logger.log("debug", "a connection was not accepted", {
           port: listening.port.published,
@@ -128,7 +120,6 @@ export class PortRelay {
   #hasRoom(): boolean {
     const full = this.#connections.size >= 2 * MAX_CONNECTIONS;
     if (full && !this.#full) {
-      this.#options.logger.faults?.note("ports-full");
       this.#options.logger.log("warn", "connections to published ports are refused", {
         relayed: MAX_CONNECTIONS,
       });

@@ -3,8 +3,6 @@ import { DEFAULT_STOP_GRACE_NS, restartPolicyOf } from "../../model/defaults.ts"
 import { timeMs, timeText } from "../../model/meta.ts";
 import type { Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
-import { isEvicted } from "../../model/task.ts";
-import { resumes, runsAtMostOnce } from "../../model/task_endings.ts";
 
 /** In a crash loop the restart delay grows by this factor each time, up to the limit. */
 const BACKOFF_FACTOR = 2;
@@ -41,11 +39,7 @@ export function stateSinceMs(task: Task): number {
  */
 export function mayRestart(service: Service, task: Task): boolean {
   const policy = restartPolicyOf(service.Spec);
-  if (policy.Condition === "none") {
-    const { State } = task.Status;
-    const endedByItself = (State === "complete" || State === "failed") && !isEvicted(task);
-    return resumes(service.Spec) && !endedByItself;
-  }
+  if (policy.Condition === "none") return false;
   if (policy.Condition === "on-failure" && task.Status.State === "complete") return false;
   if (policy.MaxAttempts === 0 || !isOfVersion(service, task)) return true;
   if (policy.Window === 0) return (task.Attempts ?? 0) < policy.MaxAttempts;
@@ -62,7 +56,7 @@ function attemptTimes(task: Task, sinceMs: number): readonly string[] {
  * restart condition "none" forbids this, because that condition means "run at most once".
  */
 export function mayMove(service: Service): boolean {
-  return !runsAtMostOnce(service.Spec);
+  return restartPolicyOf(service.Spec).Condition !== "none";
 }
 
 export function isOfVersion(service: Service, task: Task): boolean {

@@ -6,14 +6,12 @@ import type { Task } from "../../model/task.ts";
 import { assertTransition } from "../../model/task_transitions.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
 import { Claims } from "./claims.ts";
-import { isSharing, Together } from "./together.ts";
 import { waitsFor } from "./dependencies.ts";
 import { placeWithData } from "./data.ts";
 import { PlacementGroup } from "./group.ts";
 import type { Placed } from "./group.ts";
 import { isBooked, isNodeFailure, NodeInfo, versionKey } from "./node_info.ts";
 import { NodeQueue } from "./node_queue.ts";
-import { poorHealth } from "../../model/task_health.ts";
 
 /** The result of one scheduling pass. */
 export interface Schedule {
@@ -76,10 +74,7 @@ export class Scheduler {
         else this.#setTask(task, previous);
         const frees = previous ? isBooked(previous) && !isBooked(task) : isBooked(task);
         if (frees || task.Status.State === "pending") look = true;
-        look ||= this.#dependent && (task.Status.State !== previous?.Status.State ||
-          task.DesiredState !== previous.DesiredState ||
-          task.Status.ContainerStatus?.PID !== previous.Status.ContainerStatus?.PID ||
-          poorHealth(task.Status) !== poorHealth(previous.Status));
+        if (this.#dependent && task.Status.State !== previous?.Status.State) look = true;
       } else if (change.table === "service") {
         look ||= this.#dependent || (this.#pending.size > 0 && hasMounts(change.object));
       } else if (change.table === "volume" || change.table === "cluster") {
@@ -158,14 +153,12 @@ export class Scheduler {
       );
     const placed: Pick<Placed, "info" | "task">[] = [];
     const claims = new Claims(view, nowMs);
-    const together = new Together(nodes.infos, this.#nodes);
     let wakeAtMs = Infinity;
     this.#dependent = false;
     for (const { tasks } of queue) {
       tasks.sort((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0) || (a.ID < b.ID ? -1 : 1));
       const unready = waitsFor(view, tasks[0]!.ServiceID);
-      const shares = isSharing(view, tasks[0]!);
-      this.#dependent ||= shares || unready !== undefined;
+      this.#dependent ||= unready !== undefined;
       const group = new PlacementGroup(view, nodes.infos, this.#nodes, tasks[0]!, nowMs, nodes);
       const pass = { view, group, claims, nowMs };
       for (const task of tasks) {
@@ -173,7 +166,7 @@ export class Scheduler {
           wakeAtMs = nowMs;
           break;
         }
-        const result = unready ?? (shares ? together.place(task, pass) : placeWithData(task, pass));
+        const result = unready ?? placeWithData(task, pass);
         if (typeof result !== "string" && "untilMs" in result) {
           wakeAtMs = Math.min(wakeAtMs, result.untilMs);
         } else if (typeof result !== "string") {
@@ -202,7 +195,7 @@ export class Scheduler {
       info.count(task, -1);
       nodes.changed(info);
     }
-    changes.unshift(...claims.changes(), ...together.changes());
+    changes.unshift(...claims.changes());
     return wakeAtMs === Infinity ? { changes } : { changes, wakeAtMs };
   }
 
@@ -241,12 +234,11 @@ function isUnwanted(task: Task): boolean {
   return task.DesiredState === "shutdown" || task.DesiredState === "remove";
 }
 
-function assigned(task: Task, { info, generic, joins }: Placed, now: string): Task {
+function assigned(task: Task, { info, generic }: Placed, now: string): Task {
   const { Err: _, ...status } = task.Status;
   const object: Task = {
     ...task,
     NodeID: info.node.ID,
-    ...(joins ? { Joins: joins } : {}),
     ...(generic.length > 0 ? { GenericResources: generic } : {}),
     Status: {
       ...status,

@@ -6,7 +6,6 @@ import { addWeb } from "./core/web_assignments.ts";
 import { OwnProxy } from "./wiring/proxy.ts";
 import { domainTools } from "./wiring/tools.ts";
 import { startDomains } from "./leader/leader_domains.ts";
-import { PortWatch } from "./leader/port_watch.ts";
 import { problems } from "./core/problems.ts";
 import { domainRoutes } from "./routes/domains.ts";
 import { checkDomains, checkTakeOver } from "./routes/rights.ts";
@@ -25,9 +24,6 @@ export const domains: Feature<OwnProxy> = {
   open: (host) => new OwnProxy(host),
   ports: (own) => ({ beginProxy: (taskFolder) => own.begin(taskFolder) }),
   nodeCalls: (own) => own.calls(),
-  lead: (leader) => {
-    startDomains(leader.group, { ...leader, tools: domainTools });
-    leader.group.go("ports of domains", (signal) => new PortWatch(leader).run(signal));
-  },
+  lead: (leader) => startDomains(leader.group, { ...leader, tools: domainTools }),
   specChecks: [checkDomains, checkTakeOver],
 };

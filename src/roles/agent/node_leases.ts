@@ -65,7 +65,6 @@ export class NodeLeases {
       try {
         part.start();
       } catch (error) {
-        this.#parts.logger.faults?.note("lease-unread", error);
         this.#parts.logger.log("error", "a lease was not resumed", { error: messageOf(error) });
       }
     }

@@ -51,7 +51,6 @@ export class StatusJournal {
       this.#unwritten.clear();
       this.#failing = false;
     } catch (error) {
-      this.#logger.faults?.note("state-unstored", error);
       if (!this.#failing) {
         this.#logger.log("error", "task states cannot be stored", { error: messageOf(error) });
       }

@@ -51,6 +51,4 @@ export const unreadableImage = (reason: string): FleetError =>
 export interface ImportedLayers {
   readonly Sent: number;
   readonly Known: number;
-  /** The digest of the stored image. */
-  readonly Digest?: string | undefined;
 }

@@ -1,6 +1,6 @@
 import { messageOf } from "../../../base/errors.ts";
 import { timeText } from "../../../model/meta.ts";
-import { accessTo } from "../core/access.ts";
+import { shortCommit } from "../model/repo_state.ts";
 import { MAX_STACKS } from "../model/repo.ts";
 import type { FoundStack, Repo, RepoAccess, RepoStack } from "../model/repo.ts";
 import { foreignService, isRunning, passes } from "./tools.ts";
@@ -78,13 +78,6 @@ export class RepoRound {
     await this.over;
   }
 
-  /** Repeats a report that has failed, also under an earlier leader. */
-  async maybeReportAgain(): Promise<void> {
-    if (this.#options.store.get("repo", this.#repo.ID)?.ReportProblem !== undefined) {
-      await this.#conclude();
-    }
-  }
-
   async #run(signal: AbortSignal): Promise<void> {
     const { tools, access } = this.#options;
     try {
@@ -96,14 +89,12 @@ export class RepoRound {
       if (signal.aborted) return;
       this.hasToRepeat = passes(error);
       this.problem = messageOf(error);
-      await this.#conclude();
       return await this.#record({ done: true });
     }
     const count = this.found.length;
     if (count > MAX_STACKS) {
       this.problem =
         `the repository has ${count} stacks, and fleet follows at most ${MAX_STACKS}: add it again with the folder of some of them, --path`;
-      await this.#conclude();
       return await this.#record({ done: true });
     }
     // Remove old stacks first: a renamed stack needs the ports that are still published under its
@@ -119,9 +110,7 @@ export class RepoRound {
     await this.#deployAll(due, signal);
     if (signal.aborted) return;
     await this.#record({ done: true });
-    // A problem of the whole repository changes the status, both when it begins and when it ends.
-    const isNews = hasWork || (this.problem ?? this.#repo.Problem) !== undefined;
-    await (isNews ? this.#conclude() : this.maybeReportAgain());
+    if (hasWork) await this.#conclude();
   }
 
   /**
@@ -159,7 +148,6 @@ export class RepoRound {
       readonly stacks?: readonly RepoStack[];
       readonly gone?: readonly string[];
       readonly done?: boolean;
-      readonly state?: Pick<Repo, "ReportProblem">;
     },
   ): Promise<void> {
     // Record nothing if this manager no longer leads: the new leader may already have recorded a
@@ -227,7 +215,6 @@ export class RepoRound {
       commit: this.commit,
       stack,
       prune: Spec.Prune === true,
-      rules: Spec.Rules,
       all: Wish?.All === true,
     };
     try {
@@ -330,12 +317,7 @@ export class RepoRound {
     const names = (some: readonly RepoStack[]) => some.map(({ Name }) => Name).sort().join(", ");
     const failed = results.filter(({ Problem }) => Problem !== undefined);
     const waiting = results.filter(({ Waiting }) => Waiting);
-    if (this.problem !== undefined) {
-      await this.#report({
-        state: "failure",
-        text: "the commit was not deployed: see fleet repo ls",
-      });
-    } else if (failed.length > 0) {
+    if (failed.length > 0) {
       await this.#report({ state: "failure", text: `failed: ${names(failed)}` });
     } else if (waiting.length > 0) {
       await this.#report({ state: "pending", text: `waits for approval: ${names(waiting)}` });
@@ -343,18 +325,16 @@ export class RepoRound {
   }
 
   async #report(result: CommitResult): Promise<void> {
-    const { tools, store } = this.#options;
+    const { tools, logger, access } = this.#options;
     const said = `${result.state} ${result.text}`;
-    // The token may have changed since the round began.
-    const repo = store.get("repo", this.#repo.ID);
-    if (!repo?.Spec.Report || (this.#told === said && repo.ReportProblem === undefined)) return;
+    if (!this.#repo.Spec.Report || this.#told === said) return;
     this.#told = said;
-    const ReportProblem = await tools.report(repo, accessTo(store, repo), this.commit, result).then(
-      () => "",
-      messageOf,
+    await tools.report(this.#repo, access, this.commit, result).catch((error) =>
+      logger.log("warn", "the status of a commit was not reported", {
+        repo: this.#repo.Spec.Name,
+        commit: shortCommit(this.commit),
+        error: messageOf(error),
+      })
     );
-    if (ReportProblem !== (repo.ReportProblem ?? "")) {
-      await this.#record({ state: { ReportProblem } });
-    }
   }
 }

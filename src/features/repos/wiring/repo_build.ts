@@ -60,13 +60,7 @@ export async function runRepoBuild(
       if (!path.split(",").every((part) => own.has(part))) await files.inside(path);
     }
     const input = build.dockerfile_inline ?? "";
-    return await output.run("docker", args, {
-      variables,
-      input,
-      signal,
-      cwd: folder,
-      log: job.log,
-    });
+    return await output.run("docker", args, { variables, input, signal, cwd: folder });
   } finally {
     await Deno.remove(folder, { recursive: true });
   }

@@ -8,7 +8,6 @@ import { bodyOf, whole } from "./bytes.ts";
 import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";
 import { isDigest } from "../../../../model/cluster_image.ts";
-import { withoutBuildTag } from "../../model/build_tag.ts";
 
 interface ManifestPath {
   readonly name: string;
@@ -83,7 +82,7 @@ export async function storeManifest(
     Digest: digest,
     MediaType: manifest.mediaType,
     Size: bytes.length,
-    ...(isDigest(reference) ? {} : { Tag: withoutBuildTag(reference) }),
+    ...(isDigest(reference) ? {} : { Tag: reference }),
     ...found,
   }, signal);
   return digest;
