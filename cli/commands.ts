@@ -358,6 +358,14 @@ const IMPORT: Entries = {
 
 /** Top-level commands for everyday use, such as `fleet run` and `fleet stop`. */
 const EVERYDAY: Entries = {
+  up: {
+    summary: "Run this folder's compose project on the cluster",
+    load: () => import("./project/up.ts"),
+  },
+  down: {
+    summary: "Remove this folder's compose project, and keep its data",
+    load: () => import("./project/down.ts"),
+  },
   list: { summary: "List the tasks of all nodes", load: () => import("./everyday/list.ts") },
   run: {
     summary: "Run an image as a service with one task",
@@ -367,6 +375,7 @@ const EVERYDAY: Entries = {
     summary: "Stop services without removing them",
     load: () => import("./everyday/stop.ts"),
   },
+  start: { summary: "Start stopped services", load: () => import("./everyday/start.ts") },
   restart: {
     summary: "Restart services, starting new tasks first",
     load: () => import("./everyday/restart.ts"),

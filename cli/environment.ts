@@ -1,4 +1,5 @@
 import type { LogLevel } from "../src/base/log.ts";
+import type { FoundPath } from "../src/core/stack/project_paths.ts";
 
 /** An output stream. A terminal can be resized, so do not cache the result of `columns`. */
 export interface OutputStream {
@@ -186,6 +187,11 @@ export interface CliEnvironment {
    * Whether a file or folder exists. Always true for a path that is not absolute, such as a URL.
    */
   exists(path: string): Promise<boolean>;
+  /** Examines the source of a bind mount, and packs its content if asked to. */
+  readonly examinePath?: (path: string, packs: boolean) => Promise<FoundPath>;
+  readonly createFolder?: (path: string) => Promise<void>;
+  /** Whether this machine has both the host name and the address. */
+  readonly isMachine?: (hostname: string, address: string) => boolean;
   /**
    * Replaces a whole file on disk. By default, only the owner can read the new file.
    * @throws when it cannot be written
@@ -197,8 +203,9 @@ export interface CliEnvironment {
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
   /**
    * Calls `handler` on Ctrl-C (SIGINT) and SIGTERM. Returns a function that removes the handler.
+   * With `hangUp`, the loss of the terminal counts too.
    */
-  onInterrupt(handler: () => void): () => void;
+  onInterrupt(handler: () => void, options?: { readonly hangUp?: boolean }): () => void;
   /** Ends this process at once, even if asynchronous work is still pending. */
   exit(code: number): void;
   /**
@@ -217,7 +224,12 @@ export interface CliEnvironment {
   runProgram(
     command: string,
     args: readonly string[],
-    options: { readonly variables: Readonly<Record<string, string>>; readonly input?: string },
+    options: {
+      readonly variables: Readonly<Record<string, string>>;
+      readonly input?: string;
+      /** Receives stdout and stderr, which are then not inherited. */
+      readonly output?: (text: string) => void;
+    },
   ): Promise<number | undefined>;
   /**
    * Opens a text in the user's editor ($VISUAL, $EDITOR or vi) and returns it as it was saved.

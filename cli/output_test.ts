@@ -55,6 +55,7 @@ const CASES: readonly (readonly string[])[] = [
   ["stop", "--detach", "web2"],
   ["stop", "agent"],
   ["stop", "nope"],
+  ["start", "agent"],
   ["run", "-r", "a", "--name", "b", "nginx"],
   ["diagnose", "--lines", "0", "web2"],
   ["diagnose", "nope"],

@@ -1,5 +1,10 @@
 import type { ServiceRow } from "../src/api/ui/rows.ts";
-import { AUTHOR_LABEL, stackVersionOf } from "../src/model/stack_version.ts";
+import {
+  AUTHOR_LABEL,
+  RESULT_LABEL,
+  stackVersionOf,
+  WARNINGS_LABEL,
+} from "../src/model/stack_version.ts";
 import type { Store } from "./store.ts";
 
 const STACK_LABEL = "com.docker.stack.namespace";
@@ -10,6 +15,9 @@ export interface KeptFile {
   readonly author: string;
   /** Milliseconds since 1970. */
   readonly time: number;
+  /** Empty if the version has no record. */
+  readonly result: string;
+  readonly warnings: number;
 }
 
 export interface StackRow {
@@ -21,6 +29,10 @@ export interface StackRow {
    */
   readonly files: readonly KeptFile[];
 }
+
+/** The newest version whose deployment was not aborted. */
+export const currentFile = (stack: StackRow | undefined): KeptFile | undefined =>
+  stack?.files.find(({ result }) => result !== "aborted");
 
 /** All stacks, sorted by name. */
 export function stackRows(store: Store): readonly StackRow[] {
@@ -39,7 +51,13 @@ export function stackRows(store: Store): readonly StackRow[] {
     const version = stackVersionOf(labels);
     const name = labels[STACK_LABEL];
     if (version === undefined || !name) continue;
-    stack(name).files.push({ version, author: labels[AUTHOR_LABEL] ?? "", time: created });
+    stack(name).files.push({
+      version,
+      author: labels[AUTHOR_LABEL] ?? "",
+      time: created,
+      result: labels[RESULT_LABEL] ?? "",
+      warnings: Number(labels[WARNINGS_LABEL]) || 0,
+    });
   }
   return [...stacks].map(([name, { services, files }]) => ({
     name,

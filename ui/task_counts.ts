@@ -2,16 +2,18 @@ import type { ServiceRow, TaskRow } from "../src/api/ui/rows.ts";
 import { isTerminal } from "../src/model/task_state.ts";
 import type { TaskState } from "../src/model/task_state.ts";
 
-/** The numbers of running and of desired tasks. Completed tasks of a job do not count. */
+/** The numbers of running and of desired tasks. Tasks that have done their work do not count. */
 export function counts(
   { mode, replicas }: Pick<ServiceRow, "mode" | "replicas">,
-  tasks: readonly Pick<TaskRow, "state" | "desired">[],
+  tasks: readonly (Pick<TaskRow, "state" | "desired"> & { readonly created?: number })[],
 ): { readonly running: number; readonly wanted: number } {
   const current = tasks.filter(({ state, desired }) =>
     desired === "running" || (desired === "complete" && state !== "complete")
   );
   const running = current.filter(({ state }) => state === "running").length;
-  return { running, wanted: mode === "replicated" ? replicas : current.length };
+  const isFinished = tasks.every(({ desired }) => desired === "shutdown") &&
+    tasks.toSorted((a, b) => (b.created ?? 0) - (a.created ?? 0))[0]?.state === "complete";
+  return { running, wanted: mode === "replicated" && !isFinished ? replicas : current.length };
 }
 
 /** Whether a task still occupies its addresses and its resources on the node. */

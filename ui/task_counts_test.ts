@@ -27,3 +27,9 @@ Deno.test("tasks hold addresses and resources until they end, whatever is desire
   assert.deepEqual([...addressesOf(tasks)], [["n", 2]]);
   assert.deepEqual(reserved(tasks), { cpus: 2e9, memory: 10, running: 1 });
 });
+
+Deno.test("a service that has finished lacks no task, but one that has failed does", () => {
+  const wanted = (state: string) =>
+    counts({ mode: "replicated", replicas: 1 }, [{ state, desired: "shutdown" }]).wanted;
+  assert.deepEqual([wanted("complete"), wanted("failed")], [0, 1]);
+});

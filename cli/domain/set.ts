@@ -8,6 +8,7 @@ interface Flags {
   readonly config?: string;
   readonly dnsHook?: string;
   readonly email?: string;
+  readonly trustedProxies?: string;
 }
 
 interface Settings {
@@ -15,6 +16,7 @@ interface Settings {
   readonly Authority: string;
   readonly DnsHook: string;
   readonly Config: string;
+  readonly TrustedProxies?: readonly string[];
 }
 
 export const verb: Verb<Flags> = {
@@ -25,35 +27,45 @@ export const verb: Verb<Flags> = {
       .value("--authority-root <path>", "File with the root of a private authority")
       .value("--dns-hook <program>", "Program on each manager that sets TXT records")
       .value("--config <path>", "File with additions to HAProxy's configuration")
+      .value("--trusted-proxies <list>", "Addresses or subnets of proxies in front, with commas")
       .addHelpText(
         "after",
         "\nWithout options, this shows the settings. An empty value removes one. The program of --dns-hook is called with\n" +
           "set NAME VALUE, and later with remove NAME VALUE; it ends when the record is public.",
       )
       .examples(
-        "fleet domain set --email ann@example.com",
+        "fleet domain set --trusted-proxies 192.168.1.2,10.8.0.0/24",
         "fleet domain set --dns-hook /usr/local/bin/set-txt",
         "fleet domain set --config more.cfg",
       );
   },
   async run(context, _args, flags) {
     const { client } = context;
+    const trusted = flags.trustedProxies?.split(/[,\s]+/).filter(Boolean);
     if (Object.keys(flags).length > 0) {
       await client.post("/fleet/domains/settings", {
         body: {
           ...(flags.email === undefined ? {} : { Email: flags.email }),
           ...(flags.authority === undefined ? {} : { Authority: flags.authority }),
           ...(flags.dnsHook === undefined ? {} : { DnsHook: flags.dnsHook }),
+          ...(trusted ? { TrustedProxies: trusted } : {}),
           ...await file(context, "AuthorityRoot", flags.authorityRoot),
           ...await file(context, "Config", flags.config),
         },
       });
     }
     const settings = await client.get<Settings>("/fleet/domains/settings");
+    if (trusted?.length && !settings.TrustedProxies) {
+      throw new FleetError(
+        "unavailable",
+        "a manager has a version of fleet that does not know trusted proxies: upgrade it first (fleet upgrade --all)",
+      );
+    }
     context.env.stdout.write(
       new Blocks().line("Email", settings.Email || "none")
         .line("Authority", settings.Authority)
         .line("DNS hook", settings.DnsHook || "none")
+        .line("Trusts", settings.TrustedProxies?.join(", ") ?? "no proxy")
         .line("Additions", settings.Config === "" ? "none" : `\n${settings.Config.trimEnd()}`)
         .toString(),
     );

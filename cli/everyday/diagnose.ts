@@ -11,6 +11,7 @@ import { fetchNames } from "../tasks.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { masked } from "./list.ts";
 import { chosenServices } from "./services.ts";
+import { portHosts } from "../../src/model/port_addresses.ts";
 
 const DEFAULT_LINES = 20;
 
@@ -45,8 +46,9 @@ export const verb: Verb<{ readonly lines?: number }> = {
       client.get<ApiTask[]>("/tasks", { query: { filters: filtersText([], { service: [ID] }) } }),
       fetchNames(client),
     ]);
+    const hostOf = portHosts(Spec);
     const ports = (Endpoint?.Ports ?? []).map((port) =>
-      `*:${port.PublishedPort ?? ""}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
+      `${hostOf(port)}:${port.PublishedPort ?? ""}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
     );
     const summary = new Blocks().line("Service", Spec.Name)
       .line("Image", Spec.TaskTemplate?.ContainerSpec?.Image)

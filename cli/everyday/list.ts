@@ -12,6 +12,8 @@ import { naturalCompare } from "../render/natural_sort.ts";
 import { imageText } from "../render/tasks.ts";
 import { ago, shortId, title } from "../render/text.ts";
 import type { Verb } from "../verb.ts";
+import { poorHealth } from "../../src/model/task_health.ts";
+import { portHosts } from "../../src/model/port_addresses.ts";
 
 interface Flags extends ListFlags {
   readonly all?: boolean;
@@ -117,6 +119,8 @@ function addressOf(task: ApiTask, node: ApiNode | undefined): string {
  * the state "running" only after it has become healthy.
  */
 function healthOf(task: ApiTask, state: string): string {
+  const poor = task.Status && poorHealth(task.Status);
+  if (poor) return poor;
   const test = task.Spec?.ContainerSpec?.Healthcheck?.Test;
   if (!test || test.length === 0 || test[0] === "NONE") return "-";
   if (state === "running") return "healthy";
@@ -126,8 +130,9 @@ function healthOf(task: ApiTask, state: string): string {
 function portsOf(task: ApiTask, service: ApiService | undefined): string {
   const host = task.Status?.PortStatus?.Ports ?? [];
   const mesh = (service?.Endpoint?.Ports ?? []).filter(({ PublishMode }) => PublishMode !== "host");
+  const hostOf = portHosts(service?.Spec);
   return [...host, ...mesh].map((port) =>
-    `*:${port.PublishedPort}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
+    `${hostOf(port)}:${port.PublishedPort}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
   ).join(",");
 }
 

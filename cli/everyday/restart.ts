@@ -11,6 +11,7 @@ import { maybeListedVolumes } from "../node/left_data.ts";
 import { checkDataIsOn } from "./data_elsewhere.ts";
 import { startFirstWarnings } from "../../src/model/data_warnings.ts";
 import { writtenSources } from "../../src/model/task_data.ts";
+import { hasFixedAddress } from "../../src/model/endpoint_options.ts";
 
 interface Flags {
   readonly node?: string;
@@ -90,7 +91,7 @@ export function restartOrder(
 ): "start-first" | "stop-first" {
   const hostPorts = EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === "host");
   const isUnsafe = writtenSources(TaskTemplate).length > 0 && UpdateConfig?.Order !== "start-first";
-  return hostPorts || isUnsafe ? "stop-first" : "start-first";
+  return hostPorts || isUnsafe || hasFixedAddress(TaskTemplate) ? "stop-first" : "start-first";
 }
 
 /** @throws FleetError invalid for jobs, which run once */

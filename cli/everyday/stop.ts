@@ -3,7 +3,7 @@ import { putService } from "../service/shared.ts";
 import { waitForService } from "../service/wait.ts";
 import type { Verb } from "../verb.ts";
 import { chosenServices } from "./services.ts";
-import { stoppedSpec } from "../../src/model/stopped.ts";
+import { isStopped, stoppedSpec, withStop } from "../../src/model/stopped.ts";
 
 interface Flags {
   readonly all?: boolean;
@@ -17,7 +17,7 @@ export const verb: Verb<Flags> = {
       .flag("-d, --detach", "Do not wait until the tasks have ended")
       .addHelpText(
         "after",
-        "\nThe services stay, with no replicas. fleet restart restores their replicas.",
+        "\nThe services stay, with no replicas. Deployments and rollbacks leave them stopped until fleet start.",
       )
       .examples("fleet stop web", "fleet stop --all 'test-*'");
   },
@@ -26,7 +26,8 @@ export const verb: Verb<Flags> = {
     // Validate all services before stopping any of them.
     const planned = services.map((service) => ({ service, spec: stoppedSpec(service.Spec) }));
     for (const { service, spec } of planned) {
-      if (spec) await putService(context, service, spec);
+      // A service that was scaled to 0 needs the mark too, or the next deployment would start it.
+      if (!isStopped(service.Spec)) await putService(context, service, withStop(service.Spec));
       context.print(
         spec ? `${service.Spec.Name} stopped` : `${service.Spec.Name} was already stopped`,
       );

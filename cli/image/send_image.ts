@@ -7,6 +7,7 @@ import { ApiError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
 import type { Builder } from "./engines.ts";
 import { IMAGE_REGISTRY } from "../../src/model/cluster_image.ts";
+import { withoutBuildTag } from "../../src/features/images/model/build_tag.ts";
 
 const LINE_LIMIT: LineLimit = {
   maxChars: 1024 * 1024,
@@ -22,16 +23,18 @@ interface PushLine {
 
 /**
  * Pushes an image from an engine to the cluster, skipping layers that the cluster already has.
+ * @returns the digest, if the agent or the engine names it
  * @throws FleetError with the engine's reason
  */
 export async function pushImage(
   { client }: Pick<Builder, "client">,
   reference: string,
   say: (line: string) => void,
-): Promise<void> {
+): Promise<string | undefined> {
   const [, name = "", tag = "latest"] = /^(.*?)(?::([^:/]+))?$/.exec(reference) ?? [];
   const layers = await importByAgent(client, name, tag) ?? await pushByEngine(client, name, tag);
-  say(storedLine(reference, layers));
+  say(storedLine(withoutBuildTag(reference), layers));
+  return layers.Digest;
 }
 
 export const storedLine = (reference: string, { Sent, Known }: ImportedLayers): string =>
@@ -57,7 +60,10 @@ async function importByAgent(
     const reason = error instanceof TypeError
       ? new FleetError("unavailable", "the connection to the agent broke; try again when it runs")
       : error;
-    throw new FleetError(kindOf(reason), `${name}:${tag} was not stored: ${messageOf(reason)}`);
+    throw new FleetError(
+      kindOf(reason),
+      `${name}:${withoutBuildTag(tag)} was not stored: ${messageOf(reason)}`,
+    );
   }
 }
 
@@ -68,17 +74,22 @@ async function pushByEngine(client: ApiClient, name: string, tag: string): Promi
     headers: { "X-Registry-Auth": btoa("{}") },
   });
   let [sent, known] = [0, 0];
+  let digest: string | undefined;
   for await (const text of readLines(response.body ?? [], LINE_LIMIT)) {
     if (text.trim() === "") continue;
     const line = parsed(text);
     const failure = line.errorDetail?.message || line.error;
     if (failure) {
-      throw new FleetError("unavailable", `${name}:${tag} was not stored: ${withReason(failure)}`);
+      throw new FleetError(
+        "unavailable",
+        `${name}:${withoutBuildTag(tag)} was not stored: ${withReason(failure)}`,
+      );
     }
+    digest ??= /: digest: (sha256:\w+)/.exec(line.status ?? "")?.[1];
     if (line.status === "Pushed") sent++;
     else if (/^(Layer already exists|Mounted from)/.test(line.status ?? "")) known++;
   }
-  return { Sent: sent, Known: known };
+  return { Sent: sent, Known: known, Digest: digest };
 }
 
 /**

@@ -4,6 +4,9 @@ import { withLine } from "./progress_state.ts";
 import type { Observation, ProgressState } from "./progress_state.ts";
 import { serviceProgress } from "./progress_tasks.ts";
 import { timeText } from "./text.ts";
+import { knownFailure } from "./progress_failure.ts";
+import { mayFinish } from "../../src/model/task_endings.ts";
+import { poorHealth } from "../../src/model/task_health.ts";
 
 /**
  * How long a service's tasks must keep running before the service counts as converged. The
@@ -22,8 +25,11 @@ export function stepProgress(
   seen: Observation,
   nowMs: number,
 ): ProgressState {
-  const state = applyUpdateStatus(before, seen.service, nowMs);
+  const { hasFailed, ...state } = applyUpdateStatus(before, seen, nowMs);
   if (state.outcome) return state;
+  const failure = knownFailure(seen);
+  // A first look may come between a change of the service and the tasks that follow from it.
+  if (failure) return hasFailed ? paused(state, failure) : { ...state, hasFailed: true };
   const monitorMs = monitorOf(seen.service);
   // During a rollback the service has not converged, even if all its tasks run.
   const rollingBack = state.rollback && state.rolledBack === undefined;
@@ -33,6 +39,9 @@ export function stepProgress(
   const mode = seen.service.Spec.Mode;
   if (mode?.ReplicatedJob || mode?.GlobalJob) {
     if (restsUntilDue(seen.service)) {
+      const run = seen.service.Schedule?.Runs.findLast(({ StartedAt }) => StartedAt);
+      const wasWatched = state.lines.length > 0;
+      if (wasWatched && run?.State === "failed") return paused(state, `the run failed: ${run.Err}`);
       const next = seen.service.Schedule?.Next ?? "never";
       return withLine({ ...state, outcome: { kind: "converged" } }, {
         id: "next run",
@@ -69,7 +78,7 @@ export function stepProgress(
 
 function applyUpdateStatus(
   state: ProgressState,
-  service: ApiService,
+  { service, tasks }: Observation,
   nowMs: number,
 ): ProgressState {
   const status = service.UpdateStatus;
@@ -79,6 +88,8 @@ function applyUpdateStatus(
     case "updating":
       return { ...state, rollback: false };
     case "completed":
+      // An update waits neither for the health of a task that runs nor for its end.
+      if (mayFinish(service.Spec) || tasks.some(({ Status }) => poorHealth(Status))) return state;
       return converging ? { ...state, outcome: { kind: "converged" } } : state;
     case "paused":
       return paused(state, `service update paused: ${message}`);

@@ -45,6 +45,8 @@ export interface ProgressState {
   readonly rolledBack?: string;
   /** Time in ms when the completed rollback was first seen. */
   readonly rolledBackAt?: number;
+  /** Set if the last poll showed a failure that time does not mend. */
+  readonly hasFailed?: true;
   readonly outcome?: Outcome;
 }
 

@@ -2,6 +2,8 @@ import type { ApiTask } from "../api_types.ts";
 import { MAX_BARS, withLine } from "./progress_state.ts";
 import type { Observation, ProgressLine, ProgressState } from "./progress_state.ts";
 import { shortId } from "./text.ts";
+import { finishedTasks, lastTasks } from "../../src/model/task_endings.ts";
+import { poorHealth } from "../../src/model/task_health.ts";
 
 /** How far a task's progress bar is filled in each state. Tasks in other states are ignored. */
 const STEPS: Readonly<Record<string, number>> = {
@@ -41,7 +43,11 @@ export function serviceProgress(
   const { state: numbered, ids } = global
     ? { state: before, ids: new Map([...tasks.keys()].map((id) => [id, shortId(String(id))])) }
     : slotNumbers(before, [...tasks.keys()] as number[], wanted);
-  const running = [...tasks.values()].filter(isRunning).length;
+  const { Spec, Schedule } = seen.service;
+  // A scheduled service rests after a run, whatever its result.
+  const ended = (Schedule ? lastTasks : finishedTasks)(Spec, seen.tasks)
+    .filter(({ NodeID = "" }) => !global || seen.activeNodes.has(NodeID));
+  const running = [...tasks.values()].filter(isRunning).length + ended.length;
   const converged = running === wanted;
   let state = withLine(numbered, overallLine(running, wanted, before.rollback));
   if (wanted <= MAX_BARS) {
@@ -92,7 +98,8 @@ function rankOf(task: ApiTask): number | undefined {
 }
 
 function isRunning(task: ApiTask): boolean {
-  return !isPastRunning(task.DesiredState) && task.Status.State === "running";
+  return !isPastRunning(task.DesiredState) && task.Status.State === "running" &&
+    !poorHealth(task.Status);
 }
 
 /**

@@ -1,10 +1,11 @@
 import type { ApiService } from "../api_types.ts";
-import type { PortConfig } from "../../src/model/service_spec.ts";
+import type { PortConfig, ServiceSpec } from "../../src/model/service_spec.ts";
 import { renderList } from "./list.ts";
 import type { ListOptions, ListShape } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
 import { imageText } from "./tasks.ts";
 import { shortId } from "./text.ts";
+import { portHosts } from "../../src/model/port_addresses.ts";
 
 const SERVICE_LIST: ListShape = {
   headers: {
@@ -28,7 +29,7 @@ export function renderServices(services: readonly ApiService[], options: ListOpt
       Mode: modeText(service),
       Replicas: replicasText(service),
       Image: imageText(service.Spec.TaskTemplate?.ContainerSpec?.Image ?? ""),
-      Ports: portsText(service.Endpoint?.Ports ?? []),
+      Ports: portsText(service.Endpoint?.Ports ?? [], service.Spec),
     }));
   return renderList(SERVICE_LIST, rows, options);
 }
@@ -51,6 +52,7 @@ function replicasText(service: ApiService): string {
   if (mode?.GlobalJob) {
     return `${count} (${CompletedTasks}/${DesiredTasks + CompletedTasks} completed)`;
   }
+  if (CompletedTasks > 0) return `${count} (${CompletedTasks} completed)`;
   return most > 0 && !mode?.Global ? `${count} (max ${most} per node)` : count;
 }
 
@@ -58,13 +60,15 @@ function replicasText(service: ApiService): string {
  * Formats the ports that are published on every node. Consecutive ports are merged into a range:
  * `*:8080-8081->80-81/tcp`.
  */
-export function portsText(ports: readonly PortConfig[]): string {
+export function portsText(ports: readonly PortConfig[], spec?: ServiceSpec): string {
+  const hostOf = portHosts(spec);
   const ingress = ports
     .filter((port) => (port.PublishMode ?? "ingress") === "ingress")
     .map((port) => ({
       protocol: port.Protocol ?? "tcp",
       published: port.PublishedPort ?? 0,
       target: port.TargetPort ?? 0,
+      host: hostOf(port),
       length: 1,
     }))
     .sort((a, b) =>
@@ -77,7 +81,7 @@ export function portsText(ports: readonly PortConfig[]): string {
   const ranges: typeof ingress = [];
   for (const port of ingress) {
     const last = ranges.at(-1);
-    const follows = last && last.protocol === port.protocol &&
+    const follows = last && last.host === port.host && last.protocol === port.protocol &&
       last.published + last.length === port.published && last.target + last.length === port.target;
     if (follows) last.length++;
     else ranges.push({ ...port });
@@ -86,7 +90,7 @@ export function portsText(ports: readonly PortConfig[]): string {
     length === 1 ? `${start}` : `${start}-${start + length - 1}`;
   return ranges
     .map((range) =>
-      `*:${span(range.published, range.length)}->${
+      `${range.host}:${span(range.published, range.length)}->${
         span(range.target, range.length)
       }/${range.protocol}`
     )

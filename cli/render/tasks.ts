@@ -5,6 +5,7 @@ import type { ListShape } from "./list.ts";
 import { renderList } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
 import { ago, ellipsis, shortId, title } from "./text.ts";
+import { portHosts } from "../../src/model/port_addresses.ts";
 
 const TASK_LIST: ListShape = {
   headers: {
@@ -103,8 +104,11 @@ export function imageText(image: string): string {
 }
 
 function hostPorts(task: ApiTask): string {
+  const hostOf = portHosts({ TaskTemplate: task.Spec ?? {} });
   return (task.Status?.PortStatus?.Ports ?? [])
-    .map((port) => `*:${port.PublishedPort}->${port.TargetPort}/${port.Protocol ?? "tcp"}`)
+    .map((port) =>
+      `${hostOf(port)}:${port.PublishedPort}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
+    )
     .join(",");
 }
 

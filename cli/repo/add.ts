@@ -1,25 +1,21 @@
-import { NS_PER_MS, parseDuration } from "../../src/base/duration.ts";
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { parseDuration } from "../../src/base/duration.ts";
+import { FleetError, kindOf } from "../../src/base/errors.ts";
 import { checkRepoUrl, FORGES } from "../../src/features/repos/model/repo.ts";
 import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { segment } from "../query.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { followRepo } from "./follow.ts";
+import { given, settingsOf } from "./settings.ts";
+import type { SettingFlags } from "./settings.ts";
 
-interface Flags {
-  readonly ageKeyFile?: string;
+interface Flags extends SettingFlags {
   readonly approve?: boolean;
-  readonly branch?: string;
-  readonly detach?: boolean;
   readonly dryRun?: boolean;
-  readonly every?: number;
-  readonly keyFile?: string;
   readonly name?: string;
   readonly path?: string;
   readonly prune?: boolean;
-  readonly report?: string;
-  readonly tokenFile?: string;
+  readonly rules?: string;
   readonly webhook?: boolean;
 }
 
@@ -28,6 +24,7 @@ export const verb: Verb<Flags> = {
     command.argument("<url>", "https://HOST/PATH or git@HOST:PATH")
       .value("--name <string>", "Name in the cluster (default the last part of the address)")
       .value("--branch <name>", "Branch to follow (default the repository's own)")
+      .value("--tag <pattern>", "Follow the highest version among tags like v*, not a branch")
       .value("--path <folder>", "Folder in the repository with the stacks (default all)")
       .value(
         "--every <duration>",
@@ -38,6 +35,11 @@ export const verb: Verb<Flags> = {
       .value("--key-file <path>", "File with a private SSH key that may read the repository")
       .value("--age-key-file <path>", "File with the age key of files that sops has encrypted")
       .flag("--prune", "Remove stacks and services that leave the repository")
+      .value(
+        "--rules <word>",
+        "Read files without x-fleet-rules as compose or swarm does",
+        choice("compose", "swarm"),
+      )
       .flag("--approve", "Wait for fleet repo approve before each change")
       .flag("--webhook", "Print a secret for webhooks, so that changes arrive at once")
       .value(
@@ -45,6 +47,7 @@ export const verb: Verb<Flags> = {
         `Report the status of commits to ${FORGES.join(", ")}`,
         choice(...FORGES),
       )
+      .value("--report-url <url>", "Web address of that server (default from the repository's)")
       .flag("-d, --detach", "Do not wait until the stacks run")
       .flag("--dry-run", "Only show what would be deployed")
       .addHelpText(
@@ -63,19 +66,19 @@ export const verb: Verb<Flags> = {
     if (flags.tokenFile !== undefined && url.startsWith("http:")) {
       context.warn("Others in the network can read the token: use an address with https://");
     }
+    if ((flags.tag ?? flags.reportUrl ?? flags.rules) !== undefined) {
+      await refuseOldManager(context);
+    }
     const { Hook } = await client.post<{ Hook?: string }>("/fleet/repos", {
       body: {
         Name: name,
         URL: url,
-        ...given("Branch", flags.branch),
+        ...await settingsOf(context, flags),
         ...given("Path", flags.path?.replace(/^(\.?\/)+|\/+$/g, "") || undefined),
-        ...given("EveryMs", flags.every === undefined ? undefined : flags.every / NS_PER_MS),
         ...given("Prune", flags.prune),
+        ...given("Rules", flags.rules),
         ...given("Approve", flags.approve ?? flags.dryRun),
         ...given("Report", flags.dryRun ? undefined : flags.report),
-        ...given("Token", await textIn(context, "--token-file", flags.tokenFile)),
-        ...given("Key", await textIn(context, "--key-file", flags.keyFile)),
-        ...given("AgeKey", await textIn(context, "--age-key-file", flags.ageKeyFile)),
         ...given("Hook", flags.dryRun ? undefined : flags.webhook),
       },
     });
@@ -119,23 +122,18 @@ async function showOnly(context: VerbContext, name: string): Promise<number> {
   }
 }
 
-const given = <T>(name: string, value: T | undefined) =>
-  value === undefined ? {} : { [name]: value };
-
 function nameIn(url: string): string {
   const last = url.replace(/(\.git)?\/*$/, "").split(/[/:]/).at(-1) ?? "";
   return last.replace(/[^A-Za-z0-9_-]+/g, "-").replace(/^[-_]+|[-_]+$/g, "");
 }
 
-async function textIn(
-  { env }: VerbContext,
-  flag: string,
-  path: string | undefined,
-): Promise<string | undefined> {
-  if (path === undefined) return undefined;
-  try {
-    return new TextDecoder().decode(await env.readFile(path));
-  } catch (error) {
-    throw new FleetError("invalid", `${flag}: cannot read ${path}: ${messageOf(error)}`);
-  }
+/** A manager of 0.1.0 ignores fields that it does not know. It also has no list of problems. */
+async function refuseOldManager({ client }: VerbContext): Promise<void> {
+  await client.get("/fleet/problems").catch((error: unknown) => {
+    if (kindOf(error) !== "not-found") throw error;
+    throw new FleetError(
+      "unavailable",
+      "this manager does not know --tag and --report-url: upgrade it first (fleet upgrade --all)",
+    );
+  });
 }

@@ -2,6 +2,7 @@ import { stackState } from "../../src/features/repos/model/repo_state.ts";
 import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
+import { printWarnings } from "./warnings.ts";
 
 const LOOK_MS = 300;
 /** Long enough to deploy three stacks, each of which may take 10 minutes before it times out. */
@@ -29,7 +30,9 @@ export async function followRepo(
       if (isOver || stack.Commit === repo.Commit) print(`${stack.Name}: ${line}`);
     }
     if (isOver) {
+      await printWarnings({ client, warn }, repo);
       if (repo.Problem !== undefined) warn(repo.Problem);
+      for (const { text, unreported } of repo.Troubles) if (unreported) warn(text);
       const isBad = repo.Problem !== undefined || repo.Stacks.some(({ Problem }) => Problem);
       return isBad ? 1 : 0;
     }

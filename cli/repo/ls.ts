@@ -17,7 +17,7 @@ export const verb: Verb<ListFlags> = {
   define(command) {
     addFormatFlags(command).examples("fleet repo ls", "fleet repo ls --format json");
   },
-  async run({ client, env }, _args, flags) {
+  async run({ client, env, warn }, _args, flags) {
     const repos = await client.get<ListedRepo[]>("/fleet/repos");
     const rows = repos.flatMap((repo) => {
       const { Name } = repo.Spec;
@@ -40,5 +40,8 @@ export const verb: Verb<ListFlags> = {
     });
     const shown = flags.quiet ? rows.filter(({ Stack }) => Stack === "") : rows;
     env.stdout.write(renderList(SHAPE, shown, flags));
+    for (const { Stack } of flags.quiet ? [] : repos.flatMap(({ Warned = [] }) => Warned)) {
+      warn(`The last deployment of ${Stack} has warnings: fleet stack history --log ${Stack}`);
+    }
   },
 };

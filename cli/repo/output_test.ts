@@ -42,6 +42,7 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   "GET /fleet/repos/home": FOLLOWED,
   "POST /fleet/repos": { ID: "repo1", Hook: "5ec4e7" },
   "POST /fleet/repos/home/look": { Wish: "wish1" },
+  "POST /fleet/repos/home/update": {},
   "DELETE /fleet/repos/home": {},
 };
 
@@ -52,6 +53,9 @@ const CASES = [
   ["repo", "add", "https://ann:pass@git.example.com/ann/home.git"],
   ["repo", "sync", "home"],
   ["repo", "approve", "--yes", "home"],
+  ["repo", "update", "-d", "--tag", "v*", "home"],
+  ["repo", "pause", "home"],
+  ["repo", "resume", "-d", "home"],
   ["repo", "rm", "home", "nope"],
 ];
 

@@ -18,6 +18,18 @@ export const REPO: Readonly<Record<string, Entry>> = {
     summary: "Deploy changes that wait for approval",
     load: () => import("./approve.ts"),
   },
+  update: {
+    summary: "Change the token, branch or tags of a repository",
+    load: () => import("./update.ts"),
+  },
+  pause: {
+    summary: "Deploy no commits of a repository for now",
+    load: () => import("./pause.ts"),
+  },
+  resume: {
+    summary: "Deploy the newest commit of a paused repository, and follow it again",
+    load: () => import("./resume.ts"),
+  },
   rm: {
     summary: "Forget repositories; their stacks keep running",
     aliases: ["remove"],

@@ -7,11 +7,16 @@ import type { Distribution } from "../../src/model/pinned_image.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
 import { chooseBuilder } from "../image/engines.ts";
 import type { Builder } from "../image/engines.ts";
-import { pushImage, storedLine } from "../image/send_image.ts";
 import type { VerbContext } from "../verb.ts";
 import { platformsToBuild } from "./build_platforms.ts";
-import { cacheArguments, canReuseBuilds, sameInCluster } from "./earlier_build.ts";
+import { cacheArguments, canReuseBuilds } from "./earlier_build.ts";
 import type { FileContext } from "./file_context.ts";
+import { storeBuild } from "./store_build.ts";
+import { withBuildTag } from "../../src/features/images/model/build_tag.ts";
+import { BuildLog } from "../../src/core/stack/build_log.ts";
+import type { ApiService } from "../api_types.ts";
+import { filtersText } from "../query.ts";
+import { stackFilter } from "./observe.ts";
 
 /**
  * Removes `build:` from services whose image must be pulled instead. With `--build=false`, all
@@ -53,18 +58,24 @@ export interface BuildFlags {
 
 /**
  * Builds the images of all services with `build:`, stores them in the cluster, and returns each
- * image's digest and platforms. An unchanged image keeps its digest, so that its tasks are not
- * replaced.
+ * image's digest and platforms, both by the image's and by the service's name. An unchanged image
+ * keeps its digest, so that its tasks are not replaced.
  * @throws FleetError
  */
 export async function buildImages(
   context: VerbContext,
   stack: string,
   file: StackFile,
-  { lookup, flags, runBuild = (job, variables) => runDocker(context, job, variables) }: {
+  {
+    lookup,
+    flags,
+    log = new BuildLog(),
+    runBuild = (job, variables) => runDocker(context, job, variables),
+  }: {
     readonly lookup: Lookup;
     readonly flags: BuildFlags;
     readonly runBuild?: RunBuild | undefined;
+    readonly log?: BuildLog;
   },
 ): Promise<ReadonlyMap<string, Distribution>> {
   const found = new Map<string, Distribution>();
@@ -77,9 +88,17 @@ export async function buildImages(
   const say = flags.quiet ? () => {} : context.print;
   try {
     const canReuse = hasBuildKit && await canReuseBuilds(builder.client);
+    const query = { filters: filtersText([], stackFilter(stack)) };
+    const current = await context.client.get<ApiService[]>("/services", { query });
     for (const [name, entry] of services) {
       const image = taggedImage(builtImage(stack, name, entry));
       say(`Building ${name}`);
+      log.add(`Building ${name}\n`);
+      await hideValues(context, log, { build: entry.build!, file, lookup });
+      const built = withBuildTag(image, crypto.randomUUID().slice(0, 8));
+      const now = current.find(({ Spec }) => Spec.Name === `${stack}_${name}`)
+        ?.Spec.TaskTemplate?.ContainerSpec?.Image;
+      const running = now?.startsWith(`${image}@`) ? now : undefined;
       const tools = { client: builder.client, hasBuildx };
       const platforms = await platformsToBuild(context, tools, name, entry.build!.platforms ?? []);
       // Embed the build cache in the image only for single-platform builds. An embedded cache can
@@ -87,20 +106,34 @@ export async function buildImages(
       // unchanged, but it cannot compare multi-platform images.
       const reuses = canReuse && platforms.length <= 1;
       await build(runBuild, builder, {
-        ...{ name, image, file, lookup, flags, hasBuildKit },
+        ...{ name, image: built, file, lookup, flags, hasBuildKit, log },
         build: { ...entry.build!, platforms: [...platforms] },
-        cache: reuses ? await cacheArguments(builder.agent, image) : [],
+        cache: reuses ? await cacheArguments(builder.agent, running ?? image) : [],
       });
-      const same = reuses ? await sameInCluster(builder, image) : undefined;
-      if (same) say(storedLine(image, { Sent: 0, Known: same.layerCount }));
-      else await pushImage(builder, image, say);
-      const stored = same ? `${image}@${same.digest}` : image;
-      found.set(image, await context.client.get<Distribution>(`/distribution/${stored}/json`));
+      const stored = await storeBuild(builder, built, { running, compares: reuses, say });
+      const distribution = await context.client.get<Distribution>(`/distribution/${stored}/json`);
+      found.set(image, distribution).set(`${stack}_${name}`, distribution);
     }
   } finally {
     builder.close();
   }
   return found;
+}
+
+/** Keeps the secrets and arguments of a build out of its recorded output. */
+async function hideValues(
+  { env }: VerbContext,
+  log: BuildLog,
+  { build, file, lookup }: Pick<BuildJob, "build" | "file" | "lookup">,
+): Promise<void> {
+  for (const [name, value] of Object.entries(build.args ?? {})) {
+    log.hide(value ?? lookup(name) ?? "");
+  }
+  for (const { source } of build.secrets ?? []) {
+    const { file: path, environment } = file.secrets[source] ?? {};
+    if (environment !== undefined) log.hide(lookup(environment) ?? "");
+    if (path !== undefined) log.hide(new TextDecoder().decode(await env.readFile(path)));
+  }
 }
 
 /** Runs `docker build` with these variables. Returns its exit code, or undefined without docker. */
@@ -118,6 +151,8 @@ export interface BuildJob {
   readonly flags: BuildFlags;
   /** Arguments of `docker build` about the build cache. */
   readonly cache?: readonly string[];
+  /** Receives the whole output, also with `quiet`. */
+  readonly log?: BuildLog;
 }
 
 /**
@@ -165,7 +200,7 @@ async function build(
 
 /** The command line of `docker build`. */
 export function buildArguments(
-  { image, build, file, lookup, flags, cache = [] }: BuildJob,
+  { image, build, file, lookup, flags, cache = [], log }: BuildJob,
 ): string[] {
   const each = <T>(flag: string, values: readonly T[] | undefined, text: (value: T) => string) =>
     (values ?? []).flatMap((value) => [flag, text(value)]);
@@ -196,12 +231,24 @@ export function buildArguments(
     ...pairs("--label", build.labels),
     ...pairs("--build-context", build.additional_contexts),
     ...each("--cache-from", build.cache_from, String),
+    ...each("--cache-to", build.cache_to, String),
+    ...each("--no-cache-filter", build.no_cache_filter, String),
+    ...each("--tag", build.tags, String),
+    ...each("--allow", build.entitlements, String),
+    ...one("--allow", build.privileged ? "security.insecure" : undefined),
+    ...one("--provenance", build.provenance),
+    ...one("--sbom", build.sbom),
+    ...each(
+      "--ulimit",
+      Object.entries(build.ulimits ?? {}),
+      ([name, { soft, hard }]) => `${name}=${soft}:${hard}`,
+    ),
     ...each("--add-host", build.extra_hosts, String),
     ...each("--ssh", build.ssh, String),
     ...each("--secret", build.secrets, (use) => secretArgument(use, file)),
     ...(build.no_cache ? ["--no-cache"] : []),
     ...(build.pull ? ["--pull"] : []),
-    ...(flags.quiet ? ["--quiet"] : []),
+    ...(flags.quiet && !log ? ["--quiet"] : []),
     build.context,
   ];
 }
@@ -210,12 +257,12 @@ export function buildArguments(
  * Builds on the user's machine. Secrets from variables are passed explicitly, because docker does
  * not read `.env`. They get names of fleet's own: a name such as LD_PRELOAD would control docker.
  */
-function runDocker(
+async function runDocker(
   { env }: VerbContext,
   job: BuildJob,
   settings: Readonly<Record<string, string>>,
 ): Promise<number | undefined> {
-  const { build, file, lookup } = job;
+  const { build, file, lookup, flags, log } = job;
   const [secrets, variables] = [{ ...file.secrets }, { ...settings }];
   for (const [i, { source }] of (build.secrets ?? []).entries()) {
     const name = file.secrets[source]?.environment;
@@ -224,10 +271,17 @@ function runDocker(
     secrets[source] = { environment };
     variables[environment] = lookup(name) ?? "";
   }
-  return env.runProgram("docker", buildArguments({ ...job, file: { ...file, secrets } }), {
+  const args = buildArguments({ ...job, file: { ...file, secrets } });
+  const code = await env.runProgram("docker", args, {
+    output(text) {
+      log?.add(text);
+      if (!flags.quiet) env.stderr.write(text);
+    },
     variables,
     ...(build.dockerfile_inline === undefined ? {} : { input: build.dockerfile_inline }),
   });
+  if (code && flags.quiet && log) env.stderr.write(log.text());
+  return code;
 }
 
 /** docker reads an option with several fields as a line of CSV. */

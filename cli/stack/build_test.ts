@@ -72,7 +72,7 @@ Deno.test("an image is built for the service's platform, unless its build names 
 `);
   const platforms = (name: string) => file.services[name]?.build?.platforms;
   deepStrictEqual([platforms("web"), platforms("both")], [["linux/amd64"], ["linux/arm64"]]);
-  deepStrictEqual([...remarks.unsupported], [["platform", ["a.yml:4:26"]]]);
+  deepStrictEqual([...remarks.unsupported], []);
 });
 
 Deno.test("an inline Dockerfile is read from standard input, and a Git address is passed as the build context", async () => {
@@ -105,4 +105,15 @@ Deno.test("an image whose build folder is missing is pulled; without an image na
     /service a: \/work\/gone has no sources/,
   );
   await rejects(withSources(context, only.file, false), /deploy it without --build=false/);
+});
+
+Deno.test("tags, caches, limits and entitlements of a build reach docker", async () => {
+  const { file } = await load(
+    "services: {web: {build: {tags: [a], cache_to: [b], privileged: true, sbom: false, ulimits: {nofile: 9}}}}",
+  );
+  const given = { name: "web", image: "x", build: file.services["web"]!.build!, file };
+  deepStrictEqual(
+    buildArguments({ ...given, lookup: () => undefined, flags: {} }).slice(3, -1).join(" "),
+    "--cache-to b --tag a --allow security.insecure --ulimit nofile=9:9",
+  );
 });

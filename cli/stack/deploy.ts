@@ -1,4 +1,5 @@
-import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
+import { FleetError } from "../../src/base/errors.ts";
+import { placePaths } from "./place_paths.ts";
 import { applyPlan } from "../../src/core/stack/apply_plan.ts";
 import type { Deployment } from "../../src/core/stack/apply_plan.ts";
 import { planStack, pruneProblem, withResolvedImage } from "../../src/core/stack/plan.ts";
@@ -13,11 +14,10 @@ import type { Policy } from "../../src/model/cluster.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { pinnedSpec } from "../../src/model/pinned_image.ts";
 import type { Distribution } from "../../src/model/pinned_image.ts";
-import { checkHostAccess, devicesOf, isPrivileged } from "../../src/model/host_access.ts";
+import { applicantsOf } from "../../src/core/stack/applicants.ts";
+import { policyRefusal } from "../../src/model/host_access.ts";
 import { parseDuration } from "../../src/base/duration.ts";
-import { ApiError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
-import { segment } from "../query.ts";
 import { putService } from "../service/shared.ts";
 import { registryAuth } from "../registry_auth.ts";
 import { pinImage } from "../service/image_digest.ts";
@@ -31,13 +31,21 @@ import type { RunBuild } from "./build.ts";
 import { observeStack, prepareFiles, requireManager } from "./observe.ts";
 import { addComposeFlags } from "./read_compose.ts";
 import type { ComposeFlags } from "./read_compose.ts";
-import { readStackInput } from "./stack_input.ts";
+import { confirmOnTerminal } from "../confirm.ts";
+import { projectPlan } from "../project/project_plan.ts";
+import { takeOver } from "../project/takeover.ts";
+import { checkTakeover, takeoverLines } from "../project/takeover_plan.ts";
+import { readByItsRules } from "./remembered_rules.ts";
 import type { StackInput } from "./stack_input.ts";
 import { waitForStack } from "./wait.ts";
 import type { AwaitedService } from "./wait.ts";
 import { stackWarnings } from "../../src/core/stack/warnings.ts";
 import { hasReplicasWithData } from "../../src/model/data_warnings.ts";
 import { warningOnce } from "../warning_once.ts";
+import { withRestarts } from "../../src/core/stack/plan_restarts.ts";
+import { Recorder, verdictWriter } from "./recorder.ts";
+import { checkKnowsSettings } from "./manager_check.ts";
+import { onceSubnetIsFree } from "./network_checks.ts";
 
 export interface DeployFlags extends ComposeFlags {
   readonly build?: boolean;
@@ -48,17 +56,21 @@ export interface DeployFlags extends ComposeFlags {
   readonly quiet?: boolean;
   readonly resolveImage?: ResolveImage;
   readonly timeout?: number;
+  /** Set by `fleet up`: what it waits for. */
+  readonly until?: "started" | "healthy";
   readonly withRegistryAuth?: boolean;
+  readonly yes?: boolean;
 }
 
 /**
- * Options for programmatic callers, such as the code that deploys from Git. The command line does
- * not use them.
+ * Options for programmatic callers, such as the code that deploys from Git, and `fleet up`.
  */
 export interface DeployHooks {
   /** The stack's files, if the caller has read them. */
   readonly input?: StackInput;
   readonly runBuild?: RunBuild;
+  /** Narrows or changes the plan before its images are resolved. */
+  readonly select?: (plan: StackPlan, observed: ObservedStack) => StackPlan;
   /**
    * Called with the plan after the images are built and before any change is applied to the stack.
    * @throws FleetError to refuse the plan
@@ -95,6 +107,7 @@ export const verb: Verb<DeployFlags> = {
       )
       .value("--timeout <duration>", "Time to wait for the services (default 10m)", parseDuration)
       .flag("--with-registry-auth", "Send your registry login to the nodes")
+      .flag("-y, --yes", "Take the project over from Docker Compose without asking")
       .examples(
         "fleet stack deploy -c compose.yaml shop",
         "fleet stack deploy -c compose.yaml -c production.yaml --prune shop",
@@ -110,54 +123,69 @@ export async function deployStack(
   given: VerbContext,
   name: string | undefined,
   flags: DeployFlags,
-  { check, builds = false, mark, changed, input, runBuild }: DeployHooks = {},
+  { check, builds = false, mark, changed, input, runBuild, select = (plan) => plan }: DeployHooks =
+    {},
 ): Promise<number | void> {
-  const context = warningOnce(given);
-  const { file, desired, lookup, kept } = input ?? await readStackInput(context, name, flags);
+  const once = warningOnce(given);
+  const record = new Recorder(once, input ?? await readByItsRules(once, name, flags));
+  const { context, log } = record;
+  const placed = await placePaths(context, record.input, flags);
+  record.input = placed;
+  const { file, desired, lookup, packed = [] } = placed;
   const stack = desired.name;
   await requireManager(context.client);
-  const files = await prepareFiles(context, desired, lookup);
+  const files = [...await prepareFiles(context, desired, lookup), ...packed];
   const built = flags.dryRun
     ? new Map<string, Distribution>()
-    : await buildImages(context, stack, file, { lookup, flags, runBuild });
+    : await record.during(buildImages(context, stack, file, { lookup, flags, runBuild, log }));
   const observed = await observeStack(context, desired, files);
   const draft = planStack(desired, observed, flags.resolveImage ?? "always", mark);
-  const plan = await withImages(context, withBuiltImages(draft, built, observed), observed);
+  const chosen = withBuiltImages(select(draft, observed), built, observed);
+  const { plan, takeover } = await projectPlan(context, chosen, {
+    stack,
+    observed,
+    hasEngine: mark === undefined,
+    prefersLocal: flags.project !== undefined && flags.resolveImage !== "always",
+    mayPull: !flags.dryRun && flags.resolveImage !== "never",
+    quiet: flags.quiet === true,
+    resolve: (plan) => withImages(context, plan, observed),
+  });
   const problem = flags.prune ? pruneProblem(stack, plan) : undefined;
   if (problem !== undefined) throw new FleetError("invalid", problem);
   check?.(plan);
   await checkPolicy(context.client, plan);
+  await checkKnowsSettings(context.client, plan);
   const policy = desired.services.some(hasReplicasWithData)
     ? await context.client.get<Policy>("/fleet/policy").catch(() => undefined)
     : undefined;
   for (const warning of stackWarnings(desired, plan, policy)) context.warn(warning);
+  if (takeover) {
+    checkTakeover(takeover, plan, flags.prune === true);
+    for (const line of takeoverLines(stack, takeover, plan)) context.print(line);
+  }
   if (flags.dryRun) {
     const built = Object.keys(file.services).filter((key) => builds && file.services[key]!.build);
     for (const key of built) context.print(`service ${stack}_${key}: its image is built`);
     for (const line of planLines(plan, flags.prune === true)) context.print(line);
     return;
   }
-  const services = await apply(context, { stack, plan, files, prune: flags.prune === true }, flags);
-  await keepFile(context, stack, await kept());
-  changed?.();
-  if (flags.detach) return;
-  return await waitForStack(context, stack, services, {
-    quiet: flags.quiet === true,
-    timeoutMs: (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6,
-  });
-}
-
-/**
- * Stores the compose file in the cluster, for `stack history`, `stack edit` and `stack rollback`.
- */
-async function keepFile({ client, warn }: VerbContext, stack: string, File: string): Promise<void> {
-  try {
-    await client.post(`/fleet/stacks/${segment(stack)}/versions`, { body: { File } });
-  } catch (error) {
-    // Agents of older versions keep no compose files.
-    if (error instanceof ApiError && error.status === 404) return;
-    warn(`The stack is deployed, but the cluster did not keep its file: ${messageOf(error)}`);
-  }
+  const start = async (plan: StackPlan, takeover?: AbortSignal) => {
+    const deployment = { stack, plan, files, prune: flags.prune === true };
+    const services = await record.during(apply(context, deployment, flags, takeover));
+    const version = await record.keep(plan);
+    changed?.();
+    if (flags.detach && !takeover) return;
+    return await waitForStack(context, stack, services, {
+      quiet: flags.quiet === true,
+      timeoutMs: (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6,
+      until: flags.until,
+      takeover,
+      concluded: verdictWriter(context, stack, version),
+    });
+  };
+  if (!takeover) return await start(plan);
+  await confirmOnTerminal(context.env, `Take ${stack} over?`, flags.yes);
+  return await takeOver(context, { stack, takeover, plan }, start);
 }
 
 /**
@@ -165,18 +193,10 @@ async function keepFile({ client, warn }: VerbContext, stack: string, File: stri
  * @throws FleetError forbidden
  */
 async function checkPolicy(client: ApiClient, plan: StackPlan): Promise<void> {
-  let policy: Policy | undefined;
-  for (const { name, spec, step } of plan.services) {
-    const container = spec.TaskTemplate?.ContainerSpec ?? {};
-    const asks = isPrivileged(container) || devicesOf(container).length > 0;
-    if (step === "none" || !asks) continue;
-    policy ??= await client.get<Policy>("/fleet/policy");
-    try {
-      checkHostAccess(container, policy);
-    } catch (error) {
-      throw new FleetError(kindOf(error), `service ${name}: ${messageOf(error)}`);
-    }
-  }
+  const applicants = applicantsOf(plan);
+  if (applicants.length === 0) return;
+  const refusal = policyRefusal(applicants, await client.get<Policy>("/fleet/policy"));
+  if (refusal !== undefined) throw new FleetError("forbidden", refusal);
 }
 
 /** Applies the plan through the agent's API, and returns the services by name. */
@@ -184,6 +204,7 @@ async function apply(
   context: VerbContext,
   deployment: Deployment,
   flags: DeployFlags,
+  takeover?: AbortSignal,
 ): Promise<Map<string, AwaitedService>> {
   const { client } = context;
   const say = (line: string) => flags.quiet ? undefined : context.print(line);
@@ -191,7 +212,8 @@ async function apply(
     async send({ method, path, body, progress }) {
       if (progress !== undefined) say(progress);
       if (method === "DELETE") return void await client.remove(path);
-      return (await client.post<{ ID?: string } | undefined>(path, { body }))?.ID;
+      const post = () => client.post<{ ID?: string } | undefined>(path, { body });
+      return (await (takeover ? onceSubnetIsFree(context, post, takeover) : post()))?.ID;
     },
     idsOf: (specs, known) => withExternalIds(client, specs, known),
     putService: async (service, spec) => [
@@ -267,7 +289,7 @@ function withBuiltImages(
 ): StackPlan {
   const services = plan.services.map((service) => {
     const image = service.spec.TaskTemplate?.ContainerSpec?.Image?.split("@", 1)[0] ?? "";
-    const found = built.get(image);
+    const found = built.get(service.name) ?? built.get(image);
     if (!found) return service;
     const spec = pinnedSpec(service.spec, image, found);
     return { ...withResolvedImage(service, spec, observed), resolveImage: false };
@@ -292,5 +314,5 @@ async function withImages(
         : service,
     );
   }
-  return { ...plan, services };
+  return withRestarts({ ...plan, services });
 }

@@ -160,7 +160,7 @@ Deno.test("an invalid deployment is refused before anything is created", async (
   }
 });
 
-Deno.test("an external network must exist and belong to the cluster", async () => {
+Deno.test("an external network must exist", async () => {
   const file =
     "services: {web: {image: x, networks: [n]}}\nnetworks: {n: {external: true, name: out}}";
   const networks = (list: unknown) => (request: SeenRequest) =>
@@ -174,8 +174,8 @@ Deno.test("an external network must exist and belong to the cluster", async () =
   };
   assert.match((await run([])).err, /"out" is declared as external, but does not exist: create it/);
   assert.match(
-    (await run([{ Name: "out", Id: "1", Scope: "local" }])).err,
-    /"out" is declared as external, but exists only on this engine/,
+    (await run([{ Name: "out", Id: "1", Scope: "local" }])).out,
+    /Creating network shop_external_out/,
   );
 });
 
@@ -252,4 +252,16 @@ Deno.test("the cluster keeps the file of a deployment, unless its agent is too o
     const kept = agent.requests.find(({ path }) => path === "/fleet/stacks/shop/versions");
     assert.match((kept!.body as { File: string }).File, /image: reg\.example\/web:2/);
   }
+});
+
+Deno.test("a private port is not sent to a manager that would make it public", async () => {
+  await using agent = new FakeAgent((request) =>
+    request.path === "/fleet/info" ? { Version: "0.1.0" } : emptyCluster(request)
+  );
+  const stdin = 'services: {web: {image: x, ports: ["127.0.0.1:81:80"]}}';
+  const { err } = await runFleet(["stack", "deploy", "-c", "-", "shop"], {
+    host: agent.host,
+    stdin,
+  });
+  assert.match(err, /upgrade the cluster first/);
 });

@@ -40,7 +40,10 @@ function withoutIntended(written: readonly Written[]): unknown {
       body: {
         Name: string;
         Labels?: Record<string, string>;
-        TaskTemplate?: { ContainerSpec: Record<string, unknown> & { Mounts?: Mount[] } };
+        TaskTemplate?: {
+          Networks: { Aliases: string[] }[];
+          ContainerSpec: Record<string, unknown> & { Mounts?: Mount[] };
+        };
       };
     };
     const container = copy.body.TaskTemplate?.ContainerSpec;
@@ -48,6 +51,14 @@ function withoutIntended(written: readonly Written[]): unknown {
     delete copy.body.Labels?.["io.fleet.depends-on"];
     if (container && copy.body.Name === "shop_web") {
       delete container["OomScoreAdj"];
+      for (const key of ["domainname", "expose"]) {
+        delete (container["Labels"] as Record<string, string>)[`io.fleet.setting.${key}`];
+      }
+      // Docker ignores the address of a port, and container_name.
+      delete (container["Labels"] as Record<string, string>)["fleet.ports"];
+      for (const use of copy.body.TaskTemplate!.Networks) {
+        if (use.Aliases.at(-2) === "w") use.Aliases.splice(-2, 1);
+      }
       // Docker ignores tmpfs mounts in the short syntax. In the long syntax, it ignores `mode`.
       container.Mounts = container.Mounts?.filter((mount) => mount.Target !== "/run") ?? [];
       for (const mount of container.Mounts) delete mount.TmpfsOptions?.Mode;

@@ -41,7 +41,7 @@ interface EarlierBuild {
  * Fetches the cluster's image named `image`. Returns undefined if the lookup fails, for example
  * because there is no such image or the agent behind `client` may not read it.
  */
-async function earlierBuild(
+export async function earlierBuild(
   client: ApiClient,
   image: string,
 ): Promise<EarlierBuild | undefined> {
@@ -72,12 +72,12 @@ async function earlierBuild(
 export async function cacheArguments(agent: ApiClient, image: string): Promise<string[]> {
   const earlier = await earlierBuild(agent, image);
   // Pin the digest. Given only a tag, the engine would use its local image, which can be outdated.
-  const from = earlier ? ["--cache-from", `${image}@${earlier.digest}`] : [];
+  const from = earlier ? ["--cache-from", `${image.split("@", 1)[0]}@${earlier.digest}`] : [];
   return ["--build-arg", "BUILDKIT_INLINE_CACHE=1", ...from];
 }
 
 /**
- * Compares the engine's single-platform `image` with the cluster's image of the same name. Returns
+ * Compares the engine's single-platform image `built` with the cluster's `image`. Returns
  * the cluster's image if both have the same layers and settings. Comparing digests would not work:
  * the embedded BuildKit cache varies between builds, and Docker's two image stores use different
  * formats.
@@ -85,6 +85,7 @@ export async function cacheArguments(agent: ApiClient, image: string): Promise<s
 export async function sameInCluster(
   { client: engine, agent }: Pick<Builder, "client" | "agent">,
   image: string,
+  built: string = image,
 ): Promise<{ readonly digest: string; readonly layerCount: number } | undefined> {
   const earlier = await earlierBuild(agent, image);
   if (!earlier?.content) return undefined;
@@ -94,10 +95,10 @@ export async function sameInCluster(
     readonly Variant?: string;
     readonly RootFS?: { readonly Layers?: readonly string[] | null };
     readonly Config?: Settings;
-  }>(`/images/${image}/json`);
-  const built = { platform: [Os, Architecture, Variant], layers: RootFS?.Layers, settings: Config };
-  if (comparable(built) !== comparable(earlier.content)) return undefined;
-  return { digest: earlier.digest, layerCount: new Set(built.layers).size };
+  }>(`/images/${built}/json`);
+  const own = { platform: [Os, Architecture, Variant], layers: RootFS?.Layers, settings: Config };
+  if (comparable(own) !== comparable(earlier.content)) return undefined;
+  return { digest: earlier.digest, layerCount: new Set(own.layers).size };
 }
 
 function comparable({ platform, layers, settings }: Content): string {

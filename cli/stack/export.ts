@@ -5,7 +5,7 @@ import type { ApiConfig, ApiService } from "../api_types.ts";
 import type { FullNetwork } from "../import/plan.ts";
 import { filtersText } from "../query.ts";
 import type { Verb } from "../verb.ts";
-import { stackFilter } from "./observe.ts";
+import { stackFilter, unlistedNetworks } from "./observe.ts";
 
 export const verb: Verb = {
   define(command) {
@@ -23,7 +23,7 @@ export const verb: Verb = {
     }
     const file = runningFile(stack, {
       services: services.map(({ Spec }) => Spec),
-      networks,
+      networks: [...networks, ...await unlistedNetworks(client, services, networks)],
       configs: configs.map(({ Spec }) => Spec),
     });
     if (Object.keys(file.secrets).length > 0) {

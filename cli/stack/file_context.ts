@@ -2,7 +2,9 @@ import type { CliEnvironment } from "../environment.ts";
 
 /** The part of a machine that a stack's files and variables come from. */
 export interface FileEnvironment
-  extends Pick<CliEnvironment, "variable" | "cwd" | "readFile" | "exists"> {
+  extends Pick<CliEnvironment, "variable" | "cwd" | "readFile" | "exists" | "examinePath"> {
+  /** The root of a Git checkout, which only a manager has, and only until the next commit. */
+  readonly checkout?: string;
   readonly stdin: Pick<CliEnvironment["stdin"], "readAll">;
 }
 

@@ -4,38 +4,67 @@ import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago } from "../render/text.ts";
 import type { Verb } from "../verb.ts";
-import { keptFile } from "./kept_file.ts";
-import type { KeptVersion } from "./kept_file.ts";
+import { keptFile, keptVersions } from "./kept_file.ts";
+import type { DeploymentRecord } from "../../src/model/stack_version.ts";
+import { printable } from "../../src/base/printable.ts";
 
 const SHAPE: ListShape = {
-  headers: { Version: "VERSION", CreatedAt: "DEPLOYED", Author: "BY" },
-  columns: ["Version", "CreatedAt", "Author"],
+  headers: {
+    Version: "VERSION",
+    CreatedAt: "DEPLOYED",
+    Author: "BY",
+    Result: "RESULT",
+    Warnings: "WARNINGS",
+  },
+  columns: ["Version", "CreatedAt", "Author", "Result", "Warnings"],
   id: "Version",
 };
 
-export const verb: Verb<{ readonly format?: string }> = {
+export const verb: Verb<{ readonly format?: string; readonly log?: boolean }> = {
   define(command) {
     command.argument("<stack>", "Name").argument("[version]", "Print this version's file")
       .value("--format <string>", "table, 'table TEMPLATE', json, or a Go template")
-      .examples("fleet stack history shop", "fleet stack history shop 3 > compose.yaml");
+      .flag("--log", "Print the result, warnings and build output (default of the newest)")
+      .examples(
+        "fleet stack history shop",
+        "fleet stack history shop 3 > compose.yaml",
+        "fleet stack history --log shop",
+      );
   },
   async run(context, [stack = "", version], flags) {
     const { client, env } = context;
+    if (version !== undefined && !/^[1-9]\d{0,8}$/.test(version)) {
+      throw new FleetError(
+        "invalid",
+        `"${version}" is not a version: see fleet stack history ${stack}`,
+      );
+    }
+    if (flags.log) {
+      const path = `/fleet/stacks/${segment(stack)}/versions/${version ?? "latest"}/record`;
+      return void env.stdout.write(recordText(await client.get<DeploymentRecord>(path), env.now()));
+    }
     if (version !== undefined) {
-      if (!/^[1-9]\d{0,8}$/.test(version)) {
-        throw new FleetError(
-          "invalid",
-          `"${version}" is not a version: see fleet stack history ${stack}`,
-        );
-      }
       return void env.stdout.write(await keptFile(context, stack, Number(version)));
     }
-    const versions = await client.get<KeptVersion[]>(`/fleet/stacks/${segment(stack)}/versions`);
-    const rows = versions.map(({ Version, Time, Author }) => ({
+    const versions = await keptVersions(context, stack);
+    const rows = versions.map(({ Version, Time, Author, Result = "", WarningCount }) => ({
       Version: String(Version),
       CreatedAt: ago(Time, env.now()),
       Author,
+      Result,
+      Warnings: String(WarningCount || ""),
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
 };
+
+function recordText(record: DeploymentRecord, nowMs: number): string {
+  const { Version, Time, Author, Result = "no result was kept", Reason, Warnings, Output } = record;
+  const sections = [
+    `Version ${Version}, ${ago(Time, nowMs)} by ${Author}: ${Result}`,
+    Reason,
+    Warnings.map((warning) => `Warning: ${warning}`).join("\n"),
+    Output.trimEnd(),
+  ];
+  return printable(`${sections.filter(Boolean).join("\n\n")}\n`);
+}

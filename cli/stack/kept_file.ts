@@ -6,13 +6,11 @@ import { segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
 import { waitForStack } from "./wait.ts";
 import { warningOnce } from "../warning_once.ts";
+import type { StackVersion } from "../../src/model/stack_version.ts";
+import { verdictWriter } from "./recorder.ts";
 
 /** Describes one version of a stack's compose file, as stored in the cluster. */
-export interface KeptVersion {
-  readonly Version: number;
-  readonly Time: string;
-  readonly Author: string;
-}
+export type KeptVersion = StackVersion;
 
 export interface KeptFlags {
   readonly detach?: boolean;
@@ -33,6 +31,11 @@ export function addKeptFlags(command: FleetCommand): FleetCommand {
     .flag("-y, --yes", "Do not ask for confirmation");
 }
 
+/** Lists the deployments of a stack, newest first, with the aborted ones. */
+export function keptVersions({ client }: VerbContext, stack: string): Promise<KeptVersion[]> {
+  return client.get(`/fleet/stacks/${segment(stack)}/versions`, { query: { all: true } });
+}
+
 /** Fetches the text of a stored compose file. @throws ApiError if there is none */
 export async function keptFile(
   { client }: VerbContext,
@@ -46,16 +49,18 @@ export async function keptFile(
 /**
  * Shows the changes that deploying the compose file `text` would make, asks for confirmation, and
  * then has the managers deploy the file. Waits for the services unless `--detach` is given.
+ * The version `from` gives the data of configs and the digests of images.
  */
 export async function deployKept(
   context: VerbContext,
   stack: string,
   text: string,
   flags: KeptFlags,
+  from?: number,
 ): Promise<number | void> {
   const { client, env, print, warn } = warningOnce(context);
   const path = `/fleet/stacks/${segment(stack)}`;
-  const body = { File: text, Prune: flags.prune === true };
+  const body = { File: text, Prune: flags.prune === true, From: from };
   const plan = await client.post<{ Lines: string[]; Notes: string[]; Missing: string[] }>(
     `${path}/plan`,
     { body },
@@ -78,5 +83,6 @@ export async function deployKept(
   return await waitForStack(context, stack, services, {
     quiet: flags.quiet === true,
     timeoutMs: (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6,
+    concluded: verdictWriter(context, stack, Version),
   });
 }

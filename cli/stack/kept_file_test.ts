@@ -32,7 +32,7 @@ async function stack(args: readonly string[], edit?: (text: string) => string) {
 
 Deno.test("the history lists versions with their authors, and prints one", async () => {
   const { out } = await stack(["history", "shop"]);
-  assert.match(out, /^VERSION +DEPLOYED +BY\n3 +\S.* ago +root \(uid 0\)\n/);
+  assert.match(out, /^VERSION +DEPLOYED +BY +RESULT +WARNINGS\n3 +\S.* ago +root \(uid 0\) *\n/);
   assert.equal((await stack(["history", "shop", "2"])).out, `# 2\n${FILE}`);
   assert.equal((await stack(["history", "shop", "x"])).code, 2);
 });

@@ -15,6 +15,8 @@ import { filtersText, segment } from "../query.ts";
 import type { VerbContext } from "../verb.ts";
 import { changedNetworks } from "./changed_networks.ts";
 import type { FileContext } from "./file_context.ts";
+import { failedForGood } from "../../src/model/task_endings.ts";
+import { standInName } from "../../src/core/stack/engine_networks.ts";
 
 export function stackFilter(stack: string): Record<string, readonly string[]> {
   return { label: [`${STACK_LABEL}=${stack}`] };
@@ -44,16 +46,12 @@ export async function observeStack(
   const filters = filtersText([], stackFilter(desired.name));
   const [services, tasks, networks] = await Promise.all([
     client.get<ApiService[]>("/services", { query: { filters } }),
-    client.get<ApiTask[]>("/tasks", {
-      query: {
-        filters: filtersText([], { ...stackFilter(desired.name), "desired-state": ["running"] }),
-      },
-    }),
+    client.get<ApiTask[]>("/tasks", { query: { filters } }),
     client.get<ApiNetwork[]>("/networks"),
   ]);
   checkExternalNetworks(desired, networks);
-  const count = new Map<string, number>();
-  for (const { ServiceID = "" } of tasks) count.set(ServiceID, (count.get(ServiceID) ?? 0) + 1);
+  const unlisted = await unlistedNetworks(client, services, networks);
+  const byService = Map.groupBy(tasks, ({ ServiceID }) => ServiceID);
   const clusterWide = networks.filter(({ Scope }) => Scope === "swarm");
   for (const sentence of changedNetworks(desired, clusterWide)) warn(sentence);
   return {
@@ -61,10 +59,15 @@ export async function observeStack(
       ID: service.ID,
       Version: service.Version,
       Spec: service.Spec,
-      tasks: count.get(service.ID) ?? 0,
+      tasks: byService.get(service.ID)?.filter((task) => task.DesiredState === "running").length ??
+        0,
+      hasFailed: failedForGood(service.Spec, byService.get(service.ID) ?? []) !== undefined,
     })),
     networks: new Set(clusterWide.map(({ Name }) => Name)),
-    networkNames: new Map(networks.map(({ Id, Name }) => [Id, Name])),
+    engineNetworks: new Set(
+      networks.filter(({ Scope }) => Scope !== "swarm").map(({ Name }) => Name),
+    ),
+    networkNames: new Map([...networks, ...unlisted].map(({ Id, Name }) => [Id, Name])),
     files: new Map(files.map(({ kind, name, step }) => [`${kind} ${name}`, step])),
     fileIds: new Map(
       files.flatMap(({ kind, name, current }) => current ? [[`${kind} ${name}`, current.ID]] : []),
@@ -78,17 +81,13 @@ const ENGINE_NETWORKS = ["bridge", "host", "none"];
 function checkExternalNetworks(desired: DesiredStack, networks: readonly ApiNetwork[]): void {
   for (const name of desired.externalNetworks) {
     if (ENGINE_NETWORKS.includes(name)) continue;
-    const found = networks.filter(({ Name, Id }) => Name === name || Id === name);
+    const found = networks.filter(({ Name, Id }) =>
+      [name, standInName(desired.name, name)].includes(Name) || Id === name
+    );
     if (found.length === 0) {
       throw new FleetError(
         "not-found",
         `network "${name}" is declared as external, but does not exist: create it first with "fleet network create ${name}"`,
-      );
-    }
-    if (!found.some(({ Scope }) => Scope === "swarm")) {
-      throw new FleetError(
-        "invalid",
-        `network "${name}" is declared as external, but exists only on this engine: a stack needs a cluster network ("fleet network create")`,
       );
     }
   }
@@ -174,4 +173,24 @@ async function compareFile(
     if (!Same) return "rotate";
   }
   return hasFileLabels(stack, file, current.Spec.Labels ?? {}) ? "none" : "labels";
+}
+
+/** The cluster's `host`, `none` and `bridge` that services use. Lists have only the engine's. */
+export async function unlistedNetworks(
+  client: ApiClient,
+  services: readonly ApiService[],
+  listed: readonly { readonly Id: string; readonly Name: string }[],
+): Promise<{ Id: string; Name: string }[]> {
+  const used = services.flatMap(({ Spec }) => Spec.TaskTemplate?.Networks ?? [])
+    .map(({ Target = "" }) => Target)
+    .filter((target) => !listed.some(({ Id, Name }) => Id === target || Name === target));
+  const found: ApiNetwork[] = [];
+  for (const id of new Set(used)) {
+    try {
+      found.push(await client.get<ApiNetwork>(`/networks/${id}`, { query: { scope: "swarm" } }));
+    } catch (error) {
+      if (!(error instanceof FleetError && error.kind === "not-found")) throw error;
+    }
+  }
+  return found.map(({ Id, Name }) => ({ Id, Name }));
 }

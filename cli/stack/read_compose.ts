@@ -4,6 +4,11 @@ import type { Lookup } from "../../src/core/stack/interpolate.ts";
 import { loadStack } from "../../src/core/stack/load.ts";
 import type { ComposeText, LoadedStack } from "../../src/core/stack/load.ts";
 import { absolutePath, folderOf } from "../../src/core/stack/paths.ts";
+import type { Places } from "../../src/core/stack/paths.ts";
+import { projectName, topLevelText } from "../../src/core/stack/project_name.ts";
+import { RULES_KEY } from "../../src/core/stack/rules.ts";
+import { choice } from "../spec/values.ts";
+import type { Rules } from "../../src/core/stack/rules.ts";
 import { fileText } from "../text_file.ts";
 import type { FleetCommand } from "../fleet_command.ts";
 import type { FileContext, FileEnvironment } from "./file_context.ts";
@@ -13,6 +18,14 @@ export interface ComposeFlags {
   readonly composeFile?: readonly string[];
   readonly envFile?: readonly string[];
   readonly profile?: readonly string[];
+  readonly rules?: Rules | undefined;
+  /** Returns the rules of a running stack, which count if neither the flags nor the files name any. */
+  readonly remembered?: (stack: string) => Promise<Rules>;
+  /** Set by `up` and `down`, which find the files and the name as Docker Compose does. */
+  readonly project?: {
+    readonly directory: string | undefined;
+    readonly services: readonly string[];
+  };
 }
 
 export function addComposeFlags(command: FleetCommand): FleetCommand {
@@ -22,7 +35,12 @@ export function addComposeFlags(command: FleetCommand): FleetCommand {
       "Compose file, - for standard input; later files override earlier ones",
     )
     .list("--env-file <path>", "File of variables for ${…} (default .env beside the first file)")
-    .list("--profile <name>", "Include the services of this profile");
+    .list("--profile <name>", "Include the services of this profile")
+    .value(
+      "--rules <word>",
+      "Read files without x-fleet-rules as compose or swarm does",
+      choice("compose", "swarm"),
+    );
 }
 
 /** Default compose file names. The first file that exists is used. */
@@ -45,20 +63,31 @@ const OVERRIDE_FILES = [
 ];
 
 export interface ReadStack extends LoadedStack {
+  /** The folder in which relative paths begin. */
+  readonly folder: string;
+  /** The name by the rules of Docker Compose, if the flags ask for a project. */
+  readonly project?: string | undefined;
   readonly texts: readonly ComposeText[];
   readonly lookup: Lookup;
 }
 
-/** Reads the compose files, and warns about unsupported options. @throws FleetError invalid */
-export async function readCompose(
-  context: FileContext,
-  flags: ComposeFlags,
-  options: { readonly interpolate?: boolean; readonly stack?: string | undefined } = {},
-): Promise<ReadStack> {
+/** A stack's compose files and variables, before the files are parsed. */
+interface FoundFiles extends Places {
+  readonly variables: Variables;
+  readonly texts: readonly ComposeText[];
+  readonly lookup: Lookup;
+}
+
+/** @throws FleetError invalid */
+export async function findCompose(context: FileContext, flags: ComposeFlags): Promise<FoundFiles> {
   const { env } = context;
+  const { project } = flags;
   const home = env.variable("HOME") ?? "/root";
   const here = { folder: env.cwd(), home };
-  const variables = new Variables(context);
+  const directory = project?.directory === undefined
+    ? undefined
+    : absolutePath(project.directory, here);
+  const variables = new Variables(context, project !== undefined);
   const envFiles = flags.envFile ?? listed(env.variable("COMPOSE_ENV_FILES"), ",");
   if (!flags.envFile && envFiles.length > 0) {
     context.warn(`Variables from COMPOSE_ENV_FILES: ${envFiles.join(", ")}`);
@@ -69,22 +98,46 @@ export async function readCompose(
   };
   let names = flags.composeFile ?? [];
   if (names.length === 0) {
-    await beside(here.folder);
-    names = await unnamedFiles(context, variables.lookup);
+    await beside(directory ?? here.folder);
+    names = await unnamedFiles(context, variables.lookup, project && (directory ?? here.folder));
   }
   const texts: ComposeText[] = [];
   for (const name of names) texts.push(await readFile(env, name));
   const [first = "-"] = names;
-  const folder = first === "-" ? here.folder : folderOf(absolutePath(first, here));
+  const folder = directory ?? (first === "-" ? here.folder : folderOf(absolutePath(first, here)));
   await beside(folder);
-  const { lookup } = variables;
+  return { texts, folder, home, variables, lookup: variables.lookup };
+}
+
+/** Reads the compose files, and warns about unsupported options. @throws FleetError invalid */
+export async function readCompose(
+  context: FileContext,
+  flags: ComposeFlags,
+  options: { readonly interpolate?: boolean; readonly stack?: string | undefined } = {},
+): Promise<ReadStack> {
+  const { env } = context;
+  const { texts, folder, home, variables, lookup: given } = await findCompose(context, flags);
+  const project = flags.project && (options.stack ?? projectName(texts, folder, given));
+  const stack = options.stack ?? project;
+  const name = () => stack ?? topLevelText("name", texts, given) ?? given("COMPOSE_PROJECT_NAME");
+  const word = topLevelText(RULES_KEY, texts, given) ?? flags.rules ??
+    await flags.remembered?.(name() ?? "");
+  const rules = word === "compose" ? word : "swarm";
+  variables.follow(rules);
+  const ownName = rules === "compose" ? name() : undefined;
+  const lookup: Lookup = (name) =>
+    (name === "COMPOSE_PROJECT_NAME" ? ownName : undefined) ?? given(name);
+  // With Docker Compose, --profile replaces the variable.
+  const profiles = flags.project && flags.profile ? [] : listed(lookup("COMPOSE_PROFILES"), ",");
   const loaded = await loadStack(texts, {
     places: { folder, home },
     lookup,
     readText: async (path) => fileText(path, await env.readFile(path)),
     interpolate: options.interpolate ?? true,
-    ...(options.stack === undefined ? {} : { stack: options.stack }),
-    profiles: [...flags.profile ?? [], ...listed(lookup("COMPOSE_PROFILES"), ",")],
+    ...(stack === undefined ? {} : { stack }),
+    rules,
+    services: flags.project?.services ?? [],
+    profiles: [...flags.profile ?? [], ...profiles],
   });
   const { unsupported, notes } = loaded.remarks;
   if (unsupported.size > 0) {
@@ -93,7 +146,13 @@ export async function readCompose(
     context.warn(`Ignoring unsupported options: ${list.join(", ")}`);
   }
   for (const note of notes) context.warn(note);
-  return { ...loaded, texts, lookup: (name) => lookup(name) ?? loaded.variables.get(name) };
+  return {
+    ...loaded,
+    folder,
+    texts,
+    project,
+    lookup: (name) => lookup(name) ?? loaded.variables.get(name),
+  };
 }
 
 function listed(text: string | undefined, separator: string): string[] {
@@ -104,12 +163,17 @@ function listed(text: string | undefined, separator: string): string[] {
  * Returns the files listed in COMPOSE_FILE, or else the default compose file and its override file.
  * Warns if COMPOSE_FILE or an override file is used.
  */
-async function unnamedFiles(context: FileContext, lookup: Lookup): Promise<string[]> {
+async function unnamedFiles(
+  context: FileContext,
+  lookup: Lookup,
+  projectFolder?: string,
+): Promise<string[]> {
   const named = listed(lookup("COMPOSE_FILE"), lookup("COMPOSE_PATH_SEPARATOR") || ":");
   if (named.length > 0) {
     context.warn(`Compose files from COMPOSE_FILE: ${named.join(", ")}`);
     return named;
   }
+  if (projectFolder !== undefined) return await projectFiles(context.env, projectFolder);
   const file = await firstThere(context.env, DEFAULT_FILES);
   if (file === undefined) {
     throw new FleetError(
@@ -123,6 +187,27 @@ async function unnamedFiles(context: FileContext, lookup: Lookup): Promise<strin
   if (override === undefined) return [file];
   context.warn(`${override} is merged over ${file}; -c ${file} leaves it out`);
   return [file, override];
+}
+
+/** Finds the default files in `start` or the nearest folder above, as Docker Compose does. */
+async function projectFiles(env: FileEnvironment, start: string): Promise<string[]> {
+  for (let folder = start;; folder = folderOf(folder)) {
+    const inFolder = (names: readonly string[]) =>
+      firstThere(
+        env,
+        names.map((name) => folder === env.cwd() ? name : absolutePath(name, { folder, home: "" })),
+      );
+    const file = await inFolder(DEFAULT_FILES.filter((name) => name !== "docker-stack.yml"));
+    if (file !== undefined) {
+      const override = await inFolder(OVERRIDE_FILES);
+      return override === undefined ? [file] : [file, override];
+    }
+    if (folderOf(folder) === folder) break;
+  }
+  throw new FleetError(
+    "invalid",
+    `there is no compose.yaml in ${start} or above: name the file with --file`,
+  );
 }
 
 async function firstThere(
@@ -165,13 +250,27 @@ async function readFile(env: FileEnvironment, name: string): Promise<ComposeText
 class Variables {
   readonly #context: FileContext;
   readonly #found = new Map<string, string>();
+  readonly #files: [name: string, bytes: Uint8Array, replace: boolean][] = [];
+  #rules: Rules;
   readonly #read = new Set<string>();
+  /** Whether the user expects `.env` to be read, so that its variables are not reported. */
+  readonly #isExpected: boolean;
 
-  constructor(context: FileContext) {
+  constructor(context: FileContext, isExpected: boolean) {
+    this.#isExpected = isExpected;
+    this.#rules = isExpected ? "compose" : "swarm";
     this.#context = context;
   }
 
   readonly lookup: Lookup = (name) => this.#context.env.variable(name) ?? this.#found.get(name);
+
+  /** Reads the files again by `rules`, which are only known once the compose files are found. */
+  follow(rules: Rules): void {
+    if (rules === this.#rules) return;
+    this.#rules = rules;
+    this.#found.clear();
+    for (const file of this.#files.splice(0)) this.#take(...file);
+  }
 
   /** @throws FleetError invalid if the file cannot be read */
   async readNamed(name: string): Promise<void> {
@@ -200,17 +299,21 @@ class Variables {
       return;
     }
     const names = this.#take(name, bytes, false);
-    if (names.length > 0) this.#context.warn(`Variables from ${name}: ${names.join(", ")}`);
+    if (names.length > 0 && !this.#isExpected) {
+      this.#context.warn(`Variables from ${name}: ${names.join(", ")}`);
+    }
   }
 
   /** @returns the names of the file's variables, sorted */
   #take(name: string, bytes: Uint8Array, replace: boolean): string[] {
+    this.#files.push([name, bytes, replace]);
     const unset = new Set<string>();
     const values = parseDotEnv(
       name,
       fileText(name, bytes),
       this.lookup,
       (variable) => unset.add(variable),
+      { rules: this.#rules },
     );
     if (unset.size > 0) {
       this.#context.warn(

@@ -1,4 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
+import { readPaths } from "./read_paths.ts";
+import type { ProjectPaths } from "./read_paths.ts";
 import { desiredStack } from "../../src/core/stack/desired.ts";
 import type { DesiredStack } from "../../src/core/stack/desired.ts";
 import type { Lookup } from "../../src/core/stack/interpolate.ts";
@@ -12,24 +14,43 @@ import type { ComposeFlags } from "./read_compose.ts";
 
 /** What a deployment takes from a stack's files. */
 export interface StackInput {
-  /** Only its services with `build:` and its secrets are used. */
+  readonly mounted?: ProjectPaths | undefined;
+  /** Without `mounted`, only its services with `build:` and its secrets are used. */
   readonly file: StackFile;
   readonly desired: DesiredStack;
   readonly lookup: Lookup;
+  /** The services that are left out because of their profiles. */
+  readonly inactive?: readonly string[] | undefined;
   /** The compose text that the cluster keeps. */
   readonly kept: () => Promise<string>;
+  /** The warnings that reading the files has printed, for the deployment's record. */
+  readonly warnings?: readonly string[];
 }
 
 /** Reads a stack's files, without a request to the cluster. @throws FleetError invalid */
 export async function readStackInput(
-  context: FileContext,
+  given: FileContext,
   name: string | undefined,
   flags: ComposeFlags & { readonly build?: boolean },
 ): Promise<StackInput> {
+  const warnings: string[] = [];
+  const context: FileContext = {
+    ...given,
+    warn(line) {
+      warnings.push(line);
+      given.warn(line);
+    },
+  };
   if (name !== undefined) checkStackName(name);
-  const { lookup, texts, file: whole } = await readCompose(context, flags, { stack: name });
+  const { lookup, texts, file: whole, project, inactive, ...read } = await readCompose(
+    context,
+    flags,
+    {
+      stack: name,
+    },
+  );
   const file = await withSources(context, whole, flags.build ?? true);
-  const stack = name ?? file.name ?? (lookup("COMPOSE_PROJECT_NAME") || undefined);
+  const stack = name ?? project ?? file.name ?? (lookup("COMPOSE_PROJECT_NAME") || undefined);
   if (stack === undefined) {
     throw new FleetError(
       "invalid",
@@ -38,5 +59,14 @@ export async function readStackInput(
   }
   checkStackName(stack);
   const desired = desiredStack(stack, file);
-  return { file, desired, lookup, kept: () => keptText(stack, texts, file) };
+  const mounted = await readPaths(context.env, file, read);
+  return {
+    file,
+    desired,
+    mounted,
+    lookup,
+    inactive,
+    warnings,
+    kept: () => keptText(stack, texts, file),
+  };
 }

@@ -8,8 +8,17 @@ import type { ProgressState } from "../render/progress_state.ts";
 import type { VerbContext } from "../verb.ts";
 import { lastLogLines } from "./last_lines.ts";
 import { stackFilter } from "./observe.ts";
+import { applyKnownOutcomes } from "./known_outcomes.ts";
+import type { Look } from "./known_outcomes.ts";
+import { withoutHealth, withShortMonitors } from "../project/quick_look.ts";
+import type { Verdict } from "../../src/model/stack_version.ts";
 
 const POLL_MS = 300;
+const UP_POLL_MS = 125;
+/** `fleet up` confirms its first look at once, because unchanged services need no more. */
+const SECOND_LOOK_MS = 5;
+/** A takeover gives up on a service after so many failed tasks, because the project is down. */
+const MAX_TAKEOVER_FAILURES = 4;
 /**
  * Number of consecutive failed polls before the wait gives up. Polls can fail during a leader
  * change or an agent restart.
@@ -30,6 +39,12 @@ export interface AwaitedService {
 export interface StackWaitOptions {
   readonly quiet: boolean;
   readonly timeoutMs: number;
+  /** Set by `fleet up`, which waits about as long as Docker Compose. */
+  readonly until?: "started" | "healthy" | undefined;
+  /** Set during a takeover, which handles Ctrl-C itself: the wait throws this signal's reason. */
+  readonly takeover?: AbortSignal | undefined;
+  /** Receives the verdict. An interrupted wait has none. */
+  readonly concluded?: (verdict: Verdict) => Promise<void>;
 }
 
 /**
@@ -42,7 +57,7 @@ export async function waitForStack(
   context: VerbContext,
   stack: string,
   services: ReadonlyMap<string, AwaitedService>,
-  { quiet, timeoutMs }: StackWaitOptions,
+  { quiet, timeoutMs, until: goal, takeover, concluded }: StackWaitOptions,
 ): Promise<number> {
   const { env } = context;
   const until = env.now() + timeoutMs;
@@ -57,33 +72,54 @@ export async function waitForStack(
   const stopListening = env.onInterrupt(() => controller.abort());
   const open = () => [...states].filter(([, state]) => !state.outcome).map(([id]) => id);
   let failures = 0;
+  let pollMs = goal ? SECOND_LOOK_MS : POLL_MS;
   try {
     while (open().length > 0 && env.now() < until) {
       try {
-        const look = await lookAt(context, stack, unchanged, controller.signal);
+        takeover?.throwIfAborted();
+        let look = await lookAt(context, stack, unchanged, controller.signal);
+        if (goal === "started") look = withoutHealth(look);
+        if (takeover) failCrashLoops(states, look);
+        else if (goal) look = withShortMonitors(look, unchanged);
         for (const id of open()) step(context, id, look, states, said, quiet);
+        applyKnownOutcomes(states, look);
         failures = 0;
       } catch (error) {
         const passing = error instanceof ConnectError ||
           (error instanceof ApiError && error.status >= 500);
         if (!passing || ++failures > MAX_FAILURES) throw error;
       }
-      if (open().length > 0) await env.sleep(POLL_MS, controller.signal);
+      if (open().length > 0) await env.sleep(failures > 0 ? POLL_MS : pollMs, controller.signal);
+      pollMs = goal ? UP_POLL_MS : POLL_MS;
     }
   } catch (error) {
+    takeover?.throwIfAborted();
     if (!controller.signal.aborted) throw error;
     if (!quiet) context.print(`Deployment continues in the background: fleet stack ps ${stack}`);
     return EXIT.ok;
   } finally {
     stopListening();
   }
-  return await conclude(context, services, states, quiet, stack, timeoutMs);
+  const reasons: string[] = [];
+  const warn = (line: string) => {
+    reasons.push(line);
+    context.warn(line);
+  };
+  const code = await conclude({ ...context, warn }, services, states, quiet, stack, timeoutMs);
+  if (code !== EXIT.ok) await concluded?.({ Result: "failed", Reason: reasons.join("\n") });
+  // Tasks that have only started can still fail, so the leader gives that verdict.
+  else if (goal !== "started") await concluded?.({ Result: "converged" });
+  return code;
 }
 
-interface Look {
-  readonly services: ReadonlyMap<string, ApiService>;
-  readonly tasks: readonly ApiTask[];
-  readonly activeNodes: ReadonlySet<string>;
+function failCrashLoops(states: Map<string, ProgressState>, { tasks }: Look): void {
+  for (const [id, state] of states) {
+    const failed = tasks.filter(({ ServiceID, Status }) =>
+      ServiceID === id && ["failed", "rejected"].includes(Status.State)
+    );
+    if (state.outcome || failed.length < MAX_TAKEOVER_FAILURES) continue;
+    states.set(id, { ...state, outcome: { kind: "paused", message: "its tasks keep failing" } });
+  }
 }
 
 async function lookAt(

@@ -211,8 +211,15 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   "POST /fleet/backup/inspect": FACTS,
   "POST /fleet/backup/restore": FACTS,
   "GET /fleet/stacks/shop/versions": [
-    { Version: 2, Time: "2026-11-20T11:00:00Z", Author: "dashboard (operator of ann (uid 1000))" },
-    { Version: 1, Time: "2026-11-18T12:00:00Z", Author: "root (uid 0)" },
+    {
+      Version: 2,
+      Time: "2026-11-20T11:00:00Z",
+      Author: "dashboard (operator of ann (uid 1000))",
+      Result: "failed",
+      WarningCount: 1,
+      Previous: false,
+    },
+    { Version: 1, Time: "2026-11-18T12:00:00Z", Author: "root (uid 0)", Previous: true },
   ],
   "GET /fleet/stacks/shop/versions/1": { File: "services: { web: { image: nginx:1.26 } }\n" },
   "GET /fleet/stacks/shop/versions/latest": { File: "services: { web: { image: nginx:1.27 } }\n" },

@@ -1,3 +1,5 @@
+import { isIPv4 } from "./addresses.ts";
+
 /** A range of IPv4 or IPv6 addresses. */
 export interface Range {
   /** Address length in bits: 32 for IPv4, 128 for IPv6. */
@@ -48,4 +50,23 @@ function expandIPv6(text: string): number[] | undefined {
   return groups.every((group) => /^[0-9a-f]{1,4}$/.test(group))
     ? groups.map((group) => parseInt(group, 16))
     : undefined;
+}
+
+/** Whether an address lies in `network/length`. False for anything malformed. */
+export function inRange(address: string, cidr: string): boolean {
+  const range = parseRange(cidr);
+  return range !== undefined && within(range, address);
+}
+
+/** An IPv6 address in its shortest form (RFC 5952), as the kernel prints it. */
+export function ipv6Text(value: bigint): string {
+  const groups = value.toString(16).padStart(32, "0").match(/.{4}/g)!;
+  return new URL(`http://[${groups.join(":")}]`).hostname.slice(1, -1);
+}
+
+/** The one spelling of an IP address; undefined for any other text. */
+export function canonicalAddress(text: string): string | undefined {
+  if (isIPv4(text)) return text;
+  const address = parseAddress(text);
+  return address?.width === 128 ? ipv6Text(address.value) : undefined;
 }

@@ -64,3 +64,9 @@ export function overlap(a: Cidr, b: Cidr): boolean {
 export function contains(outer: Cidr, inner: Cidr): boolean {
   return outer.first <= inner.first && inner.last <= outer.last;
 }
+
+/** All addresses of a small range; none for anything malformed. */
+export function addressesIn(cidr: string): string[] {
+  const { first = 1, last = 0 } = parseCidr(cidr) ?? {};
+  return Array.from({ length: last - first + 1 }, (_, i) => intToIPv4(first + i));
+}

@@ -1,3 +1,5 @@
+import type { Faults } from "./faults.ts";
+
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
 /**
@@ -8,6 +10,8 @@ export type LogFields = Readonly<Record<string, string | number | boolean | unde
 
 export interface Logger {
   log(level: LogLevel, message: string, fields?: LogFields): void;
+  /** Takes the failures that must not stay in the log alone. Only an agent's logger has it. */
+  readonly faults?: Faults | undefined;
   /** A logger that adds `fields` to every line. */
   with(fields: LogFields): Logger;
 }

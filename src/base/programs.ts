@@ -139,6 +139,14 @@ export const PROGRAMS: readonly Program[] = [
     managersOnly: true,
   },
   {
+    // Few repositories need it, so a manager asks for it only when a commit does.
+    name: "git-lfs",
+    packages: packaged("git-lfs"),
+    users: ["unit tests", "tests"],
+    without: "managers cannot deploy a repository that uses Git LFS",
+    optional: true,
+  },
+  {
     name: "ssh",
     packages: packaged("openssh-clients", {
       debian: "openssh-client",
@@ -238,6 +246,8 @@ export const PROGRAMS: readonly Program[] = [
     // Runs the arm64 build. The last package provides the C library that the build needs.
     ["qemu-aarch64-static", "qemu-user-static", "libgcc-s1-arm64-cross"],
   ]),
+  // Debian has no such package, so no task installs it.
+  { name: "gitea", packages: {}, users: [], without: "deno task gitea fails" },
   ...checked(["machines"], "there are no emulated machines", [
     ["qemu-system-x86_64", "qemu-system-x86"],
     ["depmod", "kmod"],

@@ -8,8 +8,10 @@ import { otherSpelling, withOwnLabel } from "./own_labels.ts";
 import type { Service } from "./service.ts";
 import { DOMAIN_LABEL, LOGINS_LABEL } from "./service_domains.ts";
 import type { ServiceSpec } from "./service_spec.ts";
+import { hostShares } from "./sharing.ts";
 import type { View } from "./view.ts";
 import { managerBelow } from "./levels.ts";
+import { settingAccesses } from "./setting_access.ts";
 
 type Checked = Pick<Service, "CheckedLabels">;
 
@@ -27,13 +29,27 @@ function entriesOf(spec: ServiceSpec | undefined): string[] {
   });
 }
 
+/** `KEY=VALUE` of each setting that reaches the host. Older managers check none of them. */
+function settingEntries(spec: ServiceSpec | undefined): string[] {
+  return settingAccesses(spec?.TaskTemplate?.ContainerSpec).map(({ key, detail }) =>
+    `${key}=${JSON.stringify(detail)}`
+  ).concat(hostShares(spec?.TaskTemplate?.ContainerSpec ?? {}));
+}
+
+/** Whether the spec has settings that reach the host, and all of them have passed the checks. */
+export function hasCheckedSettings(spec: ServiceSpec, { CheckedLabels = [] }: Checked): boolean {
+  const entries = settingEntries(spec);
+  return entries.length > 0 && entries.every((entry) => CheckedLabels.includes(entry));
+}
+
 /**
  * The field to store with a new spec that has passed the checks. An unchanged value stays as it
  * was, because restarting and scaling are not checked. Values of `before` stay for a rollback.
  */
 export function checkedLabels(view: View, spec: ServiceSpec, before?: Service): Checked {
-  const [now, old] = [entriesOf(spec), entriesOf(before?.Spec)];
-  const used = [...now, ...old, ...entriesOf(before?.PreviousSpec)];
+  const rightsOf = (of?: ServiceSpec): string[] => [...entriesOf(of), ...settingEntries(of)];
+  const [now, old] = [rightsOf(spec), rightsOf(before?.Spec)];
+  const used = [...now, ...old, ...rightsOf(before?.PreviousSpec)];
   const kept = (before?.CheckedLabels ?? []).filter((entry) => used.includes(entry));
   const added = now.filter((entry) => !old.includes(entry) && !hasOlderManager(view));
   const all = [...new Set([...kept, ...added])];

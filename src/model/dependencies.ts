@@ -1,4 +1,5 @@
 import type { ServiceSpec } from "./service_spec.ts";
+import { ownerNames } from "./sharing.ts";
 
 export const CONDITIONS = [
   "service_started",
@@ -37,3 +38,15 @@ export function dependenciesOf(spec: ServiceSpec): ServiceDependency[] {
     return name !== "" && condition ? [{ name, condition }] : [];
   });
 }
+
+/** Service label: the dependencies with `restart: true`, separated by commas. */
+export const RESTARTS_WITH_LABEL = "io.fleet.restarts-with";
+
+export const restartsWith = (spec: ServiceSpec): string[] =>
+  spec.Labels?.[RESTARTS_WITH_LABEL]?.split(",") ?? [];
+
+/** The services that a service can wait for: its dependencies, and the owners that it joins. */
+export const awaitedServices = (spec: ServiceSpec): { readonly name: string }[] => [
+  ...dependenciesOf(spec),
+  ...ownerNames(spec.TaskTemplate).map((name) => ({ name })),
+];

@@ -3,7 +3,7 @@ import { bool, int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { checkLogins } from "./domain_logins.ts";
 
-const DEFAULT_PORT = 80;
+export const DEFAULT_PORT = 80;
 const MAX_HOST = 253;
 /** A host name, or a wildcard for all names directly below a domain. */
 const HOST = /^(\*\.)?(?!-)[a-z0-9-]{1,63}(\.(?!-)[a-z0-9-]{1,63})*$/;
@@ -29,12 +29,25 @@ export const Domain = obj({
   Strip: opt(bool),
   /** Whether the proxy serves the domain over plain HTTP, without a certificate. */
   Plain: opt(bool),
+  /** Whether a cookie keeps each browser with one task. */
+  Sticky: opt(bool),
   /** The host that browsers are redirected to. */
   To: opt(str),
   /** Logins that may open the site, as `name:hash`; absent if everybody may open it. */
   Logins: opt(list(str)),
 });
 export type Domain = Infer<typeof Domain>;
+
+/** What the leader has seen in the tasks of a service with domains. */
+export const SeenPorts = obj({
+  /** The port of the domains that name none, unless it is 80. */
+  Default: opt(int),
+  /** The ports of domains on which the tasks do not listen for the proxy. */
+  Closed: opt(list(int)),
+  /** With `Closed`: the tasks' ports, as `ADDRESS:PORT` if the proxy cannot reach the address. */
+  Listening: opt(list(str)),
+});
+export type SeenPorts = Infer<typeof SeenPorts>;
 
 /** A service's domains, and a message for each part of its labels that could not be parsed. */
 export interface Domains {
@@ -46,7 +59,10 @@ export interface Domains {
  * Parses `HOST[/PATH][:PORT][,OPTION…]`.
  * @throws FleetError invalid
  */
-export function parseDomain(text: string): Domain {
+export function parseDomain(
+  text: string,
+  { defaultPort = DEFAULT_PORT }: { readonly defaultPort?: number } = {},
+): Domain {
   const [where = "", ...options] = text.split(",");
   const found = /^([^/:]+)(?::(\d{1,5}))?(\/[^:]*)?(?::(\d{1,5}))?$/.exec(where);
   const ports = [found?.[2], found?.[4]].filter((port) => port !== undefined);
@@ -54,7 +70,7 @@ export function parseDomain(text: string): Domain {
     bad(`domain "${text}": write it as photos.example.com:8000, with the container's port`);
   }
   const Host = hostName(found[1]!);
-  const Port = Number(ports[0] ?? DEFAULT_PORT);
+  const Port = Number(ports[0] ?? defaultPort);
   const Path = withoutLastSlashes(found[3] ?? "");
   const domain = { Host, ...(Path ? { Path } : {}), Port, ...optionsIn(text, options, Path) };
   checkDomain(domain);
@@ -66,13 +82,14 @@ function optionsIn(text: string, options: readonly string[], path?: string): Par
   for (const option of options) {
     if (option === "h2c" || option === "https") found.Scheme = option;
     else if (option === "http-only") found.Plain = true;
+    else if (option === "sticky") found.Sticky = true;
     else if (option === "strip" && path) found.Strip = true;
     else if (option.startsWith("to=")) found.To = hostName(option.slice(3));
     else {
       bad(
         option === "strip"
           ? `domain "${text}": only a domain with a path can be stripped of it`
-          : `domain "${text}": "${option}" is not one of h2c, https, http-only, strip and to=HOST`,
+          : `domain "${text}": "${option}" is not one of h2c, https, http-only, sticky, strip and to=HOST`,
       );
     }
   }

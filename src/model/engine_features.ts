@@ -1,4 +1,5 @@
 import type { TaskSpec } from "./service_spec.ts";
+import { settingsOf } from "./container_settings.ts";
 
 /** A task setting that older engines silently ignore instead of rejecting. */
 export interface EngineFeature {
@@ -9,7 +10,7 @@ export interface EngineFeature {
 }
 
 const ENDPOINT_SYSCTLS = "com.docker.network.endpoint.sysctls";
-const ENDPOINT_IFNAME = "com.docker.network.endpoint.ifname";
+export const ENDPOINT_IFNAME = "com.docker.network.endpoint.ifname";
 
 /**
  * Lists the task's features that Docker Engine 20.10 (the oldest supported version) would silently
@@ -25,15 +26,22 @@ export function engineFeatures({ ContainerSpec: container, Networks }: TaskSpec)
   const add = (used: unknown, name: string, since: string) => {
     if (used) features.push({ name, since });
   };
-  add(options.has(ENDPOINT_IFNAME), "the name of a network's interface", "28.1");
+  add(
+    options.has(ENDPOINT_IFNAME) || options.has("interface_name"),
+    "the name of a network's interface",
+    "28.1",
+  );
+  add(options.has("gw_priority"), "gw_priority", "28.0");
   add(mounts.some(({ Type }) => Type === "image"), "image mounts", "28.0");
   add(mounts.some((mount) => mount.TmpfsOptions?.Options?.length), "options of a tmpfs", "27.0");
   add(options.has(ENDPOINT_SYSCTLS), "sysctls of a network's interface", "27.0");
   add(mounts.some((mount) => mount.VolumeOptions?.Subpath), "a volume's subpath", "26.0");
   add(container?.Healthcheck?.StartInterval, "a health check's start interval", "25.0");
+  add(options.has("mac_address"), "mac_address", "25.0");
   // Older engines ignore ReadOnlyForceRecursive and act as if ReadOnlyNonRecursive were set.
   const recursive = mounts.some((mount) => mount.BindOptions?.ReadOnlyForceRecursive);
   add(recursive, "recursive read-only mounts", "25.0");
+  add(settingsOf(container).annotations, "annotations", "24.0");
   return features;
 }
 

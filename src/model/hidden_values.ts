@@ -7,7 +7,10 @@ export const HIDDEN = "(hidden)";
 const LOGINS =
   /^(io\.)?fleet\.domain\.logins$|(basic|digest)auth\.users(\[\d+\])?$|\.auth\.(basic|digest)(\.users)?$|^caddy.*basic_?auth\./i;
 
-export const holdsLogins = (label: string): boolean => LOGINS.test(label);
+/** Hooks have variables of their own, which can be passwords. */
+const HOOKS = /^io\.fleet\.setting\.(post_start|pre_stop)$/;
+
+export const holdsLogins = (label: string): boolean => LOGINS.test(label) || HOOKS.test(label);
 
 export function withoutLogins(labels: Labels): Labels {
   if (!Object.keys(labels).some(holdsLogins)) return labels;

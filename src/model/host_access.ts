@@ -1,7 +1,9 @@
 import { FleetError } from "../base/errors.ts";
 import type { Policy } from "./cluster.ts";
 import type { ContainerSpec } from "./container_spec.ts";
+import { hostShares } from "./sharing.ts";
 import { ownLabel } from "./own_labels.ts";
+import { settingAccesses } from "./setting_access.ts";
 
 /**
  * Container labels that carry settings for which Docker's service spec has no field. Labels work
@@ -77,24 +79,74 @@ export function grantedAccess({ Labels = {} }: ContainerSpec): ContainerSpec {
   return { Labels: Object.fromEntries(Object.entries(Labels).filter(isGranted)) };
 }
 
+/** Access to the host that a switch of the cluster's policy must allow. */
+export interface PolicyNeed {
+  /** A plural, such as `privileged containers`. */
+  readonly what: string;
+  readonly setting: "Privileged" | "Devices";
+}
+
+/**
+ * Everything that a container needs from the policy. `api/access/host_access.ts` has the longer
+ * list of settings that need the role of an administrator.
+ * @throws FleetError invalid
+ */
+export function* policyNeeds(container: ContainerSpec): Generator<PolicyNeed, undefined> {
+  if (isPrivileged(container)) yield { what: "privileged containers", setting: "Privileged" };
+  const shares = hostShares(container).join(", ");
+  if (shares) yield { what: `containers with ${shares}`, setting: "Privileged" };
+  const devices = devicesOf(container).map(({ host }) => host);
+  if (devices.length > 0) {
+    yield { what: `devices of the host (${devices.join(", ")})`, setting: "Devices" };
+  }
+  for (const { what, setting } of settingAccesses(container)) if (setting) yield { what, setting };
+}
+
+/** A container, with the name of its service if a message must name it. */
+export interface Applicant {
+  readonly service?: string;
+  readonly container: ContainerSpec;
+  /** Needs that the container's spec does not show. */
+  readonly more?: readonly PolicyNeed[];
+}
+
+/** A macvlan or ipvlan network gives containers a network device of their hosts. */
+export const lanApplicant = (network: string): Applicant => ({
+  container: {},
+  more: [{ what: `macvlan and ipvlan networks (${network})`, setting: "Devices" }],
+});
+
+const unmetNeeds = (
+  { container, more = [] }: Applicant,
+  policy: Policy | undefined,
+): PolicyNeed[] => [...policyNeeds(container), ...more].filter(({ setting }) => !policy?.[setting]);
+
+/** The flags of `fleet policy set` that these containers lack. */
+export function missingFlags(all: readonly Applicant[], policy: Policy | undefined): string[] {
+  const needs = all.flatMap((one) => unmetNeeds(one, policy));
+  return [...new Set(needs.map(({ setting }) => `--${setting.toLowerCase()}`))];
+}
+
+/** Lists all that the policy refuses, with the one command that allows it. */
+export function policyRefusal(
+  all: readonly Applicant[],
+  policy: Policy | undefined,
+): string | undefined {
+  const parts = all.flatMap((one) => {
+    const what = unmetNeeds(one, policy).map(({ what }) => what).join(" and ");
+    const prefix = one.service === undefined ? "" : `service ${one.service}: `;
+    return what ? [`${prefix}${what} are not allowed on this cluster`] : [];
+  });
+  if (parts.length === 0) return undefined;
+  const flags = missingFlags(all, policy).join(" ");
+  return `${parts.join("; ")}; an administrator can allow them: fleet policy set ${flags}`;
+}
+
 /**
  * Refuses a container that asks for more access to its host than the cluster's policy allows.
  * @throws FleetError forbidden, invalid
  */
 export function checkHostAccess(container: ContainerSpec, policy: Policy | undefined): void {
-  if (isPrivileged(container) && !policy?.Privileged) {
-    throw new FleetError(
-      "forbidden",
-      "privileged containers are not allowed on this cluster; " +
-        "an administrator can allow them: fleet policy set --privileged",
-    );
-  }
-  const [device] = devicesOf(container);
-  if (device && !policy?.Devices) {
-    throw new FleetError(
-      "forbidden",
-      `devices of the host (${device.host}) are not allowed on this cluster; ` +
-        "an administrator can allow them: fleet policy set --devices",
-    );
-  }
+  const refusal = policyRefusal([{ container }], policy);
+  if (refusal !== undefined) throw new FleetError("forbidden", refusal);
 }

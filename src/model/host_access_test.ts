@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { devicesOf, isPrivileged, parseDevice } from "./host_access.ts";
+import { devicesOf, isPrivileged, parseDevice, policyRefusal } from "./host_access.ts";
 import { validateServiceSpec } from "./validate_service.ts";
 
 Deno.test("devices have the same form as in docker run", () => {
@@ -34,4 +34,17 @@ Deno.test("options for Windows only are refused with the reason", () => {
     () => validateServiceSpec(spec({ Mounts: [{ Type: "npipe", Source: "a", Target: "/a" }] })),
     /"npipe" is not supported on Linux/,
   );
+});
+
+Deno.test("a refusal lists the needs of all services, and one command", () => {
+  const all = [
+    { service: "a", container: { Labels: { "fleet.privileged": "true" } } },
+    { service: "b", container: { Labels: { "fleet.devices": "/dev/a,/dev/b" } } },
+  ];
+  assert.match(
+    policyRefusal(all, {})!,
+    /^service a: privileged .*; service b: devices of the host \(\/dev\/a, \/dev\/b\).*set --privileged --devices$/,
+  );
+  assert.match(policyRefusal(all, { Privileged: true })!, /^service b: .*set --devices$/);
+  assert.equal(policyRefusal(all, { Privileged: true, Devices: true }), undefined);
 });

@@ -1,5 +1,6 @@
 /** All labels of fleet. A test compares the table with the code and with docs/reference.md. */
 import { isOwnLabel, otherSpelling } from "./own_labels.ts";
+import { isSettingLabel, SETTING_PREFIX } from "./container_settings.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -37,18 +38,36 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...set(["service", "container"], "io.fleet.backup.user", "io.fleet.backup.stop"),
   ...set(["container"], "fleet.privileged", "fleet.devices"),
   ...set(["secret", "config", "network"], "fleet.stacks"),
+  ...set(["service"], "fleet.resume"),
+  ...set(["container"], "fleet.unhealthy"),
+  ...set(["container"], "fleet.ports", "fleet.links"),
   ...set(["node"], "fleet.ssh"),
+  ...set(["container"], "fleet.socket"),
+  ...written(["service"], "io.fleet.folders"),
+  ...written(["container"], "io.fleet.relabel"),
+  ...written(["secret"], "io.fleet.file"),
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
-  ...written(["service"], "io.fleet.plain-volumes"),
+  ...written(["service"], "io.fleet.plain-volumes", "io.fleet.restarts-with"),
+  ...written(["service"], "io.fleet.rules", "io.fleet.stack-size"),
+  ...written(["volume"], "io.fleet.unnamed"),
+  ...written(["config"], "io.fleet.takeover"),
+  ...written(["service"], "io.fleet.joined-by"),
+  ...written(["container"], "io.fleet.network-mode", "io.fleet.pid", "io.fleet.ipc"),
+  ...written(["container"], "io.fleet.volumes-from"),
   ...written(["secret", "config"], "io.fleet.superseded-by"),
+  ...written(["container"], `${SETTING_PREFIX}KEY`),
   ...written(["config"], "io.fleet.stack-version", "io.fleet.stack-author"),
+  ...written(["config"], "io.fleet.stack-result", "io.fleet.stack-reason"),
+  ...written(["config"], "io.fleet.stack-warnings", "io.fleet.stack-parts"),
   ...written([], "io.fleet.node", "io.fleet.network", `io.fleet.attachment.ID`),
 ];
 
 const BY_NAME = new Map(KNOWN_LABELS.map((label) => [label.name, label]));
 
 const withName = (name: string): KnownLabel | undefined => {
-  const label = BY_NAME.get(name.replace(/\.\d+$/, ".PORT"));
+  const label = BY_NAME.get(
+    isSettingLabel(name) ? `${SETTING_PREFIX}KEY` : name.replace(/\.\d+$/, ".PORT"),
+  );
   return label && !/\.[A-Z]+$/.test(name) ? { ...label, name } : undefined;
 };
 

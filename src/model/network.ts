@@ -34,12 +34,14 @@ export const Network = obj({
   ...metaFields,
   Spec: NetworkSpec,
   DriverState: opt(Driver),
-  /** The allocated address settings: always one subnet, with its gateway. */
+  /** The allocated address settings: an IPv4 subnet with its gateway, then any IPv6 subnet. */
   IPAMOptions: opt(IPAMOptions),
   /** Internal: the VXLAN network identifier. */
   VNI: opt(int),
   /** Internal: the address of each node's bridge on the network, by node id. */
   Gateways: opt(map(str)),
+  /** Internal: the addresses that each node's engine may assign by itself, as CIDR by node id. */
+  EngineRanges: opt(map(str)),
 });
 export type Network = Infer<typeof Network>;
 

@@ -3,6 +3,7 @@ import type { Infer } from "./json.ts";
 import { NodeLease } from "./lease.ts";
 import { annotationFields, metaFields } from "./meta.ts";
 import { Platform, Resources } from "./service_spec.ts";
+import { Equipment } from "./equipment.ts";
 
 export const ROLES = ["worker", "manager"] as const;
 export const Role = oneOf(ROLES);
@@ -46,6 +47,10 @@ export const OverlaySupport = obj({
    * Addresses of the machine's name servers, local or remote. Container subnets must avoid them.
    */
   Resolvers: opt(list(str)),
+  /** Names of the interfaces that can be the parent of a macvlan or ipvlan network. */
+  Interfaces: opt(list(str)),
+  /** Names of the engine's own networks, which stacks can use as external ones. */
+  EngineNetworks: opt(list(str)),
 });
 export type OverlaySupport = Infer<typeof OverlaySupport>;
 
@@ -89,6 +94,10 @@ export const NodeDescription = obj({
   Images: opt(ImageSupport),
   /** Internal: whether the node moves and copies volumes. */
   Volumes: opt(VolumeSupport),
+  /** Internal: the node's devices and runtimes. */
+  Equipment: opt(Equipment),
+  /** Internal: the reason of each failure that needs a person, by kind; see `base/faults.ts`. */
+  Faults: opt(map(str)),
   /** Internal: the levels of the node's version; see `levels.ts`. */
   Levels: opt(map(int)),
 });

@@ -1,4 +1,4 @@
-import { Domain } from "./domain.ts";
+import { Domain, SeenPorts } from "./domain.ts";
 import { int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { metaFields, Version } from "./meta.ts";
@@ -114,6 +114,8 @@ export const Service = obj({
   Scaling: opt(ScalingStatus),
   /** The domains from the service's labels, as of its last change. */
   Domains: opt(list(Domain)),
+  /** Internal: absent while the tasks listen on the ports that the labels give. */
+  SeenPorts: opt(SeenPorts),
   /** Internal: labels as `NAME=VALUE` that may give the service rights; see `checked_labels.ts`. */
   CheckedLabels: opt(list(str)),
 });
@@ -141,7 +143,7 @@ export function isJobMode(mode: ModeName): boolean {
 }
 
 /** Whether an update or a rollback is in progress. */
-export function isRollingOut({ UpdateStatus: status }: Service): boolean {
+export function isRollingOut({ UpdateStatus: status }: Pick<Service, "UpdateStatus">): boolean {
   return status?.State === "updating" || status?.State === "rollback_started";
 }
 

@@ -1,5 +1,5 @@
 import { FleetError } from "../base/errors.ts";
-import { checkServiceDomains, domainName, parseDomain } from "./domain.ts";
+import { checkServiceDomains, DEFAULT_PORT, domainName, parseDomain } from "./domain.ts";
 import type { Domain, Domains } from "./domain.ts";
 import type { Service } from "./service.ts";
 import type { PortConfig, ServiceSpec } from "./service_spec.ts";
@@ -29,19 +29,20 @@ export const WEB_PORTS: readonly number[] = [80, 443];
  */
 export function domainsIn(
   { Labels = {}, TaskTemplate }: ServiceSpec,
-  options: { traefik: boolean },
+  options: { traefik: boolean; defaultPort?: number | undefined },
 ): Domains {
+  const { defaultPort = DEFAULT_PORT } = options;
   const text = ownLabel(Labels, DOMAIN_LABEL);
   if (text === undefined) {
     if (ownLabel(Labels, LOGINS_LABEL) !== undefined) bad(`${LOGINS_LABEL} needs ${DOMAIN_LABEL}`);
     return options.traefik
       // Read the container's labels too, because that is where compose files written for a single
       // machine put Traefik's labels.
-      ? traefikDomains({ ...TaskTemplate?.ContainerSpec?.Labels, ...Labels })
+      ? traefikDomains({ ...TaskTemplate?.ContainerSpec?.Labels, ...Labels }, defaultPort)
       : { domains: [], remarks: [] };
   }
   const logins = words(ownLabel(Labels, LOGINS_LABEL) ?? "");
-  const domains = words(text).map(parseDomain)
+  const domains = words(text).map((word) => parseDomain(word, { defaultPort }))
     .map((one) => logins.length === 0 ? one : { ...one, Logins: logins });
   checkServiceDomains(domains);
   return { domains, remarks: [] };
@@ -73,6 +74,7 @@ export function freeDomains(
   const isOwn = ownLabel(spec.Labels, DOMAIN_LABEL) !== undefined;
   const { domains, remarks } = domainsIn(spec, {
     traefik: !isOwn && hasTraefikLabels(spec) && mayServeTraefik(view, spec, id),
+    defaultPort: view.get("service", id)?.SeenPorts?.Default,
   });
   const taken: string[] = [];
   const free = domains.filter((domain) => {

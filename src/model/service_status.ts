@@ -3,6 +3,7 @@ import { modeOf, replicasOf } from "./service.ts";
 import { compareStates } from "./task_state.ts";
 import type { Task } from "./task.ts";
 import type { View } from "./view.ts";
+import { finishedTasks, resumes } from "./task_endings.ts";
 
 /** Running, desired and completed tasks, counted as Docker does for `service ls`. */
 export function serviceStatus(
@@ -27,10 +28,12 @@ export function serviceStatus(
         ? task.DesiredState === "running"
         : task.DesiredState === "complete" && compareStates(task.Status.State, "complete") < 0
     ).length;
+  // Docker counts completions only for jobs.
+  const finished = resumes(service.Spec) ? finishedTasks(service.Spec, tasks).length : 0;
   return {
     RunningTasks: running,
     DesiredTasks: wanted,
-    CompletedTasks: iteration === undefined ? 0 : completed,
+    CompletedTasks: iteration === undefined ? finished : completed,
   };
 }
 

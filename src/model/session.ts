@@ -108,6 +108,9 @@ export interface NetworkAssignment {
   /** UDP port of the data path. */
   readonly port: number;
   readonly subnet: string;
+  readonly subnet6?: string;
+  /** The addresses that this node's engine may assign by itself, as CIDR. */
+  readonly engineRange?: string;
   /** This node's own address on the network; absent until the managers have assigned one. */
   readonly gateway?: string;
   readonly internal: boolean;
@@ -145,6 +148,7 @@ export interface NetworkPeer {
   /** The peer's data path address, to which VXLAN frames are sent. */
   readonly addr: string;
   readonly gateway: string;
+  readonly engineRange?: string;
 }
 
 /**
@@ -162,11 +166,19 @@ export interface EndpointAssignment {
   readonly container?: string;
   readonly names: readonly string[];
   /** The endpoint's IP address on each network, without a prefix length. */
-  readonly addresses: readonly { readonly networkId: string; readonly address: string }[];
+  readonly addresses: readonly {
+    readonly networkId: string;
+    readonly address: string;
+    readonly address6?: string;
+  }[];
+  /** Names that only this container resolves, as `NAME:ALIAS`. */
+  readonly links?: readonly string[];
   /** The task runs, is healthy and is not about to stop. Only such tasks get new connections. */
   readonly serving: boolean;
   /** The task still runs but is about to stop. It keeps its connections but gets no new ones. */
   readonly draining?: true;
+  /** The task is also on a network of its node's engine, which leads outside. */
+  readonly external?: true;
   readonly nameservers?: readonly string[];
 }
 
@@ -180,9 +192,13 @@ export interface ServiceAssignment {
     readonly aliases: readonly string[];
     /** The service's virtual IP address; absent with endpoint mode dnsrr. */
     readonly vip?: string;
+    /** The fixed IPv4 address of the service's only task. */
+    readonly fixed?: string;
   }[];
   /** Ports on which every node accepts traffic for this service. */
   readonly ports?: readonly PublishedPort[];
+  /** Ports with `addresses`. An older node ignores this list, and would open those in `ports`. */
+  readonly boundPorts?: readonly PublishedPort[];
   /**
    * When the service was created; only set with `ports`. If two services publish the same port, the
    * older service gets it.
@@ -194,6 +210,8 @@ export interface PublishedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
   readonly published: number;
   readonly target: number;
+  /** If set, only nodes with one of these addresses answer, and only there. */
+  readonly addresses?: readonly string[];
   /**
    * Which client address tasks see; see `port_source.ts`. If absent, tasks see the address of the
    * node that forwards the traffic.
@@ -213,6 +231,8 @@ export interface WebAssignment {
   readonly thumbprint?: string;
   /** Users' additions to the proxy's configuration. */
   readonly config?: string;
+  /** Addresses and subnets of the trusted proxies in front of the cluster. */
+  readonly trusted?: readonly string[];
 }
 
 export interface WebSite extends Domain {

@@ -18,3 +18,60 @@ export function stackVersionOf(labels: Config["Spec"]["Labels"]): number | undef
   const text = labels?.[VERSION_LABEL];
   return text !== undefined && /^[1-9]\d{0,8}$/.test(text) ? Number(text) : undefined;
 }
+
+/** Labels with the deployment's result, its reason, and the number of warnings. Viewers see them. */
+export const RESULT_LABEL = "io.fleet.stack-result";
+export const REASON_LABEL = "io.fleet.stack-reason";
+export const WARNINGS_LABEL = "io.fleet.stack-warnings";
+
+/** Maximum number of aborted deployments per stack. They displace no version that has run. */
+export const MAX_ABORTED_VERSIONS = 5;
+const MAX_REASON_CHARS = 2_000;
+
+/**
+ * `aborted`: a build or a request failed, so the file never ran as a whole. `replaced`: the next
+ * deployment came before a verdict.
+ */
+const RESULTS = ["deploying", "converged", "failed", "aborted", "replaced"] as const;
+export type DeploymentResult = typeof RESULTS[number];
+
+export interface Verdict {
+  readonly Result: DeploymentResult;
+  readonly Reason?: string;
+}
+
+/** A deployment of a stack. */
+export interface StackVersion {
+  readonly Version: number;
+  readonly Time: string;
+  /** Who deployed it, as the audit log names them. */
+  readonly Author: string;
+  /** Absent if fleet 0.1.0 has stored the version. */
+  readonly Result?: DeploymentResult;
+  readonly WarningCount?: number;
+  /** Marks the version that a rollback restores by default. */
+  readonly Previous?: boolean;
+}
+
+/** The parts of a record that can quote the stack's files. Viewers must not see them. */
+export interface DeploymentLog {
+  readonly Warnings: readonly string[];
+  /** The output of the builds. */
+  readonly Output: string;
+  /** Why the deployment was aborted or has failed. */
+  readonly Reason?: string;
+}
+
+export type DeploymentRecord = StackVersion & DeploymentLog;
+
+export function deploymentResult(labels: Config["Spec"]["Labels"]): DeploymentResult | undefined {
+  return RESULTS.find((result) => result === labels?.[RESULT_LABEL]);
+}
+
+export function withVerdict(
+  spec: Config["Spec"],
+  { Result, Reason = "" }: Verdict,
+): Config["Spec"] {
+  const verdict = { [RESULT_LABEL]: Result, [REASON_LABEL]: Reason.slice(0, MAX_REASON_CHARS) };
+  return { ...spec, Labels: { ...spec.Labels, ...verdict } };
+}

@@ -1,8 +1,10 @@
 import { FleetError } from "../base/errors.ts";
 import { isCronjob } from "./schedule_labels.ts";
 import type { ServiceSpec } from "./service_spec.ts";
+import { keepScaled } from "./scaling.ts";
+import { modeOf } from "./service.ts";
 
-/** Label that records a stopped service's replica count, for `fleet restart` to restore. */
+/** Label that records a stopped service's replica count, for `fleet start` to restore. */
 export const STOPPED = "fleet.stopped.replicas";
 
 /** Whether a user has stopped the service, and has not scaled it up since. */
@@ -21,13 +23,18 @@ export function stoppedSpec(spec: ServiceSpec): ServiceSpec | undefined {
       `${spec.Name} has no number of replicas to set to 0: use "fleet service rm ${spec.Name}"`,
     );
   }
-  const isScheduled = isCronjob(spec);
-  if (isScheduled ? isStopped(spec) : replicas === 0) return undefined;
+  return (isCronjob(spec) ? isStopped(spec) : replicas === 0) ? undefined : withStop(spec);
+}
+
+/** Marks a replicated service as stopped, even if it has no replicas anyway. */
+export function withStop(spec: ServiceSpec): ServiceSpec {
+  if (isStopped(spec)) return spec;
+  const replicas = spec.Mode?.Replicated?.Replicas;
   return {
     ...spec,
     // With a swarm-cronjob schedule, each run sets the replica count itself, so there is no count
     // to restore.
-    Labels: { ...spec.Labels, [STOPPED]: isScheduled ? "0" : String(replicas ?? 1) },
+    Labels: { ...spec.Labels, [STOPPED]: isCronjob(spec) ? "0" : String(replicas ?? 1) },
     Mode: { Replicated: { Replicas: 0 } },
   };
 }
@@ -37,4 +44,19 @@ export function resumedSpec(spec: ServiceSpec): ServiceSpec | undefined {
   const { [STOPPED]: before, ...Labels } = spec.Labels ?? {};
   if (before === undefined || !isStopped(spec)) return undefined;
   return { ...spec, Labels, Mode: { Replicated: { Replicas: Number(before) } } };
+}
+
+/**
+ * Carries a stop over to the spec of a deployment or rollback. The replicas of `next` are recorded
+ * for the start.
+ */
+export function keepStopped(next: ServiceSpec, current: ServiceSpec): ServiceSpec {
+  if (!isStopped(current) || modeOf(next) !== "replicated") return next;
+  const running = resumedSpec(current)!;
+  return withStop(keepScaled(next, running));
+}
+
+/** Tells a person why a deployment or rollback starts no task. */
+export function stopWarnings(spec: ServiceSpec): string[] {
+  return isStopped(spec) ? [`${spec.Name} stays stopped until: fleet start ${spec.Name}`] : [];
 }

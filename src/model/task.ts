@@ -1,9 +1,10 @@
-import { int, labels, list, obj, oneOf, opt, str } from "./json.ts";
+import { bool, int, labels, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { Driver, metaFields, timeMs, Version } from "./meta.ts";
 import { EndpointSpec, GenericResource, PortConfig, TaskSpec } from "./service_spec.ts";
 import { Endpoint } from "./service.ts";
 import { TASK_STATES } from "./task_state.ts";
+import { NetworkSpec } from "./network.ts";
 
 const State = oneOf(TASK_STATES);
 
@@ -33,8 +34,22 @@ export const NetworkAttachment = obj({
   MAC: opt(str),
   /** Internal: the service's options for the engine's network driver. */
   DriverOpts: opt(labels),
+  /** Internal: the IPv6 address, without a prefix length. */
+  Address6: opt(str),
+  /** Internal: the network with its subnets, if the node's engine carries it. */
+  OnNode: opt(NetworkSpec),
 });
 export type NetworkAttachment = Infer<typeof NetworkAttachment>;
+
+/** The task of another service whose namespaces or volumes a task uses. */
+export const Join = obj({
+  Service: str,
+  TaskID: str,
+  SpecVersion: int,
+  ContainerID: str,
+  PID: int,
+});
+export type Join = Infer<typeof Join>;
 
 /** One attempt to run one slot of a service on one node. */
 export const Task = obj({
@@ -99,10 +114,19 @@ export const Task = obj({
   Relocate: opt(obj({ At: str, To: opt(str) })),
   /** Internal: the node that the scheduler prefers for this task, if the node is suitable. */
   PreferredNodeID: opt(str),
+  /**
+   * Internal: set in the copy for the node if the managers have checked the settings that reach the
+   * host. No client can set it, as it could a label under an older leader.
+   */
+  SettingsChecked: opt(bool),
   /** Internal: the W3C trace context of the request that the task was created for. */
   Trace: opt(str),
   /** Internal: the store's index when the nodes were last asked for this pending task's data. */
   DataLook: opt(int),
+  /** Internal: the owners to which the scheduler has bound this task; see `sharing.ts`. */
+  Joins: opt(list(Join)),
+  /** Internal: the scheduler's mark on an owner whose members need another node. */
+  Regroup: opt(bool),
 });
 export type Task = Infer<typeof Task>;
 

@@ -6,7 +6,7 @@ import type { Mount } from "./container_spec.ts";
 import type { TaskSpec } from "./service_spec.ts";
 import type { Task } from "./task.ts";
 import { expand } from "./task_template.ts";
-import { isVolumeName } from "./volume.ts";
+import { isAnonymous, isVolumeName } from "./volume.ts";
 
 export interface DataMount {
   /** A volume's name, or a folder's absolute path. */
@@ -33,6 +33,9 @@ const SYSTEM_PATHS: ReadonlySet<string> = new Set([
 ]);
 
 export const isFolder = (name: string): boolean => name.startsWith("/");
+
+/** Nodes list their named volumes. They describe other data only if the leader names it. */
+export const isUnlisted = (name: string): boolean => isFolder(name) || isAnonymous(name);
 
 /** Whether the text names a volume, or a path on a node that can hold a service's data. */
 export const isDataName = (text: string): boolean =>

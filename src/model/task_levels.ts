@@ -1,13 +1,33 @@
 import type { Levels } from "./levels.ts";
+import { hasBindSettings } from "./bind_settings.ts";
 import type { Task } from "./task.ts";
 import { clusterImage } from "./cluster_image.ts";
+import { sharesOf } from "./sharing.ts";
 import { readsProxyFolder } from "./proxy_folder.ts";
+import { hasSettings } from "./container_settings.ts";
+import { hasNetworkSettings } from "./endpoint_options.ts";
+import type { ServiceSpec } from "./service_spec.ts";
+
+type Needs = Pick<Task, "Spec" | "NetworksAttachments">;
 
 /** The levels without which a node cannot start all of these tasks. */
-export function taskLevels(tasks: readonly Task[]): Levels {
+export function taskLevels(tasks: readonly Needs[]): Levels {
   const specs = tasks.map(({ Spec }) => Spec.ContainerSpec);
   return {
+    ...(specs.some((spec) => sharesOf(spec).length > 0) ? { kernel: 2 } : {}),
+    ...(tasks.some(hasNewNetworks) ? { kernel: 2 } : {}),
+    ...(specs.some(hasBindSettings) ? { kernel: 2 } : {}),
     ...(specs.some((spec) => clusterImage(spec?.Image ?? "")) ? { images: 1 } : {}),
+    ...(specs.some(hasSettings) ? { kernel: 2 } : {}),
     ...(specs.some(readsProxyFolder) ? { domains: 1 } : {}),
   };
+}
+
+function hasNewNetworks({ Spec, NetworksAttachments = [] }: Needs): boolean {
+  return hasNetworkSettings(Spec) || NetworksAttachments.some((on) => on.OnNode ?? on.Address6);
+}
+
+/** Whether a manager of 0.1.0 would store the spec and ignore some of its settings. */
+export function hasNewSettings({ TaskTemplate: Spec = {} }: ServiceSpec): boolean {
+  return "kernel" in taskLevels([{ Spec }]);
 }

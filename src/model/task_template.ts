@@ -5,6 +5,7 @@ import { compileTemplate } from "../base/template/template.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { taskName } from "./task.ts";
 import type { Task } from "./task.ts";
+import { settingsOf } from "./container_settings.ts";
 
 /** The values of `{{.Node.…}}`. */
 export interface TemplateNode {
@@ -30,6 +31,7 @@ export function expand(text: string, task: Task, node: TemplateNode): string {
  * @throws FleetError invalid
  */
 export function expandVariable(entry: string, task: Task, node: TemplateNode): string {
+  if (entry.includes("{{") && settingsOf(task.Spec.ContainerSpec).literal_environment) return entry;
   return expandWith(entry, task, node, {}, /^[\w.-]+=/.exec(entry)?.[0]);
 }
 
@@ -71,7 +73,7 @@ export function expandPayload(
 function environmentOf(task: Task, node: TemplateNode, name: string): string {
   const entry = task.Spec.ContainerSpec?.Env?.findLast((each) => each.startsWith(`${name}=`));
   if (entry === undefined) throw new FleetError("invalid", `the task has no variable ${name}`);
-  return expand(entry.slice(name.length + 1), task, node);
+  return expandVariable(entry, task, node).slice(name.length + 1);
 }
 
 /** Longest host name that Linux accepts. */

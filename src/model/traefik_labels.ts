@@ -1,5 +1,5 @@
 import { messageOf } from "../base/errors.ts";
-import { checkServiceDomains, domainName, MAX_DOMAINS } from "./domain.ts";
+import { checkServiceDomains, DEFAULT_PORT, domainName, MAX_DOMAINS } from "./domain.ts";
 import type { Domain, Domains } from "./domain.ts";
 import { Middlewares } from "./traefik_middlewares.ts";
 import { Rule } from "./traefik_rule.ts";
@@ -19,7 +19,7 @@ const MAX_REMARK_CHARS = 500;
  * If even one router has a rule or a middleware that fleet does not understand, no domain is
  * served: that router may restrict access, and the other routers often lead to the same pages.
  */
-export function traefikDomains(labels: Labels): Domains {
+export function traefikDomains(labels: Labels, defaultPort = DEFAULT_PORT): Domains {
   // Traefik ignores the case of label names.
   const all = Object.fromEntries(
     Object.entries(labels).filter(([name]) => isTraefikLabel(name))
@@ -34,7 +34,7 @@ export function traefikDomains(labels: Labels): Domains {
     return { domains: [], remarks: [`its names are not served: ${limits}`] };
   }
   const remarks = new Set<string>();
-  const domains = served(all, routers, remarks);
+  const domains = served({ "traefik.port": String(defaultPort), ...all }, routers, remarks);
   // The reason for a refusal comes last.
   return {
     domains,
@@ -127,7 +127,7 @@ function domainsOf(
     service === undefined
       ? undefined
       : all[`traefik.http.services.${service}.loadbalancer.server.${key}`];
-  const port = Number(server("port") ?? all["traefik.port"] ?? 80);
+  const port = Number(server("port") ?? all["traefik.port"]);
   if (Number.isNaN(port)) throw new Error(`its port is not a number`);
   const scheme = server("scheme")?.toLowerCase();
   const entries = (of("entrypoints") ?? "").toLowerCase().split(",").map((entry) => entry.trim());
@@ -135,11 +135,14 @@ function domainsOf(
   if (odd !== undefined) throw new Error(`its entry point ${odd} is not understood`);
   for (const label of labels) {
     const ignored =
-      /^traefik\.http\.(?:routers\.[^.]+\.(priority)|services\.[^.]+\.loadbalancer\.(sticky|healthcheck))/
+      /^traefik\.http\.(?:routers\.[^.]+\.(priority)|services\.[^.]+\.loadbalancer\.(sticky\.cookie\.(?!secure|httponly)\w+|healthcheck))/
         .exec(label);
     const remark = ignored && `Traefik's ${ignored[1] ?? ignored[2]} is ignored`;
     if (remark) remarks.add(remark);
   }
+  const sticky = `traefik.http.services.${service}.loadbalancer.sticky`;
+  const isSticky = labels.some((label) => label.startsWith(sticky)) &&
+    (all[`${sticky}.cookie`] ?? all[sticky]) !== "false";
   const hasTls = labels.some((label) =>
     label.startsWith(`traefik.http.routers.${name}.tls`) && all[label] !== "false"
   );
@@ -156,6 +159,7 @@ function domainsOf(
   return places.map((place) => ({
     ...place,
     Port: port,
+    ...(isSticky ? { Sticky: true } : {}),
     ...(scheme === "https" || scheme === "h2c" ? { Scheme: scheme } : {}),
     ...(isPlain && !more.secure ? { Plain: true } : {}),
     ...(place.Path !== undefined && more.strip.includes(place.Path) ? { Strip: true } : {}),

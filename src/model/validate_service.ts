@@ -1,12 +1,19 @@
 import { FleetError } from "../base/errors.ts";
+import { checkBindSettings } from "./bind_settings.ts";
 import { NS_PER_MS } from "../base/duration.ts";
 import type { ContainerSpec, HealthConfig, Mount } from "./container_spec.ts";
 import { devicesOf, isPrivileged } from "./host_access.ts";
 import { isImageReference } from "./image_reference.ts";
 import { checkTemplates } from "./task_template.ts";
+import { checkSharing } from "./sharing.ts";
 import { checkSources } from "./port_source.ts";
 import { checkName, hasControlCharacters, isContainerPath, isVolumeName } from "./names.ts";
 import type { PortConfig, ServiceSpec, TaskSpec, UpdateConfig } from "./service_spec.ts";
+import { checkUnhealthyLabel } from "./task_health.ts";
+import { checkPortAddresses } from "./port_addresses.ts";
+import { checkEndpointOptions } from "./endpoint_options.ts";
+import { checkLinks } from "./links.ts";
+import { validateSettings } from "./validate_settings.ts";
 
 const MIN_NANO_CPUS = 1_000_000;
 const MIN_MEMORY = 4 * 1024 * 1024;
@@ -30,8 +37,12 @@ export function validateServiceSpec(spec: ServiceSpec): void {
   validateUpdate("UpdateConfig", spec.UpdateConfig);
   validateUpdate("RollbackConfig", spec.RollbackConfig);
   validateEndpoint(spec);
+  checkSharing(spec);
   checkTemplates(spec);
   checkSources(spec);
+  checkPortAddresses(spec);
+  checkEndpointOptions(spec);
+  checkLinks(spec.TaskTemplate);
 }
 
 function bad(message: string): never {
@@ -72,6 +83,7 @@ function validateTaskTemplate(task: TaskSpec): void {
   }
   validateContainer(task.ContainerSpec);
   validateResources(task);
+  validateSettings(task);
   const restart = task.RestartPolicy;
   if (restart) {
     if ((restart.Delay ?? 0) < 0) bad("TaskTemplate.RestartPolicy.Delay: cannot be negative");
@@ -97,8 +109,10 @@ function validateContainer(container: ContainerSpec): void {
       "ContainerSpec.Privileges.CredentialSpec: credential specs are for Windows containers; fleet runs Linux ones",
     );
   }
+  checkUnhealthyLabel(container);
   isPrivileged(container);
   devicesOf(container);
+  checkBindSettings(container);
   validateMounts(container.Mounts ?? []);
   validateHealth(container.Healthcheck);
   validateFiles("secret", container.Secrets ?? [], (ref) => ref.SecretName ?? ref.SecretID);

@@ -18,6 +18,8 @@ export const WebSettings = obj({
   DnsHook: opt(str),
   /** Users' additions to the proxy's configuration. */
   Config: opt(str),
+  /** Addresses and subnets of proxies in front of the cluster, whose `X-Forwarded-…` headers count. */
+  TrustedProxies: opt(list(str)),
   /** Internal: ACME accounts, each with the directory URL of its certificate authority. */
   Accounts: opt(
     list(
@@ -28,6 +30,8 @@ export const WebSettings = obj({
         Thumbprint: str,
         /** The e-mail address registered with the authority: empty for none, absent if unknown. */
         Email: opt(str),
+        /** Why the authority did not accept the last change of the e-mail address. */
+        Problem: opt(str),
       }),
     ),
   ),

@@ -1,4 +1,6 @@
 import { dirname } from "node:path";
+import { containerLabels } from "../adapters/docker/labels.ts";
+import { withClusterContainers } from "../api/routes/containers/cluster_containers.ts";
 import type { Duplex } from "../base/duplex.ts";
 import type { AgentOptions, CliEnvironment } from "../../cli/environment.ts";
 import { messageOf } from "../base/errors.ts";
@@ -124,10 +126,10 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   const askEngine: EngineFetch = (target, init) => engine.raw(target, init);
   const isRemote = async (container: string) =>
     await findRemoteTask(node, askEngine, container) !== undefined;
-  const serve = (connection: Duplex, user: string, more: Pick<FrontOptions, "admit"> = {}) =>
+  const serve = (connection: Duplex, user: string, more: Partial<FrontOptions> = {}) =>
     serveConnection(connection, {
-      ...more,
       app: api(user),
+      ...more,
       dialEngine,
       dialRegistry: features.ports.dialRegistry,
       logger,
@@ -135,6 +137,11 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
       openRemote: (head) => remoteExchange(node, askEngine, head),
       clock: realClock,
     });
+  local.serveTask = (connection, { service, view }) => {
+    const user = `service ${service}`;
+    const app = withClusterContainers(api(user), node, containerLabels);
+    return serve(connection, user, view === "cluster" ? { app, listsContainers: true } : {});
+  };
   const server = await serveUnixSocket(
     options.socket,
     (connection, user) => serve(connection, user),
@@ -210,8 +217,10 @@ async function reload(
     const level = settingsLogLevel(readIfThere(settingsFile), settingsFile) ?? logLevel;
     logger.setLevel(level);
     certificates();
+    logger.faults?.end("settings-unread");
     logger.log("info", "settings reloaded", { logLevel: level });
   } catch (error) {
+    logger.faults?.note("settings-unread");
     logger.log("error", `not reloaded: ${messageOf(error)}`);
   }
   await serviceManager.ready("reloaded");

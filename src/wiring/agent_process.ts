@@ -9,6 +9,7 @@ export function prepareRequests(logger: Logger): void {
   for (const [name, value] of Object.entries(variables)) Deno.env.set(name, value);
   const failure = trustMachineAuthorities();
   if (failure === undefined) return;
+  logger.faults?.note("authorities-unread", failure);
   logger.log("warn", "only public certificate authorities are trusted, not this machine's", {
     error: messageOf(failure),
   });
@@ -27,6 +28,7 @@ export async function needsRestartForUnit(logger: Logger): Promise<boolean> {
   } catch (error) {
     logger.log("warn", `the service's unit cannot be updated: ${messageOf(error)}`);
   }
+  logger.faults?.note("unit-outdated");
   logger.log("warn", SET_ID_FORBIDDEN);
   return false;
 }

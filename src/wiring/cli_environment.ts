@@ -34,6 +34,15 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
       }),
     exists: async (path) =>
       !(await nodePath()).isAbsolute(path) || await Deno.stat(path).then(() => true, () => false),
+    examinePath: async (path, packs) =>
+      (await import("../adapters/host/project_files.ts")).examinePath(
+        path,
+        packs ? Deno.readFile : undefined,
+      ),
+    createFolder: (path) => Deno.mkdir(path, { recursive: true }),
+    isMachine: (hostname, address) =>
+      Deno.hostname() === hostname &&
+      Deno.networkInterfaces().some((one) => one.address === address),
     replaceFile,
     now: () => Date.now(),
     sleep,
@@ -194,15 +203,15 @@ function onResize(handler: () => void): () => void {
 async function runProgram(
   command: string,
   args: readonly string[],
-  { variables, input }: Parameters<CliEnvironment["runProgram"]>[2],
+  { variables, input, output }: Parameters<CliEnvironment["runProgram"]>[2],
 ): Promise<number | undefined> {
   try {
     const child = new Deno.Command(command, {
       args: [...args],
       env: { ...variables },
       stdin: input === undefined ? "null" : "piped",
-      stdout: "inherit",
-      stderr: "inherit",
+      stdout: output ? "piped" : "inherit",
+      stderr: output ? "piped" : "inherit",
     }).spawn();
     if (input !== undefined) {
       const writer = child.stdin.getWriter();
@@ -210,6 +219,11 @@ async function runProgram(
       // error.
       await writer.write(encoder.encode(input)).catch(() => {});
       await writer.close().catch(() => {});
+    }
+    if (output) {
+      await Promise.all([child.stdout, child.stderr].map(async (stream) => {
+        for await (const text of stream.pipeThrough(new TextDecoderStream())) output(text);
+      }));
     }
     return (await child.status).code;
   } catch (error) {

@@ -1,4 +1,6 @@
 import { dirname } from "node:path";
+import { ProjectMounts } from "../adapters/docker/project_mounts.ts";
+import { TaskSockets } from "../adapters/docker/task_sockets.ts";
 import type { AgentHost } from "../roles/node/node_options.ts";
 import type { RunningAgent } from "../roles/node/running.ts";
 import { tracedExecutor } from "./tracing.ts";
@@ -33,10 +35,23 @@ export async function startAgent(
   const folder = `${dirname(options.socket)}/fleet-tasks-${host.nodeId}`;
   const { ports } = features();
   const { proxy, folders } = ports.beginProxy?.(folder) ?? {};
-  const files: TaskFiles = new TaskFiles(folder, {
-    secret: (id) => agent.worker.secret(id),
-    config: (id) => agent.worker.config(id),
-  }, folders);
+  const sockets = new TaskSockets({
+    // The path of a socket has at most 107 bytes.
+    folder: `${dirname(options.socket)}/api-${host.nodeId.slice(0, 6)}`,
+    engineSocket: engine.socket,
+    serve: (connection, client) => local.serveTask!(connection, client),
+    logger,
+  });
+  await sockets.resume();
+  const files: TaskFiles = new TaskFiles(
+    folder,
+    {
+      secret: (id) => agent.worker.secret(id),
+      config: (id) => agent.worker.config(id),
+    },
+    folders,
+    [new ProjectMounts(options.dataDir, logger), sockets],
+  );
   const networks = overlayNetworks(host, options, engine, logger, () => proxy?.problems);
   local.networks = networks.sync;
   local.figures.agent = networks.facts;
@@ -106,6 +121,7 @@ export async function startAgent(
     open = false;
     delete local.announceRestart;
     await agent.stop();
+    sockets.close();
     await networks.close();
     store.close();
   };

@@ -1,4 +1,6 @@
 import type { AgentOptions, BuildInfo } from "../../cli/environment.ts";
+import type { SocketClient } from "../adapters/docker/task_sockets.ts";
+import type { Duplex } from "../base/duplex.ts";
 import type { Logger } from "../base/log.ts";
 import type { Tracer } from "../base/tracer.ts";
 import type { Figures } from "./figures.ts";
@@ -16,6 +18,8 @@ import type { OpenFeatures } from "./open_features.ts";
  */
 export interface Local {
   tasks?: RunningTasks;
+  /** Serves a task that mounts `docker.sock`. Set before the node starts. */
+  serveTask?: (connection: Duplex, client: SocketClient) => Promise<void>;
   readonly tracer: Tracer | undefined;
   readonly figures: Figures;
   networks?: NetworkSync;

@@ -23,6 +23,7 @@ import { BridgePorts } from "../roles/agent/bridge_ports.ts";
 import { HardwareAddresses } from "../roles/agent/hardware_addresses.ts";
 import { OffloadProbe } from "../roles/agent/offload_probe.ts";
 import type { OverlaySupport } from "../model/node.ts";
+import { engineNetworkNames } from "../adapters/docker/node_networks.ts";
 
 /**
  * Creates the adapters that implement overlay networks on this machine, and wires them together.
@@ -95,8 +96,10 @@ export function overlayNetworks(
      * Like `support`, but may return a recently cached result. Used for the node's periodic
      * reports.
      */
-    recentSupport: async (signal: AbortSignal): Promise<OverlaySupport> =>
-      withProblems(await check.recent(host.dataPathAddr, signal)),
+    recentSupport: async (signal: AbortSignal): Promise<OverlaySupport> => ({
+      ...withProblems(await check.recent(host.dataPathAddr, signal)),
+      EngineNetworks: await engineNetworkNames(engine, signal),
+    }),
     remembered: (addresses: readonly string[], signal: AbortSignal) =>
       machine.remembers(addresses, signal),
     close: async () => {

@@ -21,8 +21,12 @@ export function endingSignals(os: string = Deno.build.os): readonly Deno.Signal[
 }
 
 /** Calls `handler` on each of the {@link endingSignals}, until the returned function is called. */
-export function onInterrupt(handler: () => void): () => void {
-  const signals = endingSignals();
+export function onInterrupt(
+  handler: () => void,
+  { hangUp = false }: { readonly hangUp?: boolean } = {},
+): () => void {
+  const signals = [...endingSignals()];
+  if (hangUp && Deno.build.os !== "windows") signals.push("SIGHUP");
   for (const signal of signals) Deno.addSignalListener(signal, handler);
   return () => {
     for (const signal of signals) Deno.removeSignalListener(signal, handler);

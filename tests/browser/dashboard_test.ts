@@ -325,7 +325,10 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         await page.waitForSelector("tr:has-text('1 (now)'):has-text('root (uid 0)')");
         await open(page, "#/stack/shop/edit");
         await page.waitForFunction(() => document.querySelector("textarea")?.value.includes("db:"));
-        await page.fill("textarea", STACK.replace("replicas: 1", "replicas: 3"));
+        await page.fill(
+          "textarea",
+          STACK.replace("replicas: 1", "replicas: 3, labels: [a=$UNSET]"),
+        );
         await page.waitForSelector("[data-plan]:has-text('Replicas')");
         assert.match((await page.textContent("[data-plan]"))!, /shop_db[^]*1[^]*3/);
         await page.click("button:text-is('Deploy')");
@@ -334,6 +337,10 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
           await lab.fleet("h1", "stack", "history", "shop"),
           /^2 .*dashboard \(operator/m,
         );
+        await page.waitForSelector("[data-record]:has-text('2: converged'):has-text('UNSET')");
+        await page.click("a:text('Roll back to this')");
+        await page.waitForSelector("p:has-text('version 1 has no digest of busybox')");
+        await open(page, "#/stack/shop");
         await lab.fleet("h1", "stack", "rollback", "--yes", "--quiet", "shop");
         await page.waitForSelector("tr:has-text('shop_db'):has-text('1 of 1')");
       });

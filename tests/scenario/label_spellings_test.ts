@@ -1,5 +1,7 @@
 /** The other spelling of a label gives nobody rights that the first spelling does not. */
 import assert from "node:assert/strict";
+import { grantedSettings } from "../../src/adapters/docker/setting_request.ts";
+import { settingLabels } from "../../src/model/container_settings.ts";
 import { withLabelsForNode } from "../../src/core/dispatcher/task_labels.ts";
 import { Transaction } from "../../src/core/store/transaction.ts";
 import { grantedAccess, isPrivileged } from "../../src/model/host_access.ts";
@@ -100,4 +102,44 @@ Deno.test("while a manager is older, the other spelling gives no host access", a
   const made = await root("POST", "/services/create", specOf("a", "shop", { Labels: OTHER }));
   assert.match(made.Warnings[0], /is ignored.*write it as fleet.privileged/);
   assert.equal(runsPrivileged("a"), false);
+});
+
+Deno.test("container settings that reach the host need an administrator and a check", async () => {
+  const { root, as, update, service, write, sent, setLevel } = await cluster();
+  const create = (Labels: Record<string, string>) =>
+    as("deployer")("POST", "/services/create", specOf("shop_b", "shop", { Labels }));
+  const Labels = settingLabels({ uts: "host", runtime: "runc", annotations: { a: "b" } });
+  assert.match(
+    (await create(Labels)).text,
+    /annotations.*runtime runc.*host name.*amounts to root/,
+  );
+  assert.match((await create({ "io.fleet.setting.tmpfs": '["/a:bind"]' })).text, /write it like/);
+  assert.equal((await create(settingLabels({ shm_size: 1 }))).status, 201);
+  await root("POST", "/services/create", specOf("a", "shop", { Labels }));
+  assert.equal(grantedSettings(sent("a")).uts, "host");
+
+  // An older manager stores the labels for anyone, and scaling does not make them count.
+  const Spec = withContainer(service("shop_b").Spec, { Labels });
+  write((tx) => tx.update("service", { ...service("shop_b"), Spec }));
+  await update(
+    "deployer",
+    "shop_b",
+    (spec) => ({ ...spec, Mode: { Replicated: { Replicas: 3 } } }),
+  );
+  assert.throws(() => grantedSettings(sent("shop_b")), /older version of fleet/);
+  setLevel(1);
+  await assert.rejects(
+    root("POST", "/services/create", specOf("c", "shop", { Labels })),
+    /upgrade it first/,
+  );
+});
+
+Deno.test("a deployer's stack is refused with one command that allows all of it", async () => {
+  const { as } = await cluster();
+  const File = "services: {a: {image: x, uts: host, gpus: all}, b: {image: x, privileged: true}}";
+  const { text } = await as("deployer")("POST", "/fleet/stacks/shop/deploy", { File });
+  assert.match(
+    text,
+    /shop_a .*gpu.*host name.*shop_b .*--host-access deployers --devices --privileged/,
+  );
 });

@@ -141,3 +141,17 @@ Deno.test("a login at the provider can be finished once, within ten minutes, and
   await assert.rejects(finish(late.state), /took too long/);
   await assert.rejects(finish("guess"), /took too long/);
 });
+
+Deno.test("a refused login gives its reason, and the subject that links the account", async () => {
+  const { logIn, post } = await world();
+  await post("/fleet/users", { Name: "ann", SignOn: "ann@example.com", Password: "" });
+  const ann = { sub: "id|7", email: "ann@example.com" };
+  await assert.rejects(
+    logIn(ann),
+    /Example does not confirm the address ann@example.com .*no claim groups .*--scope groups.*fleet user set --sign-on='id\|7' NAME/,
+  );
+  await assert.rejects(logIn({ sub: "8", groups: ["x"] }), /no rule matches the claim groups/);
+  await post("/fleet/users/ann/update", { SignOn: "id|7" });
+  assert.equal((await logIn(ann)).Name, "ann");
+  await assert.rejects(logIn({ ...ann, sub: "8" }), /has no account here/);
+});

@@ -212,3 +212,18 @@ Deno.test("an edit does not replace what somebody else deployed meanwhile", asyn
   assert.match(late.body.message, /test has deployed version 2 of shop since you opened this/);
   assert.equal(image(), "nginx:2");
 });
+
+Deno.test("a project's packed files stay as long as a version names them", async () => {
+  const { ask, deploy, store } = cluster();
+  const Labels = { "com.docker.stack.namespace": "shop", "io.fleet.file": "./a" };
+  const Name = "shop_file.1.a.0";
+  await ask("POST", "/secrets/create", { Name, Labels, Data: "eA==" });
+  await deploy(
+    web("nginx:0", `    secrets: [a]\nsecrets: { a: { name: ${Name}, external: true } }`),
+  );
+  for (let version = 1; version <= MAX_STACK_VERSIONS; version++) {
+    assert.ok(store.byName("secret", Name));
+    await deploy(web(`nginx:${version}`));
+  }
+  assert.equal(store.byName("secret", Name), undefined);
+});

@@ -10,7 +10,7 @@ export interface OpenIdServer extends AsyncDisposable {
   forge: "" | "claims" | "key" | "nonce" | "person";
 }
 
-const CLIENT = { id: "fleet", secret: "provider secret" };
+const CLIENT = { id: "17-fleet_a.apps.example.com", secret: "provider secret" };
 export const OPEN_ID_CLIENT = CLIENT;
 
 export async function openIdServer(): Promise<OpenIdServer> {
@@ -87,6 +87,7 @@ export async function openIdServer(): Promise<OpenIdServer> {
           codes.delete(form.get("code") ?? "");
           const verifier = new TextEncoder().encode(form.get("code_verifier") ?? "");
           const challenge = url(new Uint8Array(await crypto.subtle.digest("SHA-256", verifier)));
+          // Like Google, this provider does not decode the client id.
           const login = `Basic ${btoa(`${CLIENT.id}:${CLIENT.secret.replace(" ", "+")}`)}`;
           const isRight = asked?.get("code_challenge") === challenge &&
             asked.get("redirect_uri") === form.get("redirect_uri") &&

@@ -1,9 +1,10 @@
 import { useEffect, useRef, useState } from "preact/hooks";
+import { hasComposeRules, withComposeRules } from "../../src/model/rules_line.ts";
 import { getJson, send } from "../api.ts";
 import { dropDraft, keepDraft, readDraft } from "../draft.ts";
 import { useStore } from "../hooks.ts";
 import { Failure, forgetFile, Skeleton, unreadable, VERBATIM } from "../parts/basics.tsx";
-import { stackRows } from "../stack_rows.ts";
+import { currentFile, stackRows } from "../stack_rows.ts";
 
 /** The changes that a deployment of the compose file would make. */
 interface Plan {
@@ -32,7 +33,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
   const [name, setName] = useState(stack ?? "");
   // Store the typed text in the browser, so that it is still there if the user has to log in again.
   const draftKey = `fleet draft ${stack ?? ""} ${version}`;
-  const [newest] = stackRows(useStore()).find((each) => each.name === stack)?.files ?? [];
+  const newest = currentFile(stackRows(useStore()).find((each) => each.name === stack));
   const [draft] = useState(() => readDraft(sessionStorage, draftKey, newest?.version ?? 0));
   /** The newest version of the stack that the user has seen; 0 if there was none. */
   const openedAt = useRef(draft?.after ?? newest?.version ?? 0);
@@ -62,7 +63,8 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     if (!isNamed || !text?.trim()) return;
     let over = false;
     const timer = setTimeout(() => {
-      send<Plan>("POST", `/live/stacks/${name}/plan${prune ? "?prune=1" : ""}`, text).then(
+      const query = [prune && "prune=1", version && `from=${version}`].filter(Boolean).join("&");
+      send<Plan>("POST", `/live/stacks/${name}/plan${query && `?${query}`}`, text).then(
         (found) => over || setPlan(found),
         (failure) => over || setError(String(failure.message)),
       );
@@ -84,6 +86,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
       await send("POST", `/api/fleet/stacks/${name}/deploy`, {
         File: text,
         Prune: prune,
+        ...(version ? { From: Number(version) } : {}),
         ...(stack === undefined ? {} : { After }),
       });
       dropDraft(sessionStorage, draftKey);
@@ -191,6 +194,15 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
               onChange={(event) => setPrune(event.currentTarget.checked)}
             />{" "}
             Remove services that are no longer in the file
+          </label>
+          <label class="check">
+            <input
+              type="checkbox"
+              checked={hasComposeRules(text ?? "")}
+              disabled={!text}
+              onChange={(event) => type(withComposeRules(text ?? "", event.currentTarget.checked))}
+            />{" "}
+            Follow Docker Compose where it differs from Swarm
           </label>
         </section>
       </div>

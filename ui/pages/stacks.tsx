@@ -2,12 +2,13 @@ import { mayDeploy, send } from "../api.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, showPage, useStore } from "../hooks.ts";
 import { Dialog, Empty, Name, Table } from "../parts/basics.tsx";
-import { stackRows } from "../stack_rows.ts";
+import { currentFile, stackRows } from "../stack_rows.ts";
 import type { StackRow } from "../stack_rows.ts";
 import { Repos } from "../repos/repos.tsx";
 import { counts } from "../task_counts.ts";
 import { Running } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
+import { Deployment } from "./deployment.tsx";
 
 /**
  * The page that lists all stacks. If the `asked` prop is `new`, the page shows the editor for a new
@@ -34,7 +35,7 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
         : (
           <Table caption="Stacks" head={["Stack", "Running", "Services", "Deployed", "By"]}>
             {stacks.map((stack) => {
-              const [file] = stack.files;
+              const file = currentFile(stack);
               return (
                 <tr key={stack.name}>
                   <td>
@@ -72,7 +73,7 @@ function sum(store: ReturnType<typeof useStore>, { services }: StackRow) {
 /**
  * A stack's page. The `asked` prop says which form is open: `edit` or `remove`. The `version` prop
  * selects which version of the compose file the editor loads. If it is empty, the editor loads the
- * newest version.
+ * newest version. Without the editor, the page shows the record of that version.
  */
 export function Stack(
   { name, asked, version }: { name: string; asked: string; version: string },
@@ -89,6 +90,7 @@ export function Stack(
   if (asked === "edit" && mayDeploy(name)) {
     return <StackEditor key={version} stack={name} version={version} />;
   }
+  const shown = stack.files.find((file) => String(file.version) === version) ?? stack.files[0];
   return (
     <>
       <div class="page-head">
@@ -124,6 +126,7 @@ export function Stack(
           ))}
         </Table>
       </section>
+      {shown && mayDeploy(name) && <Deployment stack={name} file={shown} />}
       <section class="card">
         <h2>History</h2>
         {stack.files.length === 0
@@ -140,19 +143,27 @@ export function Stack(
   );
 }
 
-function History({ stack: { name, files } }: { stack: StackRow }) {
+function History({ stack }: { stack: StackRow }) {
+  const { name, files } = stack;
+  const now = currentFile(stack)?.version;
   return (
     <Table
       caption={`Compose files of ${name}, newest first`}
-      head={["Version", "Deployed", "By", ""]}
+      head={["Version", "Deployed", "By", "Result", ""]}
     >
-      {files.map(({ version, author, time }, i) => (
+      {files.map(({ version, author, time, result, warnings }, i) => (
         <tr key={version}>
-          <td class="number">{version}{i === 0 && " (now)"}</td>
+          <td class="number">{version}{version === now && " (now)"}</td>
           <td class="number">{dateTime(time)}</td>
           <td class="wide">{author}</td>
+          <td class={result === "failed" || result === "aborted" ? "tone-bad" : ""}>
+            {result && mayDeploy(name)
+              ? <a href={`#/stack/${name}/record/${version}`}>{result}</a>
+              : result}
+            {warnings > 0 && ", with warnings"}
+          </td>
           <td class="actions">
-            {mayDeploy(name) && i > 0 && (
+            {mayDeploy(name) && i > 0 && result !== "aborted" && (
               <a href={`#/stack/${name}/edit/${version}`}>Roll back to this…</a>
             )}
           </td>

@@ -38,6 +38,13 @@ export function Repos({ asked, name }: { asked: string; name: string }) {
               {repo.Stacks.map((stack) => (
                 <p key={stack.Name} class={stack.Problem === undefined ? "" : "tone-bad"}>
                   {stack.Name}: {stackState(repo, stack.Name)}
+                  {repo.Warned?.some(({ Stack }) =>
+                    Stack === stack.Name
+                  ) && (
+                    <>
+                      , <a href={`#/stack/${stack.Name}`}>with warnings</a>
+                    </>
+                  )}
                 </p>
               ))}
             </td>

@@ -114,7 +114,6 @@ services:
     deploy: {mode: replicated-job, replicas: 4}
     restart: on-failure:4
     healthcheck: {disable: true}
-    network_mode: host
   gj:
     image: busybox
     command: sh -c "echo $$HOME"

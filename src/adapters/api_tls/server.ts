@@ -140,9 +140,10 @@ export function serveTls(
         logger.log("debug", "an API connection ended", { error: messageOf(error) })
       );
     }
-  })().catch((error: unknown) =>
-    options.logger.log("error", "the API's TCP listener ended", { error: messageOf(error) })
-  );
+  })().catch((error: unknown) => {
+    options.logger.faults?.note("agent-part-ended", `the TCP listener: ${messageOf(error)}`);
+    options.logger.log("error", "the API's TCP listener ended", { error: messageOf(error) });
+  });
   const bound = listener.addr.port;
   return {
     address: host.includes(":") ? `[${host}]:${bound}` : `${host}:${bound}`,

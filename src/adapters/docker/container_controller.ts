@@ -1,4 +1,5 @@
 import { pause } from "../../base/abortable.ts";
+import { withBindTexts } from "./bind_texts.ts";
 import { exitSentence, TemporaryError } from "../../core/task/controller.ts";
 import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
@@ -11,17 +12,24 @@ import { containerRequest } from "./container_request.ts";
 import type { MountedFile } from "./container_request.ts";
 import { engineCall, EngineError, engineJson, filtersQuery, takesAllNetworks } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
+import { withShares } from "./joined_containers.ts";
 import type { ContainerEvents } from "./events.ts";
 import { endedBy } from "./ending.ts";
 import { areHandedOver, isPortTaken } from "./host_ports.ts";
+import type { Logger } from "../../base/log.ts";
+import { settingsOf } from "../../model/container_settings.ts";
+import { hookLimitMs, runHooks } from "./hooks.ts";
 import type { Images } from "./images.ts";
 import { hasEnded, publishedPorts, unhealthySentence } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 import type { Limited } from "./limiter.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
+import { checkComposeWriters } from "./compose_check.ts";
 import { checkVolumes } from "./volume_check.ts";
 import type { WantedMount } from "./volume_check.ts";
+import { keepsUnhealthy } from "../../model/task_health.ts";
+import type { NodeNetworks } from "./node_networks.ts";
 
 const DEFAULT_GRACE_MS = 10_000;
 /**
@@ -46,6 +54,7 @@ const RESTART_LOOK_MS = 250;
 
 export interface ContainerParts {
   readonly engine: EngineApi;
+  readonly logger?: Logger;
   readonly events: ContainerEvents;
   readonly images: Images;
   readonly node: () => TemplateNode;
@@ -59,6 +68,7 @@ export interface ContainerParts {
    * @throws Error saying why a network cannot be used
    */
   readonly networks: (task: Task, signal: AbortSignal) => Promise<ContainerNetworks>;
+  readonly nodeNetworks?: NodeNetworks;
   /**
    * Concurrency limits for creating, starting and stopping containers. The engine slows down when
    * it handles too many calls at once.
@@ -82,6 +92,8 @@ export class ContainerController implements Controller {
    * it.
    */
   #fresh = false;
+  /** A step that is tried again does not repeat its hooks. */
+  readonly #hooksDone = new Set<"post_start" | "pre_stop">();
   /** When the wait for ports held by other tasks began. */
   #portsSinceMs: number | undefined;
   /**
@@ -100,25 +112,30 @@ export class ContainerController implements Controller {
     if (before) return await this.#finishMaking(before, signal);
     const { images, engine, creating } = this.#parts;
     const spec = this.#task.Spec.ContainerSpec;
+    const settings = settingsOf(spec);
     const wanted = spec?.Image ?? "";
     const image = await this.#talk(() =>
-      images.ensure(wanted, spec?.PullOptions?.RegistryAuth, signal, report)
+      images.ensure(wanted, spec?.PullOptions?.RegistryAuth, signal, report, settings)
     );
+    await this.#talk(async () => await this.#parts.nodeNetworks?.ensure(this.#task, signal));
     const networks = await this.#parts.networks(this.#task, signal);
     const node = this.#parts.node();
     const files = await this.#parts.prepareFiles(this.#task, node);
     const several = await this.#talk(() => takesAllNetworks(engine));
-    const body = containerRequest(this.#task, node, files, networks, several);
+    const own = containerRequest(this.#task, node, files, networks, several);
+    const body = await this.#talk(() => withShares(engine, this.#task, own, signal));
     const name = encodeURIComponent(taskName(this.#task));
     const { Mounts = [] } = body["HostConfig"] as { Mounts?: readonly WantedMount[] };
+    await this.#talk(() => checkComposeWriters(engine, this.#task, node.hostname, signal));
     await this.#talk(() => checkVolumes(engine, this.#task, Mounts, node.hostname, signal));
     await this.#talk(() =>
       creating(async () => {
         signal.throwIfAborted();
         try {
-          const path = `/containers/create?name=${name}`;
+          const platform = settings.platform ? `&platform=${settings.platform}` : "";
+          const path = `/containers/create?name=${name}${platform}`;
           const Image = await images.familiarName(wanted, image, signal);
-          const request = { body: { ...body, Image } };
+          const request = { body: { ...await withBindTexts(body, this.#task, !several), Image } };
           this.#id = (await engineJson<{ Id: string }>(engine, "POST", path, request)).Id;
           this.#fresh = true;
         } catch (error) {
@@ -187,9 +204,14 @@ export class ContainerController implements Controller {
       // The container has already started and ended: `wait` reports how it ended.
       return;
     }
+    await this.#runHooks("post_start", signal).catch(async (error: unknown) => {
+      if (!signal.aborted && !(error instanceof TemporaryError)) await this.#stopQuietly();
+      throw error;
+    });
     let isKnown = false;
     await this.#until(signal, (now) => {
       if (!now) throw new Error("container was removed while it started");
+      if (this.#keepsUnhealthy) return true;
       const health = now.State.Health?.Status;
       if (health === undefined || health === "none" || health === "healthy") return true;
       if (hasEnded(now)) throw new Error(exitSentence(exitOf(now)));
@@ -249,14 +271,16 @@ export class ContainerController implements Controller {
     runs?: (facts: TaskFacts) => void,
   ): Promise<Exit & { readonly restarts?: true }> {
     let last: Inspection | undefined;
-    let startedAt: string | undefined;
+    let told: string | undefined;
     let sick: string | undefined;
     await this.#until(signal, async (now) => {
       last = now;
       if (!now || hasEnded(now)) return true;
-      if (now.State.StartedAt !== startedAt) runs?.(factsOf(now));
-      startedAt = now.State.StartedAt;
-      if (now.State.Health?.Status !== "unhealthy") return false;
+      const facts = this.#factsOf(now);
+      const news = `${now.State.StartedAt} ${facts.health?.state}`;
+      if (news !== told) runs?.(facts);
+      told = news;
+      if (this.#keepsUnhealthy || now.State.Health?.Status !== "unhealthy") return false;
       sick = unhealthySentence(now);
       await this.#stopQuietly();
       last = await this.#inspect(signal);
@@ -278,6 +302,16 @@ export class ContainerController implements Controller {
   async shutdown(signal: AbortSignal, maxGraceMs = Infinity): Promise<void> {
     const container = await this.#inspect(signal);
     if (!container || !(container.State.Running || container.State.Restarting)) return;
+    // A deadline protects data that another node takes over, so it leaves no time for hooks.
+    if (maxGraceMs === Infinity) {
+      await this.#runHooks("pre_stop", signal).catch((error: unknown) => {
+        signal.throwIfAborted();
+        this.#parts.logger?.log("warn", "stopping a task whose hook failed", {
+          task: taskName(this.#task),
+          error: messageOf(error),
+        });
+      });
+    }
     const grace = Math.min(this.#graceMs(), Math.floor(maxGraceMs / 1000) * 1000);
     const path = `/containers/${container.Id}/stop?t=${Math.ceil(grace / 1000)}`;
     // A stop with a long grace period bypasses the concurrency limit. It may take minutes or hours,
@@ -307,11 +341,33 @@ export class ContainerController implements Controller {
       );
     }
     await this.#parts.removeFiles(this.#task.ID);
+    if (!this.#task.NetworksAttachments?.some(({ OnNode }) => OnNode)) return;
+    await this.#talk(async () => await this.#parts.nodeNetworks?.release(this.#task.ID, signal));
   }
 
   async facts(): Promise<TaskFacts> {
     const container = await this.#inspect(AbortSignal.timeout(FACTS_TIMEOUT_MS));
-    return container ? factsOf(container) : {};
+    return container ? this.#factsOf(container) : {};
+  }
+
+  get #keepsUnhealthy(): boolean {
+    return keepsUnhealthy(this.#task.Spec.ContainerSpec);
+  }
+
+  #factsOf(container: Inspection): TaskFacts {
+    const facts = factsOf(container);
+    if (!this.#keepsUnhealthy || hasEnded(container)) return facts;
+    const state = container.State.Health?.Status;
+    if (state === "starting") return { ...facts, health: { state } };
+    if (state !== "unhealthy") return facts;
+    return { ...facts, health: { state, reason: unhealthySentence(container) } };
+  }
+
+  async #runHooks(moment: "post_start" | "pre_stop", signal: AbortSignal): Promise<void> {
+    if (this.#hooksDone.has(moment)) return;
+    const hooks = { task: this.#task, container: this.#id ?? "", moment };
+    await this.#talk(() => runHooks(this.#parts.engine, hooks, signal));
+    this.#hooksDone.add(moment);
   }
 
   #graceMs(): number {
@@ -320,7 +376,8 @@ export class ContainerController implements Controller {
   }
 
   async #stopQuietly(): Promise<void> {
-    await this.shutdown(AbortSignal.timeout(this.#graceMs() + STOP_MARGIN_MS)).catch(() => {});
+    const limitMs = hookLimitMs(this.#task, "pre_stop") + this.#graceMs() + STOP_MARGIN_MS;
+    await this.shutdown(AbortSignal.timeout(limitMs)).catch(() => {});
   }
 
   /** Inspects the container now and after each of its events, until `done` returns true. */

@@ -1,5 +1,10 @@
-import type { Task } from "../../model/task.ts";
+import type { NetworkAttachment, Task } from "../../model/task.ts";
 import { withoutLength } from "../../model/network.ts";
+import { driverOptionsOf, optionsOf } from "../../model/endpoint_options.ts";
+import type { NetworkSpec } from "../../model/network.ts";
+import { isExternal } from "../../model/node_networks.ts";
+import { linksOf } from "../../model/links.ts";
+import { ENDPOINT_IFNAME } from "../../model/engine_features.ts";
 
 export interface ContainerNetworks {
   /** The engine's network mode; absent for the engine's default. */
@@ -16,6 +21,10 @@ export interface ContainerEndpoint {
   /** Absent on networks where the engine assigns the addresses. */
   readonly address?: string;
   readonly mac?: string;
+  /** More fields of the engine's `IPAMConfig`. */
+  readonly ipam?: Readonly<Record<string, unknown>>;
+  /** More fields of the engine's endpoint settings. */
+  readonly settings?: Readonly<Record<string, unknown>>;
   readonly driverOptions?: Readonly<Record<string, string>>;
 }
 
@@ -46,9 +55,15 @@ export async function containerNetworks(
 ): Promise<ContainerNetworks> {
   const endpoints: ContainerEndpoint[] = [];
   const dns: string[] = [];
-  for (const attachment of task.NetworksAttachments ?? []) {
-    const { NetworkID, Name = NetworkID, Addresses, MAC, DriverOpts } = attachment;
-    const options = DriverOpts ? { driverOptions: DriverOpts } : {};
+  const priority = (one: NetworkAttachment): number => Number(optionsOf(one).priority ?? 0);
+  const ordered = task.NetworksAttachments?.toSorted((a, b) => priority(b) - priority(a));
+  for (const attachment of ordered ?? []) {
+    const { NetworkID, Name = NetworkID, Addresses, MAC, OnNode } = attachment;
+    if (OnNode) {
+      endpoints.push(nodeEndpoint(task, attachment, OnNode));
+      continue;
+    }
+    const options = chosenSettings(attachment);
     const address = withoutLength(Addresses?.[0] ?? "");
     if (address === "") {
       if (ENGINE_NETWORKS.has(Name)) endpoints.push({ network: Name, ...options });
@@ -63,12 +78,52 @@ export async function containerNetworks(
   return { mode: first.network, endpoints, dns };
 }
 
+function chosenSettings(attachment: NetworkAttachment): Omit<ContainerEndpoint, "network"> {
+  const { ipv6_address, link_local_ips, interface_name, gw_priority } = optionsOf(attachment);
+  const driverOptions = driverOptionsOf(attachment);
+  if (interface_name) driverOptions[ENDPOINT_IFNAME] = interface_name;
+  const ipam = {
+    IPv6Address: attachment.Address6 ?? ipv6_address,
+    LinkLocalIPs: link_local_ips?.split(" "),
+  };
+  return {
+    ...(attachment.DriverOpts ? { driverOptions } : {}),
+    ...(ipam.IPv6Address || ipam.LinkLocalIPs ? { ipam } : {}),
+    ...(gw_priority ? { settings: { GwPriority: Number(gw_priority) } } : {}),
+  };
+}
+
+/** An endpoint on a network that the engine carries, and whose names the engine resolves. */
+function nodeEndpoint(
+  task: Task,
+  attachment: NetworkAttachment,
+  spec: NetworkSpec,
+): ContainerEndpoint {
+  const { ipv4_address = "", mac_address } = optionsOf(attachment);
+  const { Addresses, Aliases = [], MAC: mac = mac_address } = attachment;
+  const address = withoutLength(Addresses?.[0] ?? ipv4_address);
+  const chosen = chosenSettings(attachment);
+  return {
+    ...chosen,
+    network: (isExternal(spec) ? spec.Driver?.Options?.["name"] : spec.Name) ?? "",
+    ...(address ? { address } : {}),
+    // All containers of an ipvlan network have the MAC address of its parent.
+    ...(mac && spec.Driver?.Name !== "ipvlan" ? { mac } : {}),
+    settings: {
+      ...chosen.settings,
+      Aliases: Aliases.concat(task.ServiceAnnotations?.Name ?? []),
+      Links: linksOf(task.Spec),
+    },
+  };
+}
+
 /** An endpoint's settings in the format of the engine's API. */
 export function endpointSettings(
-  { address, mac, driverOptions }: ContainerEndpoint,
+  { address, mac, driverOptions, ipam, settings }: ContainerEndpoint,
 ): Record<string, unknown> {
   return {
-    ...(address === undefined ? {} : { IPAMConfig: { IPv4Address: address } }),
+    ...settings,
+    ...(address || ipam ? { IPAMConfig: { IPv4Address: address, ...ipam } } : {}),
     ...(mac === undefined ? {} : { MacAddress: mac }),
     ...(driverOptions === undefined ? {} : { DriverOpts: driverOptions }),
   };

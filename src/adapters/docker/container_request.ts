@@ -4,9 +4,11 @@ import { devicesOf, grantedAccess, isPrivileged } from "../../model/host_access.
 import type { Task } from "../../model/task.ts";
 import { endpointSettings } from "./container_networks.ts";
 import type { ContainerNetworks } from "./container_networks.ts";
+import { exposedPorts, grantedSettings, hostSettings } from "./setting_request.ts";
 import { containerLabels } from "./labels.ts";
 import { expand, expandHostname, expandVariable } from "../../model/task_template.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
+import { portAddresses } from "../../model/port_addresses.ts";
 
 /** A file or folder on the host, such as a secret's file, mounted at `target`. */
 export interface MountedFile {
@@ -16,6 +18,8 @@ export interface MountedFile {
   readonly relabel?: boolean;
   /** Whether the container may write to `target`; read-only by default. */
   readonly isWritable?: boolean;
+  /** Replaces the spec's mount at `target`, and receives what the host mounts over `source`. */
+  readonly isSocket?: boolean;
 }
 
 type Json = Record<string, unknown>;
@@ -36,17 +40,19 @@ export function containerRequest(
   // Engines before version 25 accept only one network in this request. With those engines, the
   // other networks are connected separately before the container starts.
   const endpoints = several ? networks.endpoints : networks.endpoints.slice(0, 1);
-  const isPlain = endpoints.every(({ address, driverOptions }) =>
-    address === undefined && driverOptions === undefined
+  const isPlain = endpoints.every(({ address, driverOptions, settings }) =>
+    address === undefined && driverOptions === undefined && settings === undefined
   );
   const text = (value: string) => expand(value, task, node);
+  const settings = grantedSettings(task);
   const hasCommand = (spec.Command?.length ?? 0) > 0;
   return compact({
     Image: spec.Image,
     Labels: containerLabels(task),
-    Entrypoint: hasCommand ? spec.Command : undefined,
+    Entrypoint: hasCommand ? spec.Command : settings.empty_entrypoint ? [] : undefined,
     Cmd: spec.Args?.length ? spec.Args : undefined,
     Hostname: spec.Hostname === undefined ? undefined : expandHostname(spec.Hostname, task, node),
+    Domainname: settings.domainname,
     Env: [
       ...(spec.Env ?? []).map((entry) => expandVariable(entry, task, node)),
       ...genericResources(task),
@@ -61,7 +67,9 @@ export function containerRequest(
     StopTimeout: spec.StopGracePeriod === undefined
       ? undefined
       : Math.ceil(spec.StopGracePeriod / SECOND_NS),
-    ExposedPorts: Object.fromEntries(hostPorts(task).map((port) => [port.key, {}])),
+    ExposedPorts: Object.fromEntries(
+      [...hostPorts(task).map(({ key }) => key), ...exposedPorts(settings)].map((key) => [key, {}]),
+    ),
     HostConfig: hostConfig(task, text, files, networks),
     NetworkingConfig: endpoints.length < 2 && isPlain ? undefined : {
       EndpointsConfig: Object.fromEntries(
@@ -85,12 +93,17 @@ function hostConfig(
   return compact({
     NetworkMode: networks.mode,
     Mounts: [
-      ...(spec.Mounts ?? []).map((mount) => mountRequest(mount, text)),
-      ...files.filter(({ relabel }) => !relabel).map(({ source, target, isWritable }) => ({
+      ...(spec.Mounts ?? []).filter(({ Target }) =>
+        !files.some((file) => file.isSocket && file.target === Target)
+      ).map((mount) => mountRequest(mount, text)),
+      ...files.filter(({ relabel }) => !relabel).map((
+        { source, target, isWritable, isSocket },
+      ) => ({
         Type: "bind",
         Source: source,
         Target: target,
         ReadOnly: !isWritable,
+        ...(isSocket ? { BindOptions: { Propagation: "rslave" } } : {}),
       })),
     ],
     // `Binds` is the only way to request an SELinux label for a bind mount.
@@ -118,7 +131,6 @@ function hostConfig(
     })),
     CapAdd: spec.CapabilityAdd,
     CapDrop: spec.CapabilityDrop,
-    SecurityOpt: securityOptions(task),
     Sysctls: spec.Sysctls,
     Ulimits: spec.Ulimits,
     Init: spec.Init,
@@ -130,6 +142,7 @@ function hostConfig(
     MemorySwappiness: task.Spec.Resources?.MemorySwappiness,
     // In a service's spec, 0 means "no limit". That is the engine's default, so omit the field.
     PidsLimit: limits?.Pids || undefined,
+    ...compact(hostSettings(task)),
     // Without a driver name, the options go to the engine's default driver.
     LogConfig: log && { Type: log.Name ?? "", Config: log.Options ?? {} },
     // The cluster replaces ended tasks with new ones; the engine must not restart them as well.
@@ -167,45 +180,27 @@ function expandValues(
     Object.fromEntries(Object.entries(values).map(([key, value]) => [key, text(value)]));
 }
 
-function securityOptions(task: Task): string[] {
-  const privileges = task.Spec.ContainerSpec?.Privileges;
-  const options: string[] = [];
-  if (privileges?.SELinuxContext?.Disable) options.push("label=disable");
-  for (
-    const [key, value] of [
-      ["user", privileges?.SELinuxContext?.User],
-      ["role", privileges?.SELinuxContext?.Role],
-      ["type", privileges?.SELinuxContext?.Type],
-      ["level", privileges?.SELinuxContext?.Level],
-    ]
-  ) if (value) options.push(`label=${key}:${value}`);
-  if (privileges?.Seccomp?.Mode === "unconfined") options.push("seccomp=unconfined");
-  if (privileges?.Seccomp?.Mode === "custom") {
-    const profile = Uint8Array.from(
-      atob(privileges.Seccomp.Profile ?? ""),
-      (char) => char.charCodeAt(0),
-    );
-    options.push(`seccomp=${new TextDecoder().decode(profile)}`);
-  }
-  if (privileges?.AppArmor?.Mode === "disabled") options.push("apparmor=unconfined");
-  if (privileges?.NoNewPrivileges) options.push("no-new-privileges=true");
-  return options;
-}
-
 /** Ports that the engine publishes on this host; ingress ports belong to the routing mesh. */
-function hostPorts(task: Task): { key: string; published: string }[] {
+function hostPorts(task: Task): { key: string; published: string; addresses: string[] }[] {
+  const addressesOf = portAddresses({
+    TaskTemplate: task.Spec,
+    EndpointSpec: task.EndpointSpec ?? {},
+  });
   return (task.EndpointSpec?.Ports ?? [])
     .filter((port) => port.PublishMode === "host")
     .map((port) => ({
       key: `${port.TargetPort}/${port.Protocol ?? "tcp"}`,
       published: port.PublishedPort ? String(port.PublishedPort) : "",
+      addresses: addressesOf(port) ?? [""],
     }));
 }
 
 function portBindings(task: Task): Record<string, { HostPort: string }[]> {
   const bindings: Record<string, { HostPort: string }[]> = {};
-  for (const { key, published } of hostPorts(task)) {
-    (bindings[key] ??= []).push({ HostPort: published });
+  for (const { key, published, addresses } of hostPorts(task)) {
+    for (const HostIp of addresses) {
+      (bindings[key] ??= []).push({ HostPort: published, ...(HostIp ? { HostIp } : {}) });
+    }
   }
   return bindings;
 }

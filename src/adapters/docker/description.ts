@@ -18,6 +18,10 @@ export interface EngineInfo {
   readonly GenericResources?: readonly GenericResource[] | null;
   /** `name=selinux`, `name=userns` and others. */
   readonly SecurityOptions?: readonly string[] | null;
+  readonly Runtimes?: Readonly<Record<string, unknown>> | null;
+  /** Empty or absent if CDI is off. */
+  readonly CDISpecDirs?: readonly string[] | null;
+  readonly DiscoveredDevices?: readonly { readonly Source: string; readonly ID: string }[] | null;
   readonly DockerRootDir?: string;
   readonly Swarm?: { readonly LocalNodeState?: string };
 }

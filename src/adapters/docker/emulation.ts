@@ -15,3 +15,9 @@ export async function runsHere(machine: string, image: string | undefined): Prom
   const path = `${INTERPRETERS}/qemu-${QEMU_NAMES[name] ?? name}`;
   return await Deno.stat(path).then(() => true, () => false);
 }
+
+/** The architectures for which the kernel has an emulator. */
+export async function emulatedArchitectures(): Promise<string[]> {
+  const entries = await Array.fromAsync(Deno.readDir(INTERPRETERS)).catch(() => []);
+  return entries.flatMap(({ name }) => /^qemu-(.+)/.exec(name)?.[1] ?? []).map(usualArchitecture);
+}

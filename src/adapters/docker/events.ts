@@ -107,10 +107,12 @@ export class ContainerEvents {
     let away = false;
     const listener = {
       onOpen: () => {
+        this.#logger.faults?.end("engine-silent");
         if (away) this.#logger.log("info", "the engine answers again");
         away = false;
       },
       onError: (error: unknown) => {
+        this.#logger.faults?.note("engine-silent", error);
         // Log this once per outage, because an outage can last for hours.
         if (!away) {
           this.#logger.log("warn", "the engine's events stopped; connecting again", {

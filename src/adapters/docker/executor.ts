@@ -25,6 +25,8 @@ import { LABEL } from "./labels.ts";
 import { limiter } from "./limiter.ts";
 import type { TaskFiles } from "./task_files.ts";
 import type { Levels } from "../../model/levels.ts";
+import { describeEquipment } from "./equipment.ts";
+import { NodeNetworks } from "./node_networks.ts";
 
 /**
  * Maximum numbers of parallel create and start calls to the engine. More would only slow each call
@@ -86,10 +88,13 @@ export class DockerExecutor implements Executor {
           throw new TemporaryError(messageOf(error));
         });
       const mounted = await files.prepare(task, node, containerRoot(info));
-      return labelsFiles(info) ? mounted.map((file) => ({ ...file, relabel: true })) : mounted;
+      return labelsFiles(info)
+        ? mounted.map((file) => ({ ...file, relabel: !file.isSocket }))
+        : mounted;
     };
     this.#parts = {
       engine,
+      logger,
       events: this.#events,
       images: new Images(
         engine,
@@ -105,10 +110,11 @@ export class DockerExecutor implements Executor {
       }),
       prepareFiles,
       restoreFiles: async (task, node) => {
-        if (!(await files.taskIds()).includes(task.ID)) await prepareFiles(task, node);
+        if (!await files.isPrepared(task.ID)) await prepareFiles(task, node);
       },
       removeFiles: (taskId) => files.remove(taskId),
       networks: (task, signal) => containerNetworks(task, options.overlays, signal),
+      nodeNetworks: new NodeNetworks(engine),
       creating: limiter(MAX_CREATING, CALL_HOLD_MS),
       starting: limiter(MAX_STARTING, CALL_HOLD_MS),
       stopping: limiter(MAX_STOPPING, CALL_HOLD_MS),
@@ -135,6 +141,7 @@ export class DockerExecutor implements Executor {
       ...(overlay ? { Overlay: overlay } : {}),
       ...(images ? { Images: images } : {}),
       ...(volumes ? { Volumes: volumes } : {}),
+      Equipment: await describeEquipment(this.#info),
       ...(this.#options.levels ? { Levels: this.#options.levels } : {}),
     };
   }
@@ -180,6 +187,11 @@ export class DockerExecutor implements Executor {
       );
     }
     await this.#options.files.remove(taskId);
+    await this.#parts.nodeNetworks?.release(taskId, signal).catch((error: unknown) =>
+      this.#options.logger.log("debug", "unused networks were not removed", {
+        error: messageOf(error),
+      })
+    );
   }
 
   /**

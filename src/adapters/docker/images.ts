@@ -8,7 +8,13 @@ import { limiter } from "./limiter.ts";
 import { runsHere } from "./emulation.ts";
 import { engineCall, EngineError, engineJson, isDiskFull, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
-import { clusterImage, IMAGE_REGISTRY, storedAs } from "../../model/cluster_image.ts";
+import {
+  clusterImage,
+  clusterReference,
+  IMAGE_REGISTRY,
+  storedAs,
+} from "../../model/cluster_image.ts";
+import type { ContainerSettings } from "../../model/container_settings.ts";
 
 /**
  * After a pull, the image is not pulled again for this long, because a service's replicas tend to
@@ -70,7 +76,9 @@ const REPORT_MS = 10_000;
 
 type Report = (sentence: string) => void;
 
-interface Pull {
+type PullSettings = Pick<ContainerSettings, "platform" | "pull_policy">;
+
+interface Pull extends PullSettings {
   readonly signal: AbortSignal;
   readonly report: Report;
 }
@@ -93,13 +101,15 @@ export interface ImageSources {
   ): Promise<{ readonly auth: string; readonly name: string } | undefined>;
   /**
    * Asks the cluster to fetch the image from its registry if necessary. Returns true if this node
-   * can then pull the image from the cluster. `image` must include a digest.
+   * can then pull the image from the cluster. Without a digest, asks for a pushed image.
    */
   share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean>;
   /** Called with the image name whenever an image is pulled or tagged on this node for a task. */
   pulled?(name: string): void;
   /** Called when a pull has failed because the engine's disk is full. */
   noSpace?(): void;
+  /** Called when the cluster's copy has failed, before the pull from the image's registry. */
+  copyFailed?(image: string, reason: string): void;
 }
 
 const NO_SOURCES: ImageSources = {
@@ -148,9 +158,10 @@ export class Images {
     registryAuth: string | undefined,
     signal: AbortSignal,
     report: Report = () => {},
+    settings: PullSettings = {},
   ): Promise<string> {
     signal.throwIfAborted();
-    const attempt = this.#attempt(image, registryAuth);
+    const attempt = this.#attempt(image, registryAuth, settings);
     attempt.waiters++;
     attempt.reports.add(report);
     try {
@@ -162,8 +173,8 @@ export class Images {
     }
   }
 
-  #attempt(image: string, registryAuth: string | undefined): Attempt {
-    const key = `${image} ${registryAuth ?? ""}`;
+  #attempt(image: string, registryAuth: string | undefined, settings: PullSettings): Attempt {
+    const key = [image, registryAuth, settings.platform, settings.pull_policy].join(" ");
     const known = this.#attempts.get(key);
     if (known && !known.abort.signal.aborted && this.#now() - known.finishedAt < FRESH_MS) {
       return known;
@@ -176,7 +187,7 @@ export class Images {
     };
     const attempt: Attempt = {
       reports,
-      done: this.#bring(image, registryAuth, { signal: abort.signal, report }),
+      done: this.#bring(image, registryAuth, { ...settings, signal: abort.signal, report }),
       abort,
       waiters: 0,
       finishedAt: Infinity,
@@ -198,19 +209,35 @@ export class Images {
   async #bring(
     image: string,
     registryAuth: string | undefined,
-    { signal, report }: Pull,
+    pull: Pull,
   ): Promise<string> {
-    const here = image.includes("@") ? await this.#find(image, signal) : undefined;
-    if (here) return await this.#checked(image, here);
-    const shared = await this.#fromCluster(image, registryAuth, { signal, report });
-    if (shared !== undefined) return shared;
+    const { signal, platform, pull_policy: policy = "always" } = pull;
+    const fits = (architecture?: string): boolean =>
+      !platform || usualArchitecture(architecture) === usualArchitecture(platform.split("/")[1]);
+    const here = image.includes("@") || policy !== "always"
+      ? await this.#find(image, signal)
+      : undefined;
+    if (here && fits(here.Architecture)) return await this.#checked(image, here);
+    // The cluster keeps only the variants for its nodes' own architectures.
+    const shared = fits(this.#machine())
+      ? await this.#fromCluster(image, registryAuth, pull)
+      : undefined;
+    if (typeof shared === "string") return shared;
+    if (policy === "never" && !clusterImage(image)) {
+      const pushed = await this.#pushed(image, pull);
+      if (pushed !== undefined) return pushed;
+      throw new PullError("other", image, "pull_policy is never; run fleet image push where it is");
+    }
     try {
-      await this.#pullWithLogin(image, registryAuth, { signal, report });
+      await this.#pullWithLogin(image, registryAuth, pull);
     } catch (error) {
       if (!(error instanceof PullError)) throw error;
       const own = await this.#find(image, signal);
-      if (!own) throw error;
-      return await this.#checked(image, own);
+      if (shared) error.message += `; the cluster's copy failed too: ${shared.failure}`;
+      if (own) return await this.#checked(image, own);
+      const pushed = await this.#pushed(image, pull);
+      if (pushed === undefined) throw error;
+      return pushed;
     }
     // Check the platform: the engine pulls a single-platform image even if this machine cannot run
     // it.
@@ -218,16 +245,23 @@ export class Images {
     return pulled ? await this.#checked(image, pulled) : image;
   }
 
+  /** Pulls the image that was pushed to the cluster under this name, if the leader offers it. */
+  async #pushed(image: string, pull: Pull): Promise<string | undefined> {
+    if (image.includes("@") || clusterImage(image)) return undefined;
+    const isOffered = await this.#sources.share(image, undefined, pull.signal).catch(() => false);
+    return isOffered ? await this.#bring(clusterReference(image), undefined, pull) : undefined;
+  }
+
   /**
    * Pulls an image that has a digest and comes from an external registry, using the cluster as a
    * cache. The cluster fetches each image from the registry only once. Returns the image's local
-   * name, or undefined if the engine must pull from the registry directly.
+   * name. After any other result, the engine must pull from the registry directly.
    */
   async #fromCluster(
     image: string,
     auth: string | undefined,
     { signal, report }: Pull,
-  ): Promise<string | undefined> {
+  ): Promise<string | { readonly failure: string } | undefined> {
     const stored = clusterImage(image) ? undefined : storedAs(image);
     if (!stored) return undefined;
     const copy = `${IMAGE_REGISTRY}/${stored.name}@${stored.reference}`;
@@ -240,6 +274,8 @@ export class Images {
       } catch (error) {
         signal.throwIfAborted();
         if (isDiskFull(error)) this.#sources.noSpace?.();
+        this.#sources.copyFailed?.(image, messageOf(error));
+        return { failure: messageOf(error) };
       }
     }
     return found && await this.#checked(copy, found);
@@ -256,7 +292,8 @@ export class Images {
    * Call this just before creating the container, because tags can move at any time.
    */
   async familiarName(image: string, found: string, signal: AbortSignal): Promise<string> {
-    if (found === image) return found;
+    // A pushed image gets no local tag, which would hide the next push and the public image.
+    if (found === image || !image.includes("@")) return found;
     const [usual = ""] = image.split("@", 1);
     return await this.#tagging(async () => {
       const wanted = await this.#find(found, signal);
@@ -277,7 +314,8 @@ export class Images {
    * login if the service has no login, or if the registry rejects the service's login.
    * @throws PullError
    */
-  async #pullWithLogin(image: string, given: string | undefined, { signal, report }: Pull) {
+  async #pullWithLogin(image: string, given: string | undefined, pull: Pull) {
+    const { signal } = pull;
     const fails = (error: unknown, login: string | undefined) =>
       error instanceof EngineError
         ? new PullError(pullProblem(error), image, error.message, login)
@@ -285,7 +323,7 @@ export class Images {
     let refused: unknown;
     if (given) {
       try {
-        return await this.#pull(image, given, { signal, report });
+        return await this.#pull(image, given, pull);
       } catch (error) {
         refused = fails(error, "the login that came with the service");
         if (!(refused instanceof PullError && refused.problem === "unauthorized")) throw refused;
@@ -297,7 +335,7 @@ export class Images {
     });
     if (refused && !own) throw refused;
     try {
-      await this.#pull(image, own?.auth, { signal, report });
+      await this.#pull(image, own?.auth, pull);
     } catch (error) {
       throw fails(error, own && `the cluster's login ${own.name}`);
     }
@@ -321,9 +359,11 @@ export class Images {
     }
   }
 
-  async #pull(image: string, registryAuth: string | undefined, { signal, report }: Pull) {
+  async #pull(image: string, registryAuth: string | undefined, pull: Pull) {
+    const { signal, report, platform } = pull;
     const { name, tag } = splitTag(image);
-    const query = `fromImage=${encodeURIComponent(name)}&tag=${encodeURIComponent(tag)}`;
+    const query = `fromImage=${encodeURIComponent(name)}&tag=${encodeURIComponent(tag)}` +
+      (platform ? `&platform=${platform}` : "");
     const headers = registryAuth ? { "x-registry-auth": registryAuth } : {};
     const response = await this.#engine.request("POST", `/images/create?${query}`, {
       headers,

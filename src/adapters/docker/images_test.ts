@@ -189,3 +189,27 @@ Deno.test("a layer of unknown size does not count in the progress of a pull", as
     .ensure("busybox", undefined, never, (sentence) => void reports.push(sentence));
   assert.match(reports.at(-1)!, /: 50%$/);
 });
+
+Deno.test("a failed pull of the cluster's copy is reported, also in the task's error", async () => {
+  const failed: string[] = [];
+  const images = new Images(new FakeEngine(), undefined, undefined, {
+    login: () => Promise.resolve(undefined),
+    share: () => Promise.resolve(true),
+    copyFailed: (image) => void failed.push(image),
+  });
+  await assert.rejects(
+    images.ensure(`app@${DIGEST}`, undefined, never),
+    /No such image: .*; the cluster's copy failed too: manifest for 127/,
+  );
+  assert.deepEqual(failed, [`app@${DIGEST}`]);
+});
+
+Deno.test("pull_policy missing pulls only an absent image, and never pulls none", async () => {
+  const engine = new FakeEngine();
+  engine.registry.add("app:1");
+  const ensure = (pull_policy: "missing" | "never"): Promise<string> =>
+    new Images(engine).ensure("app:1", undefined, never, undefined, { pull_policy });
+  await assert.rejects(ensure("never"), /pull_policy is never/);
+  for (const policy of ["missing", "missing", "never"] as const) await ensure(policy);
+  assert.equal(engine.pulls.length, 1);
+});

@@ -2,10 +2,13 @@ import { pause } from "../../base/abortable.ts";
 import { FleetError } from "../../base/errors.ts";
 import { engineJson } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
+import type { Hook } from "../../model/container_settings.ts";
 
 const MAX_OUTPUT_CHARS = 8_192;
 const EXIT_LOOKS = 50;
 const EXIT_WAIT_MS = 100;
+
+type Command = Omit<Hook, "user"> & { readonly user?: string | undefined };
 
 /**
  * Runs a command in a container and waits until it has ended. Returns the exit code and the last
@@ -15,7 +18,7 @@ const EXIT_WAIT_MS = 100;
 export async function runInContainer(
   engine: EngineApi,
   container: string,
-  { command, user }: { readonly command: readonly string[]; readonly user?: string | undefined },
+  { command, user, privileged, working_dir, environment }: Command,
   signal: AbortSignal,
 ): Promise<{ readonly code: number; readonly output: string }> {
   const body = {
@@ -23,6 +26,9 @@ export async function runInContainer(
     AttachStderr: true,
     Cmd: command,
     ...(user === undefined ? {} : { User: user }),
+    ...(privileged ? { Privileged: true } : {}),
+    ...(working_dir ? { WorkingDir: working_dir } : {}),
+    ...(environment ? { Env: Object.entries(environment).map((pair) => pair.join("=")) } : {}),
   };
   const { Id } = await engineJson<{ Id: string }>(engine, "POST", `/containers/${container}/exec`, {
     body,

@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { partOf } from "../../model/packed_files.ts";
 import { statfs } from "node:fs";
 import { promisify } from "node:util";
 import { FleetError, messageOf } from "../../base/errors.ts";
@@ -30,6 +31,20 @@ export interface TaskFolders {
   prepare(task: Task, inside: string): Promise<MountedFile>;
 }
 
+/** Provides mounts that are outside the task's folder in memory. */
+export interface TaskMounts {
+  isFor(task: Task): boolean;
+  prepare(task: Task, context: MountContext): Promise<MountedFile[]>;
+  taskIds(): Promise<string[]>;
+  remove(taskId: string): Promise<void>;
+}
+
+export interface MountContext {
+  /** A secret's data in base64. */
+  readonly secret: (id: string) => string;
+  readonly root: HostUser;
+}
+
 export interface HostUser {
   readonly uid: number;
   readonly gid: number;
@@ -58,9 +73,16 @@ export class TaskFiles {
   readonly #folder: string;
   readonly #fileObjects: FileObjects;
   readonly #folders: TaskFolders | undefined;
+  readonly #mounts: readonly TaskMounts[];
   #ready: Promise<void> | undefined;
 
-  constructor(folder: string, fileObjects: FileObjects, folders?: TaskFolders) {
+  constructor(
+    folder: string,
+    fileObjects: FileObjects,
+    folders?: TaskFolders,
+    mounts: readonly TaskMounts[] = [],
+  ) {
+    this.#mounts = mounts;
     this.#folder = folder;
     this.#fileObjects = fileObjects;
     this.#folders = folders;
@@ -68,7 +90,8 @@ export class TaskFiles {
 
   /** Whether the task has any secrets, configs or other files to prepare. */
   hasAny(task: Task): boolean {
-    return wantedFiles(task).length > 0 || this.#folders?.isFor(task) === true;
+    return wantedFiles(task).length > 0 || this.#folders?.isFor(task) === true ||
+      this.#mounts.some((mounts) => mounts.isFor(task));
   }
 
   /**
@@ -100,10 +123,14 @@ export class TaskFiles {
       mounted.push({ source, target: name.startsWith("/") ? name : item.folder + name });
     }
     if (this.#folders?.isFor(task)) mounted.push(await this.#folders.prepare(task, folder));
+    const secret = (id: string) => this.#find({ kind: "secret", id }).data;
+    for (const mounts of this.#mounts) {
+      if (mounts.isFor(task)) mounted.push(...await mounts.prepare(task, { secret, root }));
+    }
     return mounted;
   }
 
-  #find({ kind, id }: Wanted): Content {
+  #find({ kind, id }: Pick<Wanted, "kind" | "id">): Content {
     const found = this.#fileObjects[kind](id);
     if (!found) throw new FleetError("not-found", `${kind} ${id} was not sent to this node`);
     return found;
@@ -134,19 +161,19 @@ export class TaskFiles {
   }
 
   async remove(taskId: string): Promise<void> {
-    await Deno.remove(`${this.#folder}/${taskId}`, { recursive: true }).catch((error: unknown) => {
-      if (!(error instanceof Deno.errors.NotFound)) throw error;
-    });
+    for (const mounts of this.#mounts) await mounts.remove(taskId);
+    await removeTree(`${this.#folder}/${taskId}`);
   }
 
   /** Ids of the tasks that have files here. */
   async taskIds(): Promise<string[]> {
-    try {
-      return (await Array.fromAsync(Deno.readDir(this.#folder))).map(({ name }) => name);
-    } catch (error) {
-      if (error instanceof Deno.errors.NotFound) return [];
-      throw error;
-    }
+    const lists = [namesIn(this.#folder), ...this.#mounts.map((mounts) => mounts.taskIds())];
+    return [...new Set((await Promise.all(lists)).flat())];
+  }
+
+  /** Whether the task was prepared since the machine started. */
+  async isPrepared(taskId: string): Promise<boolean> {
+    return (await namesIn(this.#folder)).includes(taskId);
   }
 
   /**
@@ -159,9 +186,7 @@ export class TaskFiles {
     if (mounts.split("\n").some((line) => line.split(" ")[4] === this.#folder)) {
       await mountTool("umount", [this.#folder]);
     }
-    await Deno.remove(this.#folder, { recursive: true }).catch((error: unknown) => {
-      if (!(error instanceof Deno.errors.NotFound)) throw error;
-    });
+    await removeTree(this.#folder);
   }
 
   #ensureInMemory(): Promise<void> {
@@ -171,10 +196,26 @@ export class TaskFiles {
   }
 }
 
+export async function removeTree(path: string): Promise<void> {
+  await Deno.remove(path, { recursive: true }).catch((error: unknown) => {
+    if (!(error instanceof Deno.errors.NotFound)) throw error;
+  });
+}
+
+/** The names in a folder that may not exist. */
+export async function namesIn(folder: string): Promise<string[]> {
+  try {
+    return (await Array.fromAsync(Deno.readDir(folder))).map(({ name }) => name);
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return [];
+    throw error;
+  }
+}
+
 function wantedFiles(task: Task): Wanted[] {
   const spec = task.Spec.ContainerSpec;
   return [
-    ...(spec?.Secrets ?? []).map((ref): Wanted => ({
+    ...(spec?.Secrets ?? []).filter((ref) => !partOf(ref.File?.Name)).map((ref): Wanted => ({
       kind: "secret",
       id: ref.SecretID ?? "",
       name: ref.SecretName,
@@ -238,7 +279,10 @@ async function ensureMemoryFolder(folder: string): Promise<void> {
 }
 
 /** Runs `mount` or `umount`; returns the error message, or undefined on success. */
-async function mountTool(command: "mount" | "umount", args: string[]): Promise<string | undefined> {
+export async function mountTool(
+  command: "mount" | "umount",
+  args: string[],
+): Promise<string | undefined> {
   try {
     const { code, stderr } = await new Deno.Command(command, {
       args,

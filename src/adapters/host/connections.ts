@@ -6,7 +6,7 @@ interface Socket {
   readonly inode: string;
 }
 
-const LISTEN = 0x0a;
+export const LISTEN = 0x0a;
 /**
  * TCP states in which data can be lost if the program stops: ESTABLISHED, SYN_RECV, FIN_WAIT1,
  * CLOSE_WAIT and LAST_ACK (numbers from the kernel's `tcp_states.h`).

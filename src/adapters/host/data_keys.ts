@@ -98,9 +98,13 @@ export class DataKeys {
    * old and new keys are both kept until the next attempt.
    */
   #then(work: () => Promise<unknown>): Promise<void> {
-    this.#working = this.#working.then(work).then(() => {}, (error: unknown) => {
-      this.#logger.log("error", `the data key was not replaced yet: ${messageOf(error)}`);
-    });
+    this.#working = this.#working.then(work).then(
+      () => this.#logger.faults?.end("data-key-old"),
+      (error: unknown) => {
+        this.#logger.faults?.note("data-key-old", error);
+        this.#logger.log("error", `the data key was not replaced yet: ${messageOf(error)}`);
+      },
+    );
     return this.#working;
   }
 

@@ -25,6 +25,7 @@ export function guardRejections(logger: Logger, now = () => performance.now()): 
     }
     if (++count > MAX_TOLD) return;
     const { reason } = event;
+    logger.faults?.note("agent-bug");
     logger.log("error", "an unhandled failure; the agent continues; please report it", {
       error: messageOf(reason),
       ...(reason instanceof Error && reason.stack

@@ -1,4 +1,6 @@
 import type { LogFields, Logger, LogLevel } from "../../base/log.ts";
+import { Faults } from "../../base/faults.ts";
+import { realClock } from "./real_clock.ts";
 
 const ORDER: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 const encoder = new TextEncoder();
@@ -16,10 +18,12 @@ export interface ProcessLogger extends Logger {
  */
 export function processLogger(first: LogLevel, format: "text" | "json"): ProcessLogger {
   let level = first;
+  const faults = new Faults(realClock);
   return { ...make({}), setLevel: (changed) => void (level = changed) };
 
   function make(bound: LogFields): Logger {
     return {
+      faults,
       log(at, message, fields) {
         if (ORDER[at] < ORDER[level]) return;
         const time = new Date().toISOString();

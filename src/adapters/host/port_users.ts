@@ -1,8 +1,13 @@
 import { parseSockets } from "./connections.ts";
+import { isLoopback, isWildcard } from "../../model/port_addresses.ts";
+import { intToIPv4 } from "../../base/cidr.ts";
+import { ipv6Text } from "../../base/address_range.ts";
 
 export interface UsedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
   readonly port: number;
+  /** If set, listeners at other addresses do not count. */
+  readonly addresses?: readonly string[];
 }
 
 const LISTEN = 0x0a;
@@ -27,7 +32,9 @@ export async function portUsers(
 ): Promise<Map<string, string>> {
   const found = new Map<string, string>();
   for (const protocol of ["tcp", "udp"] as const) {
-    const wanted = new Set(ports.filter((p) => p.protocol === protocol).map(({ port }) => port));
+    const wanted = new Map(
+      ports.filter((p) => p.protocol === protocol).map((p) => [p.port, p.addresses]),
+    );
     if (wanted.size === 0) continue;
     const texts = await Promise.all(
       [protocol, `${protocol}6`].map((name) =>
@@ -36,8 +43,10 @@ export async function portUsers(
     );
     const state = protocol === "tcp" ? LISTEN : BOUND;
     const inodes = new Map<string, number>();
-    for (const { port, state: is, inode } of texts.flatMap(parseSockets)) {
-      if (is === state && wanted.has(port)) inodes.set(inode, port);
+    for (const { local, port, state: is, inode } of texts.flatMap(parseSockets)) {
+      if (is === state && wanted.has(port) && covers(local, wanted.get(port))) {
+        inodes.set(inode, port);
+      }
     }
     if (inodes.size === 0) continue;
     const owners = await ownersOf(new Set(inodes.keys()));
@@ -51,6 +60,18 @@ export async function portUsers(
     }
   }
   return found;
+}
+
+/** Whether a socket, with its address as the kernel prints it, listens at one of `addresses`. */
+function covers(local: string, addresses: readonly string[] | undefined): boolean {
+  if (!addresses) return true;
+  const hex = local.replace(/(..)(..)(..)(..)/g, "$4$3$2$1").replace(/^0{20}FFFF/, "");
+  const at = hex.length === 8 ? intToIPv4(parseInt(hex, 16)) : ipv6Text(BigInt(`0x${hex}`));
+  if (!isWildcard(at)) return addresses.includes(at);
+  const own = Deno.networkInterfaces().map(({ address }) => address);
+  return addresses.some((one) =>
+    (isLoopback(one) || own.includes(one)) && (at === "::" || !one.includes(":"))
+  );
 }
 
 /** Maps each socket inode to the process that holds the socket open, as `name (pid 7)`. */

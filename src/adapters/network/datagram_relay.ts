@@ -74,7 +74,9 @@ export class DatagramRelay {
     const at = ports.length > 0 ? addresses() : [];
     const wanted = new Map<string, { readonly hostname: string; readonly port: RelayedPort }>();
     for (const port of ports) {
-      for (const hostname of at) wanted.set(keyOf(hostname, port.published), { hostname, port });
+      for (const hostname of port.addresses ?? at) {
+        wanted.set(keyOf(hostname, port.published), { hostname, port });
+      }
     }
     for (const [key, local] of this.#locals) if (!wanted.has(key)) this.#close(local);
     for (const flow of this.#flows.serve(ports, this.#options.clock.monotonic())) {

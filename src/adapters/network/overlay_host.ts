@@ -27,6 +27,10 @@ import { ensureNamesPass } from "./name_firewall.ts";
 import { mtuAt } from "./overlay_support.ts";
 import { runTool } from "./run_tool.ts";
 import { restoreBridge } from "./restore_bridge.ts";
+import { BLOCK_LENGTH, ipv6For } from "../../model/ipv6_addresses.ts";
+import type { IPAMConfig } from "../../model/network.ts";
+import { LAN_DRIVERS } from "../../model/node_networks.ts";
+import { NO_IPV6_RULES } from "../../core/network/nftables/ipv6.ts";
 
 const BRIDGE_NAME = "com.docker.network.bridge.name";
 const GATEWAY_MODE = "com.docker.network.bridge.gateway_mode_ipv4";
@@ -72,6 +76,7 @@ export interface Failure {
 interface EngineNetworkJson {
   readonly Id: string;
   readonly Name: string;
+  readonly Driver?: string;
   readonly Labels?: Readonly<Record<string, string>> | null;
   readonly Options?: Readonly<Record<string, string>> | null;
   readonly IPAM?: {
@@ -89,6 +94,8 @@ export class OverlayHost {
   readonly #isMesh: (port: number) => boolean;
   #forgetsSoon = false;
   #engineFilters = false;
+  /** The script of the kernel's rules for IPv6; undefined if they are unknown. */
+  #ipv6Rules: string | undefined;
 
   /**
    * @param isMesh returns true for a TCP port on which the agent itself listens, either for the
@@ -117,7 +124,7 @@ export class OverlayHost {
     ] = await Promise.all([
       this.#show(["ip", "-j", "-d", "link", "show"], signal),
       this.#show(["ip", "-j", "-4", "addr", "show"], signal),
-      this.#show(["ip", "-j", "-4", "neigh", "show", "nud", "permanent"], signal),
+      this.#show(["ip", "-j", "neigh", "show", "nud", "permanent"], signal),
       this.#show(["bridge", "-j", "fdb", "show"], signal),
       this.listRuleset(signal),
       leaving ? this.#ipvs.observe(signal).catch(() => undefined) : this.#ipvs.observe(signal),
@@ -125,11 +132,14 @@ export class OverlayHost {
       runTool(["nft", "list", "tables"], signal),
     ]);
     this.#engineFilters = ENGINE_TABLE.test(tables.stdout);
+    if (!tables.stdout.split("\n").includes(`table ip6 ${TABLE}`)) this.#ipv6Rules = NO_IPV6_RULES;
     // Older versions forward frames past the bridges with this table. Each audit tries again.
     if (tables.stdout.split("\n").includes(`table netdev ${TABLE}`)) {
       await runTool(["nft", "delete", "table", "netdev", TABLE], signal);
     }
-    const ours = networks.filter(({ Labels }) => Labels?.[NETWORK_LABEL] !== undefined);
+    const ours = networks.filter(({ Labels, Driver = "" }) =>
+      Labels?.[NETWORK_LABEL] !== undefined && !LAN_DRIVERS.includes(Driver)
+    );
     return {
       ...parseLinks(links),
       addresses: parseAddresses(addresses),
@@ -249,6 +259,12 @@ export class OverlayHost {
   async patchRuleset(script: string, signal: AbortSignal): Promise<void> {
     const { success, stderr } = await runTool(["nft", "-f", "-"], signal, script);
     if (!success) throw new FleetError("internal", `nft refused the rules: ${stderr.trim()}`);
+  }
+
+  async ensureIpv6Rules(script: string, signal: AbortSignal): Promise<void> {
+    if (script === this.#ipv6Rules) return;
+    await this.patchRuleset(script, signal);
+    this.#ipv6Rules = script;
   }
 
   /** Sets fleet's IPVS services to this list, without touching the services of other programs. */
@@ -403,7 +419,7 @@ export class OverlayHost {
 }
 
 function engineNetwork({ Id, Name, Labels, Options, IPAM }: EngineNetworkJson): EngineNetwork {
-  const config = IPAM?.Config?.[0];
+  const config = IPAM?.Config?.find(({ Subnet }) => !Subnet?.includes(":"));
   return {
     engineId: Id,
     name: Name,
@@ -426,10 +442,10 @@ function engineRequest(network: DesiredNetwork, open: boolean): Record<string, u
     Name: network.name,
     Driver: "bridge",
     CheckDuplicate: true,
-    EnableIPv6: false,
+    EnableIPv6: network.subnet6 !== undefined,
     IPAM: {
       Driver: "default",
-      Config: [{ Subnet: network.subnet, Gateway: network.gateway }],
+      Config: engineSubnets(network),
     },
     Options: {
       [BRIDGE_NAME]: network.bridge,
@@ -441,4 +457,15 @@ function engineRequest(network: DesiredNetwork, open: boolean): Record<string, u
     },
     Labels: { [NETWORK_LABEL]: network.id },
   };
+}
+
+/**
+ * Confines the engine's own choice of addresses to this node's range, because it does not know the
+ * addresses on other nodes. Without a range, it gets only the address that is taken by the node.
+ */
+function engineSubnets({ subnet, subnet6, gateway, engineRange }: DesiredNetwork): IPAMConfig[] {
+  const four = { Subnet: subnet, Gateway: gateway, IPRange: engineRange ?? `${gateway}/32` };
+  if (!subnet6) return [four];
+  const Gateway = ipv6For(gateway, subnet, subnet6);
+  return [four, { Subnet: subnet6, Gateway, IPRange: `${Gateway}/${BLOCK_LENGTH}` }];
 }

@@ -77,12 +77,14 @@ export class OverlaySupportCheck {
       const { own, routed } = parseRoutes(routes);
       const single = parseNeighbourhood(addresses, routes)
         .filter((address) => !own.some((subnet) => inCidr(address.slice(0, -3), subnet)));
+      const Interfaces = machineInterfaces();
       const Resolvers = machineResolvers();
       const EncryptionProblem = await this.#esp.problem(signal);
       return {
         Addr: dataPathAddr,
         ...(EncryptionProblem === undefined ? {} : { EncryptionProblem }),
         Subnets: [...own, ...single].slice(0, MAX_SUBNETS),
+        ...(Interfaces.length <= MAX_SUBNETS ? { Interfaces } : {}),
         ...(Resolvers.length > 0 ? { Resolvers } : {}),
         ...(routed.length > 0 ? { Routes: routed.slice(0, MAX_SUBNETS) } : {}),
       };
@@ -145,4 +147,10 @@ function networkAndModules(): string {
   };
   const modules = read("/proc/modules").replace(/ .*/g, "");
   return [read("/proc/net/fib_trie"), read("/proc/net/route"), machineResolvers(), modules].join();
+}
+
+/** The machine's interfaces, without those that come and go with containers and their networks. */
+function machineInterfaces(): string[] {
+  const names = Deno.readTextFileSync("/proc/self/net/dev").match(/[^\s:]+(?=:)/g) ?? [];
+  return names.filter((name) => !/^(veth[\da-f]{7}$|flx?-|br-[\da-f]{12}$)/.test(name)).sort();
 }

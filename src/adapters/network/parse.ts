@@ -111,7 +111,9 @@ export function parseNeighbours(text: string): Map<string, Map<string, string>> 
     readonly state?: readonly string[];
   }
   for (const { dst, dev, lladdr, state } of rows<Row>(text)) {
-    if (!VXLAN.test(dev) || !lladdr || !state?.includes("PERMANENT") || dst.includes(":")) continue;
+    if (!VXLAN.test(dev) || !lladdr || !state?.includes("PERMANENT") || /^fe80:/.test(dst)) {
+      continue;
+    }
     const of = found.get(dev) ?? new Map<string, string>();
     found.set(dev, of.set(dst, lladdr));
   }

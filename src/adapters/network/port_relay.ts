@@ -30,7 +30,7 @@ interface Listening {
 /** Relays TCP connections from published ports to tasks. */
 export class PortRelay {
   readonly #options: PortRelayOptions;
-  readonly #listening = new Map<number, Listening>();
+  readonly #listening = new Map<string, Listening>();
   readonly #connections = new Set<Deno.TcpConn>();
   readonly #loops = new Set<Promise<void>>();
   #full = false;
@@ -45,19 +45,28 @@ export class PortRelay {
    */
   serve(ports: readonly RelayedPort[]): ReadonlyMap<string, string> {
     const problems = new Map<string, string>();
-    const wanted = new Set(ports.map(({ published }) => published));
-    for (const [published, { listener }] of this.#listening) {
-      if (wanted.has(published)) continue;
-      this.#listening.delete(published);
+    const { hostname: all = "::" } = this.#options;
+    const wanted = new Map(
+      ports.flatMap((port) =>
+        (port.addresses ?? [all]).map((
+          hostname,
+        ) => [`${hostname} ${port.published}` as string, { hostname, port }])
+      ),
+    );
+    for (const [key, { listener }] of this.#listening) {
+      if (wanted.has(key)) continue;
+      this.#listening.delete(key);
       listener.close();
     }
-    for (const port of ports) {
-      const known = this.#listening.get(port.published);
+    for (const [key, { hostname, port }] of wanted) {
+      const known = this.#listening.get(key);
       if (known) known.port = port;
       else {
         try {
-          this.#listen(port);
+          this.#listen(key, hostname, port);
         } catch (error) {
+          // Another node has this address.
+          if (port.addresses && error instanceof Deno.errors.AddrNotAvailable) continue;
           problems.set(relayedKey(port), messageOf(error));
         }
       }
@@ -66,7 +75,7 @@ export class PortRelay {
   }
 
   listensAt(port: number): boolean {
-    return this.#listening.has(port);
+    return this.#listening.values().some((one) => one.port.published === port);
   }
 
   /** Closes all ports and connections. */
@@ -76,8 +85,7 @@ export class PortRelay {
     await Promise.all(this.#loops);
   }
 
-  #listen(port: RelayedPort): void {
-    const { hostname = "::" } = this.#options;
+  #listen(key: string, hostname: string, port: RelayedPort): void {
     const open = (at: string) => Deno.listen({ hostname: at, port: port.published });
     let listener: Deno.TcpListener;
     try {
@@ -88,8 +96,8 @@ export class PortRelay {
       listener = open("0.0.0.0");
     }
     const listening: Listening = { port, next: 0, listener };
-    this.#listening.set(port.published, listening);
-    this.#go(this.#accept(listening));
+    this.#listening.set(key, listening);
+    this.#go(this.#accept(key, listening));
   }
 
   #go(work: Promise<void>): void {
@@ -97,13 +105,13 @@ export class PortRelay {
     this.#loops.add(loop);
   }
 
-  async #accept(listening: Listening): Promise<void> {
+  async #accept(key: string, listening: Listening): Promise<void> {
     for (;;) {
       let client: Deno.TcpConn;
       try {
         client = await listening.listener.accept();
       } catch (error) {
-        if (this.#listening.get(listening.port.published) !== listening) return;
+        if (this.#listening.get(key) !== listening) return;
         // The client has already disconnected, or file descriptors have temporarily run out.
         this.#options.logger.log("debug", "a connection was not accepted", {
           port: listening.port.published,
@@ -120,6 +128,7 @@ export class PortRelay {
   #hasRoom(): boolean {
     const full = this.#connections.size >= 2 * MAX_CONNECTIONS;
     if (full && !this.#full) {
+      this.#options.logger.faults?.note("ports-full");
       this.#options.logger.log("warn", "connections to published ports are refused", {
         relayed: MAX_CONNECTIONS,
       });

@@ -84,6 +84,8 @@ export interface ConnectionLimits {
   /** Maximum unread bytes per stream. */
   readonly windowBytes: number;
   readonly maxMessageBytes: number;
+  /** The largest message to the peer, if that differs. A worker accepts this much from a manager. */
+  readonly maxSentBytes?: number;
   /** Maximum unread bytes across all streams; a stream that would exceed this fails. */
   readonly maxBufferedBytes: number;
   readonly maxFrameBytes: number;
@@ -109,6 +111,7 @@ export const LIMITS: Readonly<Record<PeerRole, ConnectionLimits>> = {
     maxStreams: 128,
     windowBytes: 256 * 1024,
     maxMessageBytes: 8 * MIB,
+    maxSentBytes: 32 * MIB,
     maxBufferedBytes: 32 * MIB,
     maxFrameBytes: MAX_FRAME_BYTES,
     maxOpenBytes: 64 * 1024,

@@ -22,6 +22,7 @@ export function limitedLogger(logger: Logger, clock: Clock): Logger {
       }
       if (++lines <= LINES_PER_WINDOW) inner.log(level, message, fields);
     },
+    faults: inner.faults,
     with: (fields) => wrap(inner.with(fields)),
   });
   return wrap(logger);

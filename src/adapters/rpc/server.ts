@@ -168,7 +168,9 @@ class RpcServer implements RpcListener {
   #onCredentials(): void {
     try {
       this.#server.setSecureContext(secureContext(this.#options.credentials.current()));
+      this.#options.logger.faults?.end("certificate-unused");
     } catch (error) {
+      this.#options.logger.faults?.note("certificate-unused", error);
       const sentence = `new certificate cannot be used, the old one stays: ${messageOf(error)}`;
       this.#options.logger.log("error", sentence);
     }

@@ -157,10 +157,11 @@ export class MuxStream implements RpcStream {
     if (this.#failure) return this.#failure;
     if (this.#closedByPeer) return new FleetError("canceled", FINISHED);
     if (this.#localEnded) return new FleetError("canceled", "this side of the stream has ended");
-    if (length > this.#host.limits.maxMessageBytes) {
+    const max = this.#host.limits.maxSentBytes ?? this.#host.limits.maxMessageBytes;
+    if (length > max) {
       return new FleetError(
         "invalid",
-        `message of ${length} bytes, at most ${this.#host.limits.maxMessageBytes} can be sent`,
+        `message of ${length} bytes, at most ${max} can be sent`,
       );
     }
     if (this.#outgoing.length >= MAX_PENDING_SENDS) {

@@ -141,6 +141,12 @@ function checkLabels(
 
 /** Hosts route a network's subnet to its tasks, which could then pose as a public name server. */
 function checkSubnet(view: View, person: Person, subnet: string): void {
+  if (subnet.includes(":") && !/^f[cd][\da-f]{2}:/i.test(subnet) && !deployersReachHosts(view)) {
+    throw refusal(
+      person,
+      `give a network the public addresses ${subnet}: choose a subnet inside fd00::/8`,
+    );
+  }
   const range = parseCidr(subnet);
   if (!range || deployersReachHosts(view)) return;
   if (PRIVATE_RANGES.some((text) => contains(parseCidr(text)!, range))) return;

@@ -2,8 +2,13 @@ import { devicesOf, isPrivileged } from "../../model/host_access.ts";
 import type { ContainerSpec, Mount } from "../../model/container_spec.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { trimmed } from "../../model/significant_spec.ts";
+import { hostShares } from "../../model/sharing.ts";
+import { matesOf } from "../../model/sharing_group.ts";
+import { isTerminal } from "../../model/task_state.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
+import { settingAccesses } from "../../model/setting_access.ts";
+import { isNodeNetwork } from "../../model/node_networks.ts";
 
 /** Log drivers that write only to the engine's own files or to the journal. */
 const LOG_DRIVERS = new Set(["", "json-file", "local", "journald", "none"]);
@@ -28,7 +33,7 @@ export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined 
   return accessesOf(view, spec).find(({ isEngines }) => !isEngines)?.what;
 }
 
-/** Describes an access to the host that `spec` has and `before` lacks, if there is any. */
+/** Describes all access to the host that `spec` has and `before` lacks, if there is any. */
 export function addedHostAccess(
   view: View,
   spec: ServiceSpec,
@@ -36,10 +41,30 @@ export function addedHostAccess(
 ): string | undefined {
   const text = (access: HostAccess) => JSON.stringify(trimmed(access));
   const had = new Set(accessesOf(view, before).map(text));
-  return accessesOf(view, spec).find((access) => !had.has(text(access)))?.what;
+  const added = accessesOf(view, spec).filter((access) => !had.has(text(access)));
+  return [...new Set(added.map(({ what }) => what))].join(", ") || undefined;
 }
 
+/** Services that share namespaces or volumes can control each other, so each has the access of all. */
 function* accessesOf(view: View, spec: ServiceSpec): Generator<HostAccess, undefined> {
+  yield* ownAccesses(view, spec);
+  for (const { ID, Spec } of matesOf(view, spec)) {
+    // During an update, a task can have access that its service has given up.
+    const tasks = [...view.tasksOfService(ID)].filter(({ Status }) => !isTerminal(Status.State));
+    for (
+      const TaskTemplate of new Set([
+        Spec.TaskTemplate ?? {},
+        ...tasks.map((one) => one.Spec),
+      ])
+    ) {
+      for (const access of ownAccesses(view, { TaskTemplate })) {
+        if (!access.isEngines) yield { ...access, what: `${access.what} through ${Spec.Name}` };
+      }
+    }
+  }
+}
+
+function* ownAccesses(view: View, spec: ServiceSpec): Generator<HostAccess, undefined> {
   const { ContainerSpec = {}, LogDriver, Runtime = "", Networks = [], NetworkAttachmentSpec } =
     spec.TaskTemplate ?? {};
   if (!["", "container"].includes(Runtime)) yield { what: `the runtime ${Runtime}` };
@@ -49,6 +74,7 @@ function* accessesOf(view: View, spec: ServiceSpec): Generator<HostAccess, undef
   yield* ofContainer(ContainerSpec);
   for (const { Target = "" } of [...Networks, ...spec.Networks ?? []]) {
     const network = (view.get("network", Target) ?? view.byName("network", Target))?.Spec;
+    if (network && isNodeNetwork(network)) yield { what: `its hosts' network ${network.Name}` };
     if ([network?.Name ?? Target, network?.Driver?.Name].includes("host")) {
       yield { what: "the network of its hosts" };
     }
@@ -71,8 +97,10 @@ function* ofContainer(container: ContainerSpec): Generator<HostAccess, undefined
     const what = ofMount(mount);
     if (what !== undefined) yield { what, detail: mount };
   }
+  for (const what of hostShares(container)) yield { what };
   if (isPrivileged(container)) yield { what: "privileges" };
   for (const detail of devicesOf(container)) yield { what: `the device ${detail.host}`, detail };
+  yield* settingAccesses(container);
   for (const name of container.CapabilityAdd ?? []) yield { what: `the capability ${name}` };
   const { CredentialSpec, SELinuxContext, Seccomp, AppArmor } = container.Privileges ?? {};
   if (CredentialSpec) yield { what: "credentials of its hosts", detail: CredentialSpec };

@@ -1,6 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { AUTHOR_LABEL, VERSION_LABEL } from "../../model/stack_version.ts";
+import { TAKEOVER_LABEL } from "../../model/compose_labels.ts";
 import type { View } from "../../model/view.ts";
 import { keptName } from "../stacks/kept_name.ts";
 import { deployersReachHosts, hostAccessOf } from "./host_access.ts";
@@ -56,6 +57,7 @@ const isNameOf = (stack: string, name: string): boolean =>
  * @throws FleetError forbidden
  */
 export function checkAuthor({ name }: Person, { Labels }: Named): void {
+  checkNoTakeover(name, [Labels]);
   if (!isKept(Labels)) return;
   const author = Labels?.[AUTHOR_LABEL] ?? "";
   if (author === name || author.startsWith(`${name} (`)) return;
@@ -72,10 +74,20 @@ export function checkAuthor({ name }: Person, { Labels }: Named): void {
  * deployment
  */
 export function checkNotKept({ name }: Person, ...labels: Labels[]): void {
+  checkNoTakeover(name, labels);
   if (!labels.some(isKept)) return;
   throw new FleetError(
     "forbidden",
     `${name} may not change a compose file that the cluster keeps: deploy a new one`,
+  );
+}
+
+/** An administrator's next deployment mounts the volumes that such a record names. */
+function checkNoTakeover(person: string, labels: readonly Labels[]): void {
+  if (labels.every((each) => each?.[TAKEOVER_LABEL] === undefined)) return;
+  throw new FleetError(
+    "forbidden",
+    `${person} may not write the record of a takeover from Docker Compose: ask an administrator`,
   );
 }
 

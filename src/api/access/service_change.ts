@@ -15,6 +15,8 @@ import { checkUses, stackOf } from "./uses.ts";
 import type { Person } from "../../model/person.ts";
 import { accessFeatures } from "./feature.ts";
 
+export const ALLOW_DEPLOYERS = "fleet policy set --host-access deployers";
+
 const reachesHosts = (view: View, { role }: Person): boolean =>
   role === "deployer" && deployersReachHosts(view);
 
@@ -47,7 +49,7 @@ function refuseAccess({ Name = "the service" }: ServiceSpec, access: string | un
   throw new FleetError(
     "forbidden",
     `${Name} has ${access}, which amounts to root: only administrators may ` +
-      `deploy it, unless they run fleet policy set --host-access deployers`,
+      `deploy it, unless they run ${ALLOW_DEPLOYERS}`,
   );
 }
 

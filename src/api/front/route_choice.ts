@@ -63,7 +63,9 @@ export function isFleetRoute(method: string, target: string): boolean {
   if (CLUSTER.has(first) || (COMPLETED.has(first) && segments.length === 2)) return true;
   if (SHARED.has(first) || WITH_LOGIN.has(first)) return true;
   if (first !== "containers") return false;
-  if (method === "GET" && segments[2] === "json") return target.includes("is-task");
+  if (method === "GET" && segments[2] === "json") {
+    return /is-task|com\.docker\.compose\.project/.test(target);
+  }
   if (method !== "POST") return false;
   // A container on a cluster network gets its address from fleet when it is created, and again when
   // it starts.

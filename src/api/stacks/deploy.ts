@@ -1,4 +1,4 @@
-import { FleetError } from "../../base/errors.ts";
+import { FleetError, messageOf } from "../../base/errors.ts";
 import { applyPlan } from "../../core/stack/apply_plan.ts";
 import { pruneProblem } from "../../core/stack/plan.ts";
 import type { ServicePlan } from "../../core/stack/plan.ts";
@@ -29,6 +29,8 @@ export interface StackDeployment {
    * stack has a newer version now, the deployment is refused.
    */
   readonly after?: number | undefined;
+  /** For a rollback, the version that gives the data of configs and the digests of images. */
+  readonly from?: number | undefined;
   readonly reader?: ComposeReader | undefined;
 }
 
@@ -54,15 +56,16 @@ export interface DeployedService {
 export async function deployStack(
   backend: Backend,
   ask: Ask,
-  { stack, text, prune, author, person, after, reader }: StackDeployment,
+  { stack, text, prune, author, person, after, reader, from }: StackDeployment,
   signal: AbortSignal,
 ): Promise<DeployedStack> {
-  const { plan, files, missing, refused } = await prepareStack(
+  const { plan, files, missing, refused, notes } = await prepareStack(
     backend,
     stack,
     text,
     person,
     reader,
+    from,
   );
   if (refused.length > 0) throw new FleetError("forbidden", refused.join("; "));
   if (missing.length > 0) throw new FleetError("invalid", missing.join("; "));
@@ -70,6 +73,7 @@ export async function deployStack(
   if (problem !== undefined) throw new FleetError("invalid", problem);
   if (after !== undefined) await checkNewest(backend, stack, after);
   const Warnings: string[] = [];
+  const kept = { stack, text, author, reader };
   const Services = await applyPlan<DeployedService>({ stack, plan, files, prune }, {
     send: async ({ method, path, body }) =>
       (await ask<{ ID?: string } | undefined>(method, path, body))?.ID,
@@ -79,9 +83,15 @@ export async function deployStack(
       Warnings.push(...warnings);
       return { ID: id, Name: service.name, Changed: service.step !== "none" };
     },
+  }).catch(async (error: unknown) => {
+    const log = { Warnings: [...notes, ...Warnings], Reason: messageOf(error) };
+    // The first error is the one to report, and often has the same cause.
+    await keepFile(backend, { ...kept, log }, signal).catch(() => {});
+    throw error;
   });
+  const log = { Warnings: [...notes, ...Warnings] };
   // Store the file last, so that a file that failed to deploy is never offered for a rollback.
-  const Version = await keepFile(backend, { stack, text, author, reader }, signal);
+  const Version = await keepFile(backend, { ...kept, log, services: Services }, signal);
   return { Version, Services, Warnings };
 }
 

@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError } from "../../base/errors.ts";
 import type { PlannedFile } from "../../core/stack/apply_plan.ts";
 import type { DesiredStack } from "../../core/stack/desired.ts";
 import { checkStackName, STACK_LABEL } from "../../core/stack/naming.ts";
@@ -6,7 +6,8 @@ import { planStack, pruneProblem } from "../../core/stack/plan.ts";
 import type { ObservedStack, StackPlan } from "../../core/stack/plan.ts";
 import { referencesOf } from "../../core/stack/references.ts";
 import { planLines } from "../../core/stack/plan_text.ts";
-import { checkHostAccess } from "../../model/host_access.ts";
+import { applicantsOf } from "../../core/stack/applicants.ts";
+import { policyRefusal } from "../../model/host_access.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import { clusterOf } from "../../model/view.ts";
@@ -18,9 +19,15 @@ import type { ComposeReader } from "./compose_reader.ts";
 import { plannedFile, withLabelStep } from "./planned_file.ts";
 import { refusalsOf } from "./refusals.ts";
 import { stackWarnings } from "../../core/stack/warnings.ts";
-import { clusterImage } from "../../model/cluster_image.ts";
+import { clusterImage, isDigest } from "../../model/cluster_image.ts";
 import type { Person } from "../../model/person.ts";
 import { accessFeatures } from "../access/feature.ts";
+import { failedForGood } from "../../model/task_endings.ts";
+import { withRestarts } from "../../core/stack/plan_restarts.ts";
+import { standInName } from "../../core/stack/engine_networks.ts";
+import { notRestored, withKeptData, withKeptImages } from "./restore.ts";
+import { keptVersion } from "./versions.ts";
+import { reportedNetworks } from "../../core/control/node_networks.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -52,7 +59,8 @@ export async function stackPlan(
   backend: Backend,
   stack: string,
   text: string,
-  { prune = false, person, reader }: {
+  { prune = false, person, reader, from }: {
+    readonly from?: number | undefined;
     readonly reader?: ComposeReader | undefined;
     readonly prune?: boolean;
     readonly person?: Person | undefined;
@@ -64,6 +72,7 @@ export async function stackPlan(
     text,
     person,
     reader,
+    from,
   );
   const problem = prune ? pruneProblem(stack, plan) ?? [] : [];
   return {
@@ -76,7 +85,7 @@ export async function stackPlan(
 /**
  * Compares a compose file with the cluster. The server cannot read files or environment variables
  * on the user's machine, so a secret or config that takes its data from there must already exist in
- * the cluster.
+ * the cluster. For a rollback, the version `from` gives configs their data and images their digest.
  * @throws FleetError invalid, usually with line and column
  */
 export async function prepareStack(
@@ -85,6 +94,7 @@ export async function prepareStack(
   text: string,
   person?: Person,
   reader = IN_PROCESS,
+  from?: number,
 ): Promise<PreparedStack> {
   if (text.length > MAX_FILE_CHARS) {
     throw new FleetError("invalid", `a compose file of more than ${MAX_FILE_CHARS} characters`);
@@ -92,37 +102,48 @@ export async function prepareStack(
   checkStackName(stack);
   const { desired, notes } = await reader.readPasted(stack, text);
   const { value } = await backend.read((view) => {
-    const files = desired.files.map((file) =>
+    const version = from === undefined ? undefined : keptVersion(view, stack, from);
+    const written = desired.files.map((file) =>
       withLabelStep(view, stack, plannedFile(view, file, person))
     );
-    const plan = planStack(desired, observe(view, stack, files), "changed");
+    const files = version ? withKeptData(view, written, version) : written;
+    const observed = observe(view, stack, files);
+    const draft = planStack(desired, observed, "changed");
+    const plan = withRestarts(version ? withKeptImages(draft, observed, version) : draft);
     const missing = [
       ...files.flatMap((file) => missingData(file)),
       ...missingObjects(view, desired),
       ...missingImages(view, plan),
-      ...refusedAccess(view, plan),
-    ];
+    ].concat(policyRefusal(applicantsOf(plan), clusterOf(view)?.Policy) ?? []);
     const refused = person ? refusalsOf(view, person, stack, { plan, files }) : [];
     const warnings = stackWarnings(desired, plan, clusterOf(view)?.Policy);
+    if (version) warnings.push(...notRestored(view, files, version));
     return { plan, files, missing, refused, warnings };
   });
   const { warnings, ...prepared } = value;
   return { ...prepared, notes: [...notes, ...warnings] };
 }
 
-function missingData({ kind, name, entry, step }: PlannedFile): string[] {
-  if (step !== "create" || entry.content !== undefined || entry.driver !== undefined) return [];
+function missingData({ kind, name, entry, step, data }: PlannedFile): string[] {
+  if (step !== "create" || data !== undefined || entry.driver !== undefined) return [];
   return [`the ${kind} ${name} does not exist, and its data is not in the file: create it first`];
 }
 
 /** One message for each missing object that the stack uses but does not create. */
-function missingObjects(view: View, { files, externalNetworks, services }: DesiredStack): string[] {
+function missingObjects(
+  view: View,
+  { name: stack, files, externalNetworks, services }: DesiredStack,
+): string[] {
   const own = new Set(files.map(({ kind, name }) => `${kind} ${name}`));
   const uses = services.map(referencesOf);
   const names = (kind: "secret" | "config") =>
     [...new Set(uses.flatMap((use) => use[`${kind}s`]))]
       .filter((name) => !own.has(`${kind} ${name}`)).map((name) => [kind, name] as const);
-  const networks = externalNetworks.filter((name) => !ENGINE_NETWORKS.includes(name))
+  const engines = reportedNetworks(view);
+  const networks = externalNetworks.filter((name) =>
+    !ENGINE_NETWORKS.includes(name) && !engines.has(name) &&
+    !view.byName("network", standInName(stack, name))
+  )
     .map((name) => ["network", name] as const);
   return [...names("secret"), ...names("config"), ...networks]
     .filter(([kind, name]) => !view.byName(kind, name))
@@ -141,26 +162,16 @@ function missingImages(view: View, { services }: StackPlan): string[] {
     if (accessFeatures(view).some((one) => one.hasImage?.(view, image.name, image.reference))) {
       return [];
     }
+    if (isDigest(image.reference)) {
+      return [
+        `service ${name}: the cluster does not have ${
+          imageOf(spec)
+        }: build it again with fleet stack deploy`,
+      ];
+    }
     return [
       `service ${name}: its image has not been built: use fleet stack deploy where its sources are, or take build: out of the file`,
     ];
-  });
-}
-
-/**
- * Returns a message for each service that the cluster's policy refuses. The policy is checked
- * before any change is made, so that a deployment does not stop halfway.
- */
-function refusedAccess(view: View, { services }: StackPlan): string[] {
-  const policy = clusterOf(view)?.Policy;
-  return services.flatMap(({ name, spec, step }) => {
-    if (step === "none") return [];
-    try {
-      checkHostAccess(spec.TaskTemplate?.ContainerSpec ?? {}, policy);
-      return [];
-    } catch (error) {
-      return [`service ${name}: ${messageOf(error)}`];
-    }
   });
 }
 
@@ -176,8 +187,10 @@ function observe(view: View, stack: string, files: readonly PlannedFile[]): Obse
         Spec: serviceSpecJson(service.Spec) as ServiceSpec,
         tasks: [...view.tasksOfService(service.ID)]
           .filter(({ DesiredState }) => !isTerminal(DesiredState)).length,
+        hasFailed: failedForGood(service.Spec, view.tasksOfService(service.ID)) !== undefined,
       })),
     networks: new Set(networks.map(({ Spec }) => Spec.Name ?? "")),
+    engineNetworks: reportedNetworks(view),
     networkNames: new Map(networks.map(({ ID, Spec }) => [ID, Spec.Name ?? ID])),
     files: new Map(files.map(({ kind, name, step }) => [`${kind} ${name}`, step])),
     fileIds: new Map(

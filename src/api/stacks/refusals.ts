@@ -9,6 +9,10 @@ import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { View } from "../../model/view.ts";
 import { checkChange } from "../access/changes.ts";
 import type { Person } from "../../model/person.ts";
+import { applicantsOf } from "../../core/stack/applicants.ts";
+import { missingFlags } from "../../model/host_access.ts";
+import { clusterOf } from "../../model/view.ts";
+import { ALLOW_DEPLOYERS } from "../access/service_change.ts";
 
 /**
  * Returns one message for each change in a deployment that the person may not make. Checking up
@@ -55,7 +59,11 @@ export function refusalsOf(
       check("service.update", { id, version: Version.Index, spec });
     }
   }
-  return [...found];
+  // One command must allow the whole stack, so it also has the policy's missing switches.
+  const flags = missingFlags(applicantsOf(plan), clusterOf(view)?.Policy);
+  return [...found].map((text) =>
+    text.replace(ALLOW_DEPLOYERS, [ALLOW_DEPLOYERS, ...flags].join(" "))
+  );
 }
 
 /**

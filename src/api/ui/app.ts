@@ -144,7 +144,8 @@ export function createUi(options: UiOptions): {
       const [stack, prune] = [c.req.param("name"), c.req.query("prune") === "1"];
       const reader = options.readerOf?.(person?.id ?? "dashboard");
       const text = await bodyText(c.req.raw);
-      return c.json(await stackPlan(backend, stack, text, { prune, person, reader }));
+      const from = Number(c.req.query("from")) || undefined;
+      return c.json(await stackPlan(backend, stack, text, { prune, person, reader, from }));
     },
   );
   app.get("/live/stream", (c) => {

@@ -10,6 +10,9 @@ import type { ModeName, Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { withoutLogins } from "../../model/hidden_values.ts";
+import { PARTS_LABEL } from "../../model/stack_parts.ts";
+import { REASON_LABEL } from "../../model/stack_version.ts";
+import { portHosts } from "../../model/port_addresses.ts";
 
 /**
  * A node as the dashboard shows it. The dashboard receives one small row for each object in the
@@ -218,6 +221,7 @@ function serviceRow(service: Service): ServiceRow {
   const labels = withoutLogins(spec.Labels ?? {});
   const [updateWarning] = startFirstWarnings(spec);
   const [rollbackWarning] = startFirstWarnings(service.PreviousSpec ?? {}, ["rollback"]);
+  const hostOf = portHosts(spec);
   return {
     id: service.ID,
     v: service.Version.Index,
@@ -229,10 +233,10 @@ function serviceRow(service: Service): ServiceRow {
       : spec.Mode?.ReplicatedJob?.TotalCompletions ?? 0,
     image: imageName(template?.ContainerSpec?.Image),
     labels,
-    ports: (service.Endpoint?.Ports ?? []).map(({ Protocol, PublishedPort, TargetPort, ...port }) =>
-      `${PublishedPort ?? "?"}:${TargetPort}/${Protocol ?? "tcp"}${
-        port.PublishMode === "host" ? " on its node" : ""
-      }`
+    ports: (service.Endpoint?.Ports ?? []).map((port) =>
+      `${port.PublishedPort ?? "?"}:${port.TargetPort}/${port.Protocol ?? "tcp"}${
+        hostOf(port) === "*" ? "" : ` at ${hostOf(port)}`
+      }${port.PublishMode === "host" ? " on its node" : ""}`
     ),
     networks: (template?.Networks ?? []).map(({ Target }) => Target ?? ""),
     secrets: (template?.ContainerSpec?.Secrets ?? []).map(({ SecretID }) => SecretID ?? ""),
@@ -296,11 +300,13 @@ function networkRow(network: Network): NetworkRow {
 }
 
 function fileRow(object: Objects["secret"] | Objects["config"]): FileRow {
+  // These labels of a stack's versions are long, and no list shows them.
+  const { [PARTS_LABEL]: _parts, [REASON_LABEL]: _reason, ...labels } = object.Spec.Labels ?? {};
   return {
     id: object.ID,
     v: object.Version.Index,
     name: object.Spec.Name ?? object.ID,
-    labels: object.Spec.Labels ?? {},
+    labels,
     created: timeMs(object.CreatedAt),
     updated: timeMs(object.UpdatedAt),
   };

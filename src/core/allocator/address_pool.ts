@@ -1,10 +1,13 @@
 import { assert } from "../../base/assert.ts";
-import { intToIPv4, ipv4ToInt, parseCidr } from "../../base/cidr.ts";
+import { addressesIn, intToIPv4, ipv4ToInt, parseCidr } from "../../base/cidr.ts";
 import type { Cidr } from "../../base/cidr.ts";
 import type { IPAMConfig } from "../../model/network.ts";
 
 /** Users are warned when this fraction of the addresses is in use. */
 export const WARN_AT = 0.8;
+
+/** The engines' blocks. In a /24 they are .160 to .199, where people rarely choose an address. */
+const BLOCK = { length: 29, most: 5, from: 5 / 8, leastFree: 129 } as const;
 
 /**
  * The addresses of one subnet and their owners. {@link take} cycles through the addresses in order,
@@ -94,6 +97,40 @@ export class AddressPool {
       this.#own(value, owner);
       if (this.#inRange(value) && value >= this.#next) this.#next = value + 1;
     }
+  }
+
+  /**
+   * Like {@link claim}, for an address that a person chose. People number their services from the
+   * start of a subnet, so {@link take} continues in its upper half.
+   */
+  claimFixed(address: string, owner: string): void {
+    const next = Math.max(this.#next, Math.ceil((this.#range.first + this.#range.last) / 2));
+    this.claim(address, owner);
+    this.#next = next;
+  }
+
+  /** Like {@link claim}, but does not change where {@link take} searches next. */
+  claimAside(address: string, owner: string): void {
+    const next = this.#next;
+    this.claim(address, owner);
+    this.#next = next;
+  }
+
+  /** Makes {@link take} choose the lowest free address. */
+  rewind(): void {
+    this.#next = this.#range.first;
+  }
+
+  /** A free block for a node's engine, as CIDR; undefined if addresses are scarce. */
+  freeBlock(): string | undefined {
+    const size = this.#range.last - this.#range.first + 1;
+    if (this.free < BLOCK.leastFree) return undefined;
+    for (let i = 0; i < BLOCK.most; i++) {
+      const first = this.#range.first + size * BLOCK.from + i * 2 ** (32 - BLOCK.length);
+      const block = `${intToIPv4(first)}/${BLOCK.length}`;
+      if (addressesIn(block).every((address) => this.isFree(address))) return block;
+    }
+    return undefined;
   }
 
   release(address: string, owner: string): void {

@@ -1,6 +1,6 @@
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import { timeText } from "../../model/meta.ts";
-import { isOverlay, macOf, withoutLength } from "../../model/network.ts";
+import { isOverlay, macOf, subnetOf, withoutLength } from "../../model/network.ts";
 import {
   ingressNetwork,
   meshedServices,
@@ -16,9 +16,16 @@ import type { NetworkAttachment, Task } from "../../model/task.ts";
 import type { Change, View } from "../../model/view.ts";
 import { WARN_AT } from "./address_pool.ts";
 import type { AddressPool } from "./address_pool.ts";
-import { gatewayOwner, sortedById, taskOwner, vipOwner } from "./claims.ts";
+import { gatewayOwner, sortedById, taskOwner, TASKS, vipOwner } from "./claims.ts";
 import { occupiesNode, Room } from "./room.ts";
 import type { Gateways } from "./room.ts";
+import { optionsOf } from "../../model/endpoint_options.ts";
+import { isLan } from "../../model/node_networks.ts";
+import { addressesIn } from "../../base/cidr.ts";
+import { ipv6For, subnet6Of } from "../../model/ipv6_addresses.ts";
+import type { Network } from "../../model/network.ts";
+import { takenMessage } from "./fixed_addresses.ts";
+import { managerBelow } from "../../model/levels.ts";
 
 /** What the allocator remembers between passes. */
 interface Memory {
@@ -157,7 +164,7 @@ export class AllocationPass {
     const followed = awaitingSuccessor(this.#view);
     for (const id of this.#due) {
       const [network, pool] = [this.#view.get("network", id), this.#pools.get(id)];
-      if (!network || !pool) continue;
+      if (!network || !pool || !isOverlay(network)) continue;
       const nodes = this.#nodesNeeding(id, pool, followed);
       const had = network.Gateways ?? {};
       const next: Record<string, string> = {};
@@ -176,8 +183,29 @@ export class AllocationPass {
       this.#gateways.set(network.ID, next);
       if (!changed) continue;
       this.unsettled.add(id);
-      yield { op: "update", table: "network", object: { ...network, Gateways: next } };
+      const object = { ...network, Gateways: next, ...this.#engineRanges(network, pool, next) };
+      yield { op: "update", table: "network", object };
     }
+  }
+
+  /** A node gets a block only when it joins, because its engine's network cannot change later. */
+  #engineRanges(
+    network: Network,
+    pool: AddressPool,
+    gateways: Gateways,
+  ): Pick<Network, "EngineRanges"> {
+    if (!network.Spec.Attachable || managerBelow(this.#view, "kernel", 2)) return {};
+    const EngineRanges: Record<string, string> = {};
+    for (const nodeId of Object.keys(gateways)) {
+      const isNew = network.Gateways?.[nodeId] === undefined;
+      const block = isNew ? pool.freeBlock() : network.EngineRanges?.[nodeId];
+      if (block === undefined) continue;
+      EngineRanges[nodeId] = block;
+      for (const address of isNew ? addressesIn(block) : []) {
+        this.#take(network.ID, gatewayOwner(nodeId), address);
+      }
+    }
+    return { EngineRanges };
   }
 
   #nodesNeeding(
@@ -214,35 +242,55 @@ export class AllocationPass {
     const wanted = task.NetworksAttachments ?? [];
     // Check all networks before assigning anything, so that a task that has to wait does not hold
     // addresses that other tasks could use.
-    for (const { NetworkID, Name = NetworkID, Addresses } of wanted) {
+    for (const attachment of wanted) {
+      const { NetworkID, Name = NetworkID } = attachment;
       const network = this.#view.get("network", NetworkID);
       if (!network) return `network ${Name} does not exist any more`;
-      if (!isOverlay(network)) continue;
-      const left = this.#free(NetworkID) - (Addresses?.[0] === undefined ? 1 : 0);
-      if (left < room.kept(NetworkID, { nodeId: task.NodeID })) {
+      if (!this.#pools.has(NetworkID)) continue;
+      const taken = takenMessage(this.#view, network, task, attachment);
+      if (taken) return taken;
+      const left = this.#free(NetworkID) - (this.#asked(task, attachment) === undefined ? 1 : 0);
+      if (left < (isOverlay(network) ? room.kept(NetworkID, { nodeId: task.NodeID }) : 0)) {
         return this.#noAddressMessage(NetworkID, requester);
       }
     }
     const attachments: NetworkAttachment[] = [];
     for (const attachment of wanted) {
-      const { NetworkID, Addresses } = attachment;
-      if (!isOverlay(this.#view.get("network", NetworkID)!)) {
+      const { NetworkID } = attachment;
+      const pool = this.#pools.get(NetworkID);
+      if (!pool) {
         attachments.push(attachment);
         continue;
       }
-      const asked = Addresses?.[0];
-      const address = asked === undefined
-        ? this.#take(NetworkID, taskOwner(task), task.Spec.NetworkAttachmentSpec?.LastAddress)
-        : withoutLength(asked);
+      // As with Docker, tasks stay at the start of a LAN's range: other machines have the rest.
+      if (attachment.OnNode) pool.rewind();
+      const address = this.#asked(task, attachment) ??
+        this.#take(NetworkID, taskOwner(task), task.Spec.NetworkAttachmentSpec?.LastAddress);
       if (address === undefined) return this.#noAddressMessage(NetworkID, requester);
+      const network = this.#view.get("network", NetworkID)!;
+      const subnet6 = task.ServiceID && subnet6Of(network);
+      const { ipv6_address, mac_address } = optionsOf(attachment);
       attachments.push({
         ...attachment,
         Addresses: [this.#withLength(NetworkID, address)],
-        MAC: macOf(address),
+        MAC: mac_address?.toLowerCase() ?? macOf(address),
+        ...(subnet6
+          ? { Address6: ipv6_address ?? ipv6For(address, subnetOf(network), subnet6) }
+          : {}),
       });
     }
     for (const { NetworkID } of attachments) room.expect(NetworkID, task.NodeID);
     return attachments;
+  }
+
+  /** The address that a task brings along. On a full LAN, that of the task whose end it awaits. */
+  #asked(task: Task, attachment: NetworkAttachment): string | undefined {
+    const { NetworkID, Addresses, OnNode } = attachment;
+    const inherits = OnNode && task.DesiredState === "ready" && this.#free(NetworkID) === 0;
+    const old = inherits ? this.#view.get("task", task.Replaces ?? "") : undefined;
+    const asked = Addresses?.[0] ?? optionsOf(attachment).ipv4_address ??
+      (old && TASKS.claims(old).find(({ networkId }) => networkId === NetworkID)?.address);
+    return asked && withoutLength(asked);
   }
 
   #gatewaysOf(networkId: string): Gateways | undefined {
@@ -252,7 +300,11 @@ export class AllocationPass {
 
   #vipNetworks(service: Service): string[] {
     if (service.Spec.EndpointSpec?.Mode === "dnsrr") return [];
-    const targets = (service.Spec.TaskTemplate?.Networks ?? []).map(({ Target }) => Target ?? "");
+    // A fixed address is as stable as a virtual one, and only overlay networks have balancers.
+    const targets = (service.Spec.TaskTemplate?.Networks ?? []).filter((use) =>
+      !optionsOf(use).ipv4_address &&
+      !isLan(this.#view.get("network", use.Target ?? "")?.Spec ?? {})
+    ).map(({ Target }) => Target ?? "");
     // As in Swarm, the routing mesh's network comes first. A virtual address on that network tells
     // API clients that the service publishes ports.
     if (this.#mesh !== undefined && ingressPorts(service.Spec).length > 0) {

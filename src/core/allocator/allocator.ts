@@ -10,6 +10,7 @@ import { allClaims, NETWORKS, SERVICES, sortedById, TASKS } from "./claims.ts";
 import type { Claim, Holders } from "./claims.ts";
 import { DueNetworks } from "./due_networks.ts";
 import { isChoosable } from "./room.ts";
+import { isLan } from "../../model/node_networks.ts";
 
 /** Address usage of one network. */
 export interface Usage {
@@ -122,7 +123,8 @@ export class Allocator {
   usages(view: View, ids: readonly string[] = [...this.#pools.keys()].sort()): Usage[] {
     return ids.flatMap((id) => {
       const [network, pool] = [view.get("network", id), this.#pools.get(id)];
-      if (!network || !pool) return [];
+      // A LAN often gives a network exactly the addresses that its tasks need.
+      if (!network || !pool || isLan(network.Spec)) return [];
       const nodes = Object.keys(network.Gateways ?? {}).length;
       return [{ network, used: pool.used, nodes, capacity: pool.capacity }];
     });
@@ -144,11 +146,16 @@ export class Allocator {
 
   #addNetwork(network: Network): void {
     const config = network.IPAMOptions?.Config?.[0];
-    if (isOverlay(network) && config?.Subnet) this.#pools.set(network.ID, new AddressPool(config));
+    if ((isOverlay(network) || isLan(network.Spec)) && config?.Subnet) {
+      this.#pools.set(network.ID, new AddressPool(config));
+    }
   }
 
-  #claim({ networkId, address, owner }: Claim): void {
-    this.#pools.get(networkId)?.claim(address, owner);
+  #claim({ networkId, address, owner, kind }: Claim): void {
+    const pool = this.#pools.get(networkId);
+    if (kind === "fixed") pool?.claimFixed(address, owner);
+    else if (kind === "block") pool?.claimAside(address, owner);
+    else pool?.claim(address, owner);
   }
 
   #release({ networkId, address, owner }: Claim): void {

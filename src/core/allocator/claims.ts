@@ -5,12 +5,16 @@ import { isMeshed } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
+import { addressesIn } from "../../base/cidr.ts";
+import { optionsOf } from "../../model/endpoint_options.ts";
 
 /** An address that one object holds on a network. */
 export interface Claim {
   readonly networkId: string;
   readonly address: string;
   readonly owner: string;
+  /** Absent for addresses that are assigned in turn. */
+  readonly kind?: "fixed" | "block";
 }
 
 /** Describes a type of object that holds addresses, such as a task or a service. */
@@ -40,25 +44,51 @@ export const TASKS: Holders<Task> = {
     Status.State === "new" || (NetworksAttachments?.length ?? 0) > 0,
 };
 
+/** A service keeps its fixed addresses while it has no task, and the previous ones for a rollback. */
+function fixedClaims(service: Service): Claim[] {
+  return [service.Spec, service.PreviousSpec].flatMap((spec) => spec?.TaskTemplate?.Networks ?? [])
+    .flatMap((use): Claim[] => {
+      const address = optionsOf(use).ipv4_address;
+      return address
+        ? [{ networkId: use.Target ?? "", address, owner: vipOwner(service), kind: "fixed" }]
+        : [];
+    });
+}
+
 export const SERVICES: Holders<Service> = {
-  claims: (service) =>
-    (service.Endpoint?.VirtualIPs ?? []).map(({ NetworkID, Addr }) => ({
+  claims: (
+    service,
+  ) => [
+    ...fixedClaims(service),
+    ...(service.Endpoint?.VirtualIPs ?? []).map(({ NetworkID, Addr }) => ({
       networkId: NetworkID ?? "",
       address: withoutLength(Addr ?? ""),
       owner: vipOwner(service),
     })),
+  ],
   concerns: (service) =>
     (service.Spec.TaskTemplate?.Networks?.length ?? 0) > 0 || isMeshed(service) ||
     (service.Endpoint?.VirtualIPs?.length ?? 0) > 0,
 };
 
 export const NETWORKS: Holders<Network> = {
-  claims: ({ ID, Gateways }) =>
-    Object.entries(Gateways ?? {}).map(([nodeId, address]) => ({
+  claims: (
+    { ID, Gateways, EngineRanges = {} },
+  ) => [
+    ...Object.entries(EngineRanges).flatMap(([nodeId, block]) =>
+      addressesIn(block).map((address): Claim => ({
+        networkId: ID,
+        address,
+        owner: gatewayOwner(nodeId),
+        kind: "block",
+      }))
+    ),
+    ...Object.entries(Gateways ?? {}).map(([nodeId, address]) => ({
       networkId: ID,
       address,
       owner: gatewayOwner(nodeId),
     })),
+  ],
   concerns: isOverlay,
 };
 

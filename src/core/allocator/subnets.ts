@@ -9,6 +9,7 @@ import { reportedAddresses } from "../../model/relations.ts";
 import { AddressPool } from "./address_pool.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
+import { isLan } from "../../model/node_networks.ts";
 
 /** Lower VNIs stay free for other software; Swarm starts at the same number. */
 const FIRST_VNI = 4096;
@@ -70,7 +71,7 @@ export function chooseSubnet(view: View, spec: NetworkSpec): IPAMConfig {
     return withGateway({ ...config, Subnet: cidrText(fromPools(view, spec)) });
   }
   const range = checkSubnet(spec, config.Subnet);
-  const taken = takenBy(view).find((other) => overlap(range, other.range));
+  const taken = takenBy(view, !isLan(spec)).find((other) => overlap(range, other.range));
   if (taken) {
     bad(
       `network ${spec.Name}: subnet ${config.Subnet} overlaps with ${
@@ -114,7 +115,7 @@ function checkSubnet(spec: NetworkSpec, text: string): Cidr {
   if (!range) {
     bad(
       text.includes(":")
-        ? `network ${spec.Name}: overlay networks are IPv4 only, ${text} is not`
+        ? `network ${spec.Name}: without --ipv6, networks are IPv4 only, ${text} is not`
         : `network ${spec.Name}: invalid subnet "${text}": write it like 10.9.0.0/24`,
     );
   }
@@ -154,7 +155,7 @@ function checkInside(spec: NetworkSpec, config: IPAMConfig, subnet: Cidr): void 
       bad(`network ${spec.Name}: ${what} ${address} is not a host address of ${config.Subnet}`);
     }
   }
-  if (new AddressPool(withGateway(config)).capacity < LEAST_ADDRESSES) {
+  if (!isLan(spec) && new AddressPool(withGateway(config)).capacity < LEAST_ADDRESSES) {
     const what = config.IPRange === undefined ? "subnet" : `IP range ${config.IPRange} of`;
     bad(
       `network ${spec.Name}: ${what} ${config.Subnet} has no room: a node and a container on it need an address each; choose a larger one`,
@@ -178,7 +179,7 @@ function withGateway(config: IPAMConfig): IPAMConfig {
 const subnets = new WeakMap<Network, Taken | undefined>();
 
 /** Ranges that no new network may use: subnets of other networks, and subnets that nodes are on. */
-function takenBy(view: View): Taken[] {
+function takenBy(view: View, byNodes = true): Taken[] {
   const taken: Taken[] = [];
   for (const network of view.all("network")) {
     if (!subnets.has(network)) {
@@ -188,7 +189,7 @@ function takenBy(view: View): Taken[] {
     const subnet = subnets.get(network);
     if (subnet) taken.push(subnet);
   }
-  for (const { text, node } of reportedAddresses(view, "Subnets")) {
+  for (const { text, node } of byNodes ? reportedAddresses(view, "Subnets") : []) {
     const range = parseCidr(text);
     if (range) taken.push({ range, by: `node ${nodeName(node)} itself` });
   }

@@ -2,7 +2,7 @@ import { isIP } from "../../base/addresses.ts";
 import { FleetError } from "../../base/errors.ts";
 import { timeText } from "../../model/meta.ts";
 import { checkName } from "../../model/names.ts";
-import { isEncrypted, isOverlay, OPTION, subnetOf, withoutLength } from "../../model/network.ts";
+import { isEncrypted, isOverlay, OPTION, subnetOf } from "../../model/network.ts";
 import type { Network, NetworkSpec } from "../../model/network.ts";
 import { isAwaited, nodeName } from "../../model/node.ts";
 import {
@@ -23,6 +23,11 @@ import type { ControlContext } from "./context.ts";
 import { MIN_ROTATION_MS, rotateNetworkKeys } from "../pki/network_keys.ts";
 import { find, findCluster } from "./lookup.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
+import { isNodeNetwork } from "../../model/node_networks.ts";
+import { holderOf } from "../allocator/fixed_addresses.ts";
+import { chooseSubnets } from "../allocator/ipv6_subnets.ts";
+import { nodeNetworkSubnets, withNode } from "./node_networks.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 
 /** The label that marks the engine's predefined networks. Services may use these networks. */
 export const PREDEFINED_LABEL = "com.docker.swarm.predefined";
@@ -57,7 +62,7 @@ function isPredefined(network: Network): boolean {
 }
 
 /**
- * Creates an overlay network. Its subnet and VNI are chosen in the same call, so that the user sees
+ * Creates a network. Its subnet and VNI are chosen in the same call, so that the user sees
  * any error immediately.
  */
 export function createNetwork(
@@ -68,7 +73,15 @@ export function createNetwork(
   checkSpec(tx, spec);
   if (isEncrypted({ Spec: spec })) checkEncryption(tx, spec);
   const id = newId();
-  const config = chooseSubnet(tx, spec);
+  if (isNodeNetwork(spec)) {
+    tx.create("network", {
+      ID: id,
+      Spec: withNode(tx, spec),
+      IPAMOptions: { Driver: "default", Config: nodeNetworkSubnets(tx, spec) },
+    });
+    return { id, warning: "" };
+  }
+  const [config, ...ipv6] = chooseSubnets(tx, spec);
   const vni = chooseVni(tx, spec);
   tx.create("network", {
     ID: id,
@@ -77,7 +90,7 @@ export function createNetwork(
       Name: "overlay",
       Options: { ...spec.Driver?.Options, [OPTION.vni]: String(vni) },
     },
-    IPAMOptions: { Driver: "default", Config: [config] },
+    IPAMOptions: { Driver: "default", Config: [config, ...ipv6] },
     VNI: vni,
   });
   return { id, warning: hiddenBy(tx, config.Subnet ?? "") ?? "" };
@@ -120,12 +133,13 @@ function checkSpec(view: View, spec: NetworkSpec): void {
     throw new FleetError("invalid", `network ${name}: ${message}`);
   };
   const driver = spec.Driver?.Name || "overlay";
-  if (driver !== "overlay") {
+  if (driver !== "overlay" && !isNodeNetwork(spec)) {
     bad(`driver "${driver}" has no scope swarm here; use overlay, or leave --scope out`);
   }
   const ipam = spec.IPAMOptions?.Driver || "default";
   if (ipam !== "default") bad(`address driver "${ipam}" is not known; use default`);
-  if (spec.IPv6Enabled) bad("overlay networks are IPv4 only; leave --ipv6 out");
+  if (spec.IPv6Enabled && spec.Ingress) bad("the ingress network is IPv4 only; leave --ipv6 out");
+  if (spec.IPv6Enabled) checkManagersKnow(view, "kernel", "networks with IPv6", 2);
   if (spec.Ingress && spec.Attachable) {
     throw new FleetError("invalid", "ingress network cannot be attachable");
   }
@@ -256,7 +270,7 @@ export function networkUsers(view: View, networkId: string): string[] {
  * removal cuts the task off from other nodes, but the engine's local network remains until the
  * container is gone.
  */
-function isGoing(view: View, { DesiredState, ServiceID }: Task): boolean {
+export function isGoing(view: View, { DesiredState, ServiceID }: Task): boolean {
   return compareStates(DesiredState, "complete") > 0 ||
     (ServiceID !== undefined && view.get("service", ServiceID) === undefined);
 }
@@ -358,25 +372,6 @@ function requested(view: View, network: Network, address: string): string {
   return `${address}/${pool.length}`;
 }
 
-function holderOf(view: View, network: Network, address: string): string | undefined {
-  const has = (cidr: string | undefined) => withoutLength(cidr ?? "") === address;
-  for (const [nodeId, gateway] of Object.entries(network.Gateways ?? {})) {
-    if (gateway === address) return `node ${nodeId}`;
-  }
-  for (const service of servicesOnNetwork(view, network.ID)) {
-    for (const { NetworkID, Addr } of service.Endpoint?.VirtualIPs ?? []) {
-      if (NetworkID === network.ID && has(Addr)) return `service ${service.Spec.Name}`;
-    }
-  }
-  for (const task of tasksOnNetwork(view, network.ID)) {
-    if (isTerminal(task.Status.State)) continue;
-    for (const { NetworkID, Addresses } of task.NetworksAttachments ?? []) {
-      if (NetworkID === network.ID && Addresses?.some(has)) return `task ${taskName(task)}`;
-    }
-  }
-  return undefined;
-}
-
 /**
  * Ends a container's attachment. Only the container's own node may do this; an attachment that is
  * already gone is ignored.
@@ -391,9 +386,11 @@ export function detachContainer({ tx }: ControlContext, args: ControlArgs<"netwo
   return null;
 }
 
-/** The cluster's own overlay networks, without the engine's predefined ones. */
+/** The cluster's own networks, without the engine's predefined ones. */
 export function clusterNetworks(view: View): Network[] {
-  return [...view.all("network")].filter((network) => isOverlay(network) && !isPredefined(network));
+  return [...view.all("network")].filter((network) =>
+    (isOverlay(network) || isNodeNetwork(network.Spec)) && !isPredefined(network)
+  );
 }
 
 /**

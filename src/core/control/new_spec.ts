@@ -10,6 +10,8 @@ import type { ControlContext } from "./context.ts";
 import { makeRoom, settleFeatures } from "./feature.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 import { withCheckedDomains } from "../../model/checked_labels.ts";
+import { keepStopped } from "../../model/stopped.ts";
+import { checkNetworkSettings } from "./network_settings.ts";
 
 type SpecContext = Pick<ControlContext, "tx" | "nowMs" | "trace" | "newId">;
 
@@ -111,11 +113,12 @@ export function rollBackService(
   makeRoom({ tx }, service.PreviousSpec, service.ID);
   // Another service may have taken a port of the previous spec meanwhile.
   checkPublishedPorts(tx, service.PreviousSpec, service.ID);
+  checkNetworkSettings(tx, service.PreviousSpec, service.ID);
   const { Trace: _, Domains: __, ...rest } = service;
   tx.update("service", {
     ...rest,
     ...(trace === undefined ? {} : { Trace: trace }),
-    Spec: keepScaled(service.PreviousSpec, service.Spec),
+    Spec: keepStopped(keepScaled(service.PreviousSpec, service.Spec), service.Spec),
     PreviousSpec: service.Spec,
     // The rollout only counts failures of tasks with the newest spec version, so the rollback needs
     // a new version number.

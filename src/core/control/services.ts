@@ -1,18 +1,21 @@
 import { FleetError } from "../../base/errors.ts";
+import { checkPaths } from "./service_paths.ts";
 import { parseConstraints } from "../../model/constraint.ts";
 import { ingressPorts, isJobMode, isPaused, modeOf, replicasOf } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import type { ServiceSpec, TaskSpec } from "../../model/service_spec.ts";
 import { timeText } from "../../model/meta.ts";
+import { hasSettings } from "../../model/container_settings.ts";
 import { checkHostAccess } from "../../model/host_access.ts";
 import { keepScaled, scalingOf, workingScaling } from "../../model/scaling.ts";
 import { scheduleOf, workingSchedule } from "../../model/schedule.ts";
 import { isCronjob } from "../../model/schedule_labels.ts";
 import { validateServiceSpec } from "../../model/validate_service.ts";
-import { STOPPED } from "../../model/stopped.ts";
+import { STOPPED, stopWarnings } from "../../model/stopped.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
+import { checkOwners } from "./sharing.ts";
 import { generateName } from "./generated_name.ts";
 import { find, findVersion } from "./lookup.ts";
 import { makeRoom, settleFeatures } from "./feature.ts";
@@ -25,6 +28,9 @@ import { otherSpelling } from "../../model/own_labels.ts";
 import { serviceWarnings } from "../../model/service_warnings.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { checkManagersKnow } from "./manager_versions.ts";
+import { keepsSpecOfRun } from "../../model/task_endings.ts";
+import { makesSameTasks } from "../../model/significant_spec.ts";
+import { checkNetworkSettings, portAddressWarnings } from "./network_settings.ts";
 
 /** Creates a service, with a generated name if it has none. The orchestrator creates its tasks. */
 export function createService(
@@ -87,7 +93,12 @@ export function updateService(
   const service = findVersion(tx, "service", args.id, args.version);
   if (args.rollback === "previous") {
     rollBackService(context, service);
-    return { warnings: startFirstWarnings(service.PreviousSpec!, ["rollback"]) };
+    return {
+      warnings: [
+        ...startFirstWarnings(service.PreviousSpec!, ["rollback"]),
+        ...stopWarnings(service.Spec),
+      ],
+    };
   }
   const settled = settle(tx, args.spec);
   const spec = withCredentials(
@@ -121,6 +132,11 @@ export function updateService(
       `the update of ${spec.Name} stays paused, because this change does not affect its tasks: change the tasks' spec, roll back, or continue with "service update ${spec.Name}"`,
     );
   }
+  if (appliesFromNextRun(tx, service, spec)) {
+    warnings.push(
+      `the current run of ${spec.Name} keeps its old settings: to start it again with the new ones, use "fleet service update --force ${spec.Name}"`,
+    );
+  }
   const scaling = workingScaling(spec);
   if (scaling && replicasOf(settled) !== replicasOf(spec)) {
     warnings.push(
@@ -142,6 +158,13 @@ export function updateService(
   }
   warnings.push(...storeNewSpec(context, { ...service, ...checked }, spec, args.order));
   return { warnings };
+}
+
+function appliesFromNextRun(view: View, service: Service, spec: ServiceSpec): boolean {
+  if (!workingSchedule(spec) || makesSameTasks(service.Spec, spec)) return false;
+  return [...view.tasksOfService(service.ID)].some((task) =>
+    task.Status.State === "running" && keepsSpecOfRun({ ...service, Spec: spec }, task)
+  );
 }
 
 export function removeService({ tx }: ControlContext, args: ControlArgs<"service.remove">): null {
@@ -234,10 +257,16 @@ function check(view: View, spec: ServiceSpec, id: string): void {
   // The host access policy is checked only when a service is created or updated. Existing services
   // therefore keep running when the policy becomes stricter.
   checkHostAccess(spec.TaskTemplate?.ContainerSpec ?? {}, clusterOf(view)?.Policy);
+  if (hasSettings(spec.TaskTemplate?.ContainerSpec)) {
+    checkManagersKnow(view, "kernel", "container settings such as shm_size", 2);
+  }
   scalingOf(spec);
+  checkOwners(view, spec);
   checkFiles(view, spec);
+  checkPaths(view, spec, id);
   checkNetworks(view, spec);
   checkPublishedPorts(view, spec, id);
+  checkNetworkSettings(view, spec, id);
   const named = view.byName("service", spec.Name!);
   if (named && named.ID !== id) {
     throw new FleetError(
@@ -306,6 +335,7 @@ function warningsOf(
       } is ignored, because it was set while a manager had an older version of fleet: write it as ${name}`,
     );
   }
+  warnings.push(...portAddressWarnings(view, spec));
   const isolation = spec.TaskTemplate?.ContainerSpec?.Isolation;
   if (isolation && isolation !== "default") {
     warnings.push(`isolation "${isolation}" exists only on Windows; it is ignored`);

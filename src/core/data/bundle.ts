@@ -1,3 +1,4 @@
+import { STACK_SIZE_LABEL } from "../../model/compose_labels.ts";
 import { timeMs } from "../../model/meta.ts";
 import { servicesMounting } from "../../model/relations.ts";
 import type { Task } from "../../model/task.ts";
@@ -41,10 +42,12 @@ export function bundleOf(view: View, task: Task): Bundle {
 export function stackSettlesMs(view: View, task: Task, nowMs: number): number {
   const stack = task.ServiceAnnotations?.Labels?.[STACK_LABEL];
   if (stack === undefined || view.count("node") < 2) return 0;
-  let newestMs = 0;
+  let [newestMs, size] = [0, 0];
   for (const { Spec, CreatedAt } of view.all("service")) {
     if (Spec.Labels?.[STACK_LABEL] !== stack || timeMs(CreatedAt) > nowMs) continue;
     newestMs = Math.max(newestMs, timeMs(CreatedAt));
+    size++;
   }
+  if (String(size) === task.ServiceAnnotations?.Labels?.[STACK_SIZE_LABEL]) return 0;
   return newestMs + STACK_SETTLES_MS > nowMs ? newestMs + STACK_SETTLES_MS : 0;
 }

@@ -3,6 +3,7 @@ import type { Task } from "../../model/task.ts";
 import { slotName } from "../../model/task.ts";
 import { isFolder } from "../../model/task_data.ts";
 import { isTerminal } from "../../model/task_state.ts";
+import { firstSlot, groupOf } from "../../model/sharing_group.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { isLeft, placeOn, slotsAtHome } from "./home.ts";
@@ -36,12 +37,18 @@ function setsInUse(view: View, name: string, nodeId: string): string[][] {
   };
   return [
     ...tasksOn(view, nodeId).map((task) =>
-      dataOf(view, task).filter((data) => data.counts || data.name === name).map((data) =>
-        data.name
-      )
+      [task, ...matesTasks(view, task)].flatMap((each) => dataOf(view, each)).filter((data) =>
+        data.counts || data.name === name
+      ).map((data) => data.name)
     ),
     ...setsOfRemovedServices(view, nodeId),
   ].map((set) => set.filter(isThere));
+}
+
+/** The next task of each service that shares namespaces or volumes with the task. */
+export function matesTasks(view: View, task: Task): Task[] {
+  return groupOf(view, task).filter(({ ID }) => ID !== task.ServiceID)
+    .flatMap((mate) => nextTaskOf(view, `${mate.Spec.Name}.${firstSlot(view, mate) ?? 1}`) ?? []);
 }
 
 /** The names of the data that each service has left on the node. */

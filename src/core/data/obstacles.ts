@@ -1,11 +1,12 @@
 import { matches, parseConstraints } from "../../model/constraint.ts";
+import { folderTies } from "./project_folders.ts";
 import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
-import { companions, tasksOn } from "./companions.ts";
+import { companions, matesTasks, tasksOn } from "./companions.ts";
 import { placeOn, slotsAtHome } from "./home.ts";
 
 /**
@@ -21,24 +22,31 @@ export function forbiddenOn(
     .find((reason) => reason !== undefined);
 }
 
-/** The tasks that use some of this data on a node, or will use it when they start. */
+/**
+ * The tasks that use some of this data on a node, or will use it when they start, and the tasks that
+ * must run beside them.
+ */
 export function usersOn(view: View, names: readonly string[], nodeId: string): Task[] {
   return tasksOn(view, nodeId).filter((task) =>
     dataNames(task).some((name) => names.includes(name))
-  );
+  ).flatMap((task) => [task, ...matesTasks(view, task)]);
 }
 
 /**
  * If a placement constraint keeps the task off the node `to`, returns a message naming the
  * constraint. Uses the service's current constraints, because those in the task's spec may be
  * stale. A task is not always replaced when the constraints change, and tasks on a lost node keep
- * their old spec.
+ * their old spec. A folder of the project can keep the task off the node too.
  */
 export function obstacle(view: View, task: Task, to: Node): string | undefined {
   const service = view.get("service", task.ServiceID ?? "");
   const spec = service ? service.Spec.TaskTemplate : task.Spec;
   const wrong = parseConstraints(spec?.Placement?.Constraints ?? [])
     .find((constraint) => !matches(constraint, to));
+  const tie = wrong ? undefined : folderTies(view, task).find(({ nodeId }) => nodeId !== to.ID);
+  if (tie) {
+    return `${slotName(task)} needs ${tie.name} on ${nodeName(view.get("node", tie.nodeId)!)}`;
+  }
   return wrong &&
     `${slotName(task)} needs a node with ${wrong.key}${wrong.equal ? "==" : "!="}${wrong.value}`;
 }

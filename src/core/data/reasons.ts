@@ -1,5 +1,6 @@
 /** What people are told about a task's data. Every command in these sentences works right now. */
 import { shellWord } from "../../base/shell_words.ts";
+import { folderTies } from "./project_folders.ts";
 import { timeMs } from "../../model/meta.ts";
 import { isAwaited, nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
@@ -59,6 +60,13 @@ export function waitsForData(view: View, task: Task, blocked: Blocked, nowMs: nu
   const node = view.get("node", nodeId);
   const place = placeOn(view.get("volume", name), nodeId) ?? { NodeID: nodeId };
   const waits = `waits for ${dataTitle(name)} on ${nameOfPlace(view, place)}`;
+  if (
+    node && !isAwaited(node) && !place.Users &&
+    folderTies(view, task).some((tie) => tie.name === name)
+  ) {
+    // The commands for volumes know only folders that a task has written.
+    return `${waits}: ${refusal}; to use another node that has the folder, name it in a placement constraint and run fleet up`;
+  }
   const lost = (why: string) => [`${waits}, ${why}`, ...waysOut(view, task, blocked, nowMs)];
   if (!node) return lost("which was removed from the cluster").join("; ");
   if (isAwaited(node)) return `${waits}, which has not reported yet`;

@@ -83,7 +83,7 @@ const isWrittenBefore = (view: View) => ({ Users = [] }: VolumePlace) =>
 
 /**
  * The places from which a slot without data may choose: those of existing services, or else the one
- * that was used last, or else those that no task has used.
+ * that was used last, or else those that no task has used. An empty folder yields to a filled one.
  */
 function adoptable(
   view: View,
@@ -100,7 +100,11 @@ function adoptable(
   const hasSibling = (place: VolumePlace) => Number(siblingsOf(task, place).length > 0);
   if (inUse.length > 0) return inUse.sort((a, b) => hasSibling(a) - hasSibling(b));
   if (homes.length > 0) return homes.slice(0, 1);
-  return free.filter((place) => twinsOf(volume, place).every(({ Users }) => !Users?.length));
+  const unused = free.filter((place) =>
+    twinsOf(volume, place).every(({ Users }) => !Users?.length)
+  );
+  const hasFiles = isFolder(volume.ID) && unused.some(({ Filled }) => Filled);
+  return hasFiles ? unused.filter(({ Filled }) => Filled) : unused;
 }
 
 const serviceOfTask = (task: Task) => serviceOfSlot(slotName(task));

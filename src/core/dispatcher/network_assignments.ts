@@ -36,6 +36,11 @@ import { expandHostname } from "../../model/task_template.ts";
 import type { Task } from "../../model/task.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
+import { hasFixedAddress, optionsOf } from "../../model/endpoint_options.ts";
+import { portAddresses } from "../../model/port_addresses.ts";
+import { linksOf } from "../../model/links.ts";
+import { subnet6Of } from "../../model/ipv6_addresses.ts";
+import { isExternal } from "../../model/node_networks.ts";
 
 /**
  * The endpoints of each network that a node has needed. Computed once per state of the store and
@@ -108,31 +113,40 @@ export function serviceOf(
   const published = publishedPorts(service);
   const ports = published.length > 0 && isKnown(ingressNetwork(view)?.ID ?? "") ? published : [];
   if (on.length === 0 && ports.length === 0) return undefined;
+  const boundPorts = ports.filter(({ addresses }) => addresses);
   const assignment: ServiceAssignment = {
     name: service.Spec.Name ?? service.ID,
-    networks: on.map(({ Target = "", Aliases = [] }) => {
+    networks: on.map(({ Target = "", Aliases = [], ...use }) => {
+      const fixed = optionsOf(use).ipv4_address;
       const vip = service.Endpoint?.VirtualIPs?.find(({ NetworkID }) => NetworkID === Target);
       return {
         networkId: Target,
         aliases: Aliases,
+        ...(fixed ? { fixed } : {}),
         ...(vip?.Addr ? { vip: withoutLength(vip.Addr) } : {}),
       };
     }),
-    ...(ports.length > 0 ? { ports, since: service.CreatedAt } : {}),
+    ...(ports.length > 0
+      ? { ports: ports.filter(({ addresses }) => !addresses), since: service.CreatedAt }
+      : {}),
+    ...(boundPorts.length > 0 ? { boundPorts } : {}),
   };
   return { kind: "service", id: service.ID, service: assignment };
 }
 
 function publishedPorts(service: Service): PublishedPort[] {
   if (ingressPorts(service.Spec).length === 0) return [];
+  const addressesOf = portAddresses(service.Spec);
   return (service.Endpoint?.Ports ?? []).flatMap((port) => {
     const { PublishedPort: published, TargetPort: target, Protocol, PublishMode } = port;
     if ((PublishMode ?? "ingress") !== "ingress" || !published || !target) return [];
+    const addresses = addressesOf(port);
     const source = sourceOf(service.Spec, published);
     return [{
       protocol: (Protocol ?? "tcp") as PublishedPort["protocol"],
       published,
       target,
+      ...(addresses ? { addresses } : {}),
       ...(source === "masquerade" ? {} : { source }),
     }];
   });
@@ -153,6 +167,11 @@ export function taskEndpoint(
   // Skip stopped containers, which need no DNS names or forwarding entries. Their nodes still
   // stay attached to the network.
   if (!hasContainer(task) || standalone?.Idle) return undefined;
+  // A task on a dead node must not keep its successor's address.
+  if (
+    hasFixedAddress(task.Spec) && compareStates(task.DesiredState, "shutdown") >= 0 &&
+    phaseOf(view, task) === "idle"
+  ) return undefined;
   const isReached = task.NetworksAttachments?.some(({ NetworkID, Addresses }) =>
     (!standalone || Addresses) && isKnown(NetworkID)
   );
@@ -182,12 +201,19 @@ function networkAssignment(view: View, network: Network, nodeId: string): Networ
   const mtu = network.Spec.Driver?.Options?.[OPTION.mtu];
   const cluster = clusterOf(view);
   const port = cluster?.DataPathPort || CLUSTER_DEFAULTS.dataPathPort;
+  const subnet6 = subnet6Of(network);
+  const rangeOf = (id: string): { engineRange?: string } => {
+    const engineRange = network.EngineRanges?.[id];
+    return engineRange ? { engineRange } : {};
+  };
   const encrypted = isEncrypted(network);
   return {
     name: network.Spec.Name ?? network.ID,
     vni: network.VNI ?? 0,
     port: encrypted ? encryptedPort(port) : port,
     subnet: subnetOf(network),
+    ...(subnet6 ? { subnet6 } : {}),
+    ...rangeOf(nodeId),
     ...(gateway === undefined ? {} : { gateway }),
     internal: network.Spec.Internal ?? false,
     ...(network.Spec.Ingress ? { ingress: true as const } : {}),
@@ -195,7 +221,7 @@ function networkAssignment(view: View, network: Network, nodeId: string): Networ
     ...(encrypted ? { encryption: encryptionOf(cluster?.NetworkKeys ?? []) } : {}),
     peers: Object.entries(network.Gateways ?? {}).flatMap(([id, address]) => {
       const addr = id === nodeId ? undefined : dataPathAddress(view, id);
-      return addr ? [{ nodeId: id, addr, gateway: address }] : [];
+      return addr ? [{ nodeId: id, addr, gateway: address, ...rangeOf(id) }] : [];
     }),
   };
 }
@@ -219,29 +245,39 @@ function dataPathAddress(view: View, nodeId: string): string | undefined {
   return addresses.get(node);
 }
 
-function endpointAssignment(view: View, task: Task): Assignment {
+function phaseOf(view: View, task: Task): Phase {
   const nodeDown = view.get("node", task.NodeID ?? "")?.Status.State === "down";
   const runs = !nodeDown && task.Status.State === "running";
   const stays = compareStates(task.DesiredState, "shutdown") < 0;
-  const phase: Phase = runs ? stays ? "serving" : "draining" : "idle";
+  return runs ? stays ? "serving" : "draining" : "idle";
+}
+
+function endpointAssignment(view: View, task: Task): Assignment {
+  const phase = phaseOf(view, task);
   const made = endpoints.get(task) ?? new Map<Phase, Assignment>();
   endpoints.set(task, made);
   const known = made.get(phase);
   if (known) return known;
   const nameservers = task.Spec.NetworkAttachmentSpec?.Nameservers ??
     task.Spec.ContainerSpec?.DNSConfig?.Nameservers;
+  const links = linksOf(task.Spec);
   const endpoint: EndpointAssignment = {
     nodeId: task.NodeID ?? "",
     ...(task.ServiceID === undefined ? {} : { serviceId: task.ServiceID }),
     ...(task.ServiceAnnotations?.Name ? { service: task.ServiceAnnotations.Name } : {}),
     ...(task.ServiceID === undefined && task.Name ? { container: task.Name } : {}),
     names: namesOf(view, task, phase),
-    addresses: (task.NetworksAttachments ?? []).flatMap(({ NetworkID, Addresses }) =>
+    addresses: (task.NetworksAttachments ?? []).flatMap(({ NetworkID, Addresses, Address6 }) =>
       (Addresses ?? []).map((address) => ({
         networkId: NetworkID,
         address: withoutLength(address),
+        ...(Address6 ? { address6: Address6 } : {}),
       }))
     ),
+    ...(links.length > 0 ? { links } : {}),
+    ...(task.NetworksAttachments?.some(({ OnNode }) => OnNode && isExternal(OnNode))
+      ? { external: true as const }
+      : {}),
     serving: phase === "serving",
     ...(phase === "draining" ? { draining: true as const } : {}),
     ...(nameservers?.length ? { nameservers } : {}),

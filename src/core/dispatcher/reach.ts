@@ -21,6 +21,7 @@ import {
   standsAlone,
 } from "./assignments.ts";
 import type { Part } from "./assignments.ts";
+import { hasFixedAddress } from "../../model/endpoint_options.ts";
 
 /** Learns that one part of a node's assignments may be out of date, or without `part`, any. */
 type Reached = (nodeId: string, part?: Part) => void;
@@ -148,8 +149,8 @@ class Reach {
 }
 
 /** The endpoint of a service's task stays the same from its assignment until it runs. */
-function isStarting({ ServiceID, Status }: Task): boolean {
-  return ServiceID !== undefined && Status.State !== "running";
+function isStarting({ ServiceID, Status, Spec }: Task): boolean {
+  return ServiceID !== undefined && Status.State !== "running" && !hasFixedAddress(Spec);
 }
 
 /** Nodes do not learn how far a service's update, job or schedule is. */

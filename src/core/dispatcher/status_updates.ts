@@ -5,6 +5,7 @@ import { containerKey } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import { mayMove } from "../../model/task_transitions.ts";
 import type { Change, View } from "../../model/view.ts";
+import { poorHealth } from "../../model/task_health.ts";
 
 /**
  * Status messages from agents are truncated to this many characters. Every manager keeps these
@@ -85,6 +86,7 @@ function trimmed(status: TaskStatus): TaskStatus {
 export function isKnown(a: TaskStatus, b: TaskStatus): boolean {
   const isSameMessage = a.Message === b.Message || !a.Message?.startsWith(PULLING);
   return a.State === b.State && isSameMessage && a.Err === b.Err &&
+    poorHealth(a) === poorHealth(b) &&
     a.ContainerStatus?.ContainerID === b.ContainerStatus?.ContainerID &&
     a.ContainerStatus?.PID === b.ContainerStatus?.PID &&
     (a.PortStatus === b.PortStatus ||

@@ -1,4 +1,4 @@
-import { uncheckedLabels } from "../../model/checked_labels.ts";
+import { hasCheckedSettings, uncheckedLabels } from "../../model/checked_labels.ts";
 import { withFirstSpellings } from "../../model/label_table.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
@@ -21,6 +21,10 @@ export function withLabelsForNode(view: View, task: Task): Task {
   }
   if (Labels && Labels !== service.Labels) {
     result = { ...result, ServiceAnnotations: { ...service, Labels } };
+  }
+  const checked = view.get("service", task.ServiceID ?? "");
+  if (checked?.CheckedLabels && hasCheckedSettings({ TaskTemplate: Spec }, checked)) {
+    result = { ...result, SettingsChecked: true };
   }
   return result;
 }

@@ -16,7 +16,7 @@ export function ownersWithWayOut({ networks, endpoints }: Picture): ReadonlySet<
     // Treat an unknown network as having outside access. This node knows all the networks of its
     // own containers, so the assumption only affects containers on other nodes.
     const confined = endpoint.addresses.every((on) => networks.get(on.networkId)?.internal);
-    if (!confined) found.add(ownerOf(id, endpoint));
+    if (!confined || endpoint.external) found.add(ownerOf(id, endpoint));
   }
   return found;
 }

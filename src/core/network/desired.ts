@@ -1,4 +1,4 @@
-import { isMachineIPv4 } from "../../base/cidr.ts";
+import { addressesIn, isMachineIPv4 } from "../../base/cidr.ts";
 import { compareText } from "../../base/compare_text.ts";
 import { macOf } from "../../model/network.ts";
 import type { NetworkAssignment } from "../../model/session.ts";
@@ -10,6 +10,7 @@ import { ESP_OVERHEAD } from "./esp.ts";
 import type { Picture } from "./picture.ts";
 import { companionsOn, openingsOn } from "./openings.ts";
 import type { Opening } from "./openings.ts";
+import { withOneHolder } from "./one_holder.ts";
 
 /** Bytes that VXLAN over IPv4 adds to each frame: outer Ethernet, IP, UDP and VXLAN headers. */
 const VXLAN_OVERHEAD = 50;
@@ -47,7 +48,7 @@ const vxlanName = (vni: number): string => `flx-${vni}`;
  * address on it yet.
  */
 export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
-  const picture = { ...told, networks: withUsablePeers(told.networks) };
+  const picture = { ...withOneHolder(told), networks: withUsablePeers(told.networks) };
   const networks: DesiredNetwork[] = [];
   const peers = new Set<string>();
   const remotes = remotesByNetwork(picture, facts);
@@ -65,6 +66,8 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
       bridge: bridgeName(network.vni),
       vxlan: vxlanName(network.vni),
       subnet: network.subnet,
+      ...(network.subnet6 ? { subnet6: network.subnet6 } : {}),
+      ...(network.engineRange ? { engineRange: network.engineRange } : {}),
       gateway: network.gateway,
       mtu: mtuOf(network, facts),
       internal: network.internal,
@@ -122,14 +125,23 @@ function remotesByNetwork({ networks, endpoints }: Picture, facts: NodeFacts) {
     vteps.set(id, new Map(peers.map(({ nodeId, addr }) => [nodeId, addr])));
     found.set(
       id,
-      peers.map(({ gateway, addr }) => ({ address: gateway, mac: macOf(gateway), vtep: addr })),
+      peers.flatMap(({ gateway, addr, engineRange = "" }) =>
+        [gateway, ...addressesIn(engineRange)].map((address) => ({
+          address,
+          mac: macOf(address),
+          vtep: addr,
+        }))
+      ),
     );
   }
   for (const { nodeId, addresses } of endpoints.values()) {
     if (nodeId === facts.nodeId) continue;
-    for (const { networkId, address } of addresses) {
+    for (const { networkId, address, address6 } of addresses) {
       const vtep = vteps.get(networkId)?.get(nodeId);
-      if (vtep) found.get(networkId)?.push({ address, mac: macOf(address), vtep });
+      if (!vtep) continue;
+      const mac = macOf(address);
+      found.get(networkId)?.push({ address, mac, vtep });
+      if (address6) found.get(networkId)?.push({ address: address6, mac, vtep });
     }
   }
   return found;

@@ -9,6 +9,9 @@ export interface DesiredNetwork {
   readonly bridge: string;
   readonly vxlan: string;
   readonly subnet: string;
+  readonly subnet6?: string;
+  /** The addresses that the engine may assign by itself, as CIDR. */
+  readonly engineRange?: string;
   /** This node's address on the network, without prefix length. */
   readonly gateway: string;
   readonly mtu: number;

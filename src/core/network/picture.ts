@@ -39,7 +39,7 @@ export function applyToPicture(before: Picture, assignments: Assignments): Pictu
   for (const item of update) {
     if (item.kind === "network") networks.set(item.id, item.network);
     else if (item.kind === "endpoint") endpoints.set(item.id, item.endpoint);
-    else if (item.kind === "service") services.set(item.id, item.service);
+    else if (item.kind === "service") services.set(item.id, withAllPorts(item.service));
   }
   for (const { kind: what, id } of remove) {
     if (what === "network") networks.delete(id);
@@ -47,4 +47,9 @@ export function applyToPicture(before: Picture, assignments: Assignments): Pictu
     else if (what === "service") services.delete(id);
   }
   return { networks, endpoints, services, ...(declared ? { declared } : {}) };
+}
+
+function withAllPorts(told: ServiceAssignment): ServiceAssignment {
+  const { boundPorts, ...service } = told;
+  return boundPorts ? { ...service, ports: [...service.ports ?? [], ...boundPorts] } : told;
 }

@@ -7,6 +7,7 @@ import { endpointText, significant } from "../../model/significant_spec.ts";
 import type { Task } from "../../model/task.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import { isOfVersion } from "./restart.ts";
+import { keepsSpecOfRun } from "../../model/task_endings.ts";
 
 /**
  * Whether a task must be replaced to match its service's spec (SwarmKit's IsTaskDirty). Service
@@ -16,6 +17,7 @@ import { isOfVersion } from "./restart.ts";
  */
 export function isDirty(service: Service, task: Task, node: Node | undefined): boolean {
   if ((task.SpecVersion?.Index ?? 0) === (service.SpecVersion?.Index ?? 0)) return false;
+  if (keepsSpecOfRun(service, task)) return false;
   const wanted = service.Spec.TaskTemplate ?? NO_SPEC;
   const pulled = ["ready", "starting", "running"].includes(task.Status.State);
   if (textOf(wanted, pulled) !== textOf(task.Spec, pulled)) return true;
@@ -41,7 +43,7 @@ export function isOutdated(service: Service, task: Task, node: Node | undefined)
   if (isDirty(service, task, node)) return true;
   const { State } = task.Status;
   return isRollingOut(service) && !isOfVersion(service, task) && State !== "running" &&
-    (isTerminal(State) || (task.RestartCount ?? 0) > 0);
+    (isTerminal(State) || (task.RestartCount ?? 0) > 0) && !keepsSpecOfRun(service, task);
 }
 
 /**

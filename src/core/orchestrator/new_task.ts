@@ -8,6 +8,7 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { Situation } from "./outcome.ts";
 import { isOfVersion } from "./restart.ts";
+import { isLan, isNodeNetwork } from "../../model/node_networks.ts";
 
 /**
  * For this long after a service was changed, its new tasks belong to the trace of the request that
@@ -46,6 +47,9 @@ export function newTask(
         Name: network.Spec.Name ?? "",
         ...(Aliases ? { Aliases } : {}),
         ...(DriverOpts ? { DriverOpts } : {}),
+        ...(isNodeNetwork(network.Spec)
+          ? { OnNode: { ...network.Spec, IPAMOptions: network.IPAMOptions ?? {} } }
+          : {}),
       }];
     },
   );
@@ -113,7 +117,7 @@ function initialState(view: View, service: Service): Pick<TaskStatus, "State" | 
  * engine, that engine assigns the addresses.
  */
 function needsAllocation(network: Network): boolean {
-  return (network.Spec.Driver?.Name || "overlay") === "overlay";
+  return (network.Spec.Driver?.Name || "overlay") === "overlay" || isLan(network.Spec);
 }
 
 /** Returns the routing mesh's network if the service publishes ports or is served by the proxy. */

@@ -3,6 +3,8 @@ import { DEFAULT_STOP_GRACE_NS, restartPolicyOf } from "../../model/defaults.ts"
 import { timeMs, timeText } from "../../model/meta.ts";
 import type { Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
+import { isEvicted } from "../../model/task.ts";
+import { resumes, runsAtMostOnce } from "../../model/task_endings.ts";
 
 /** In a crash loop the restart delay grows by this factor each time, up to the limit. */
 const BACKOFF_FACTOR = 2;
@@ -39,7 +41,11 @@ export function stateSinceMs(task: Task): number {
  */
 export function mayRestart(service: Service, task: Task): boolean {
   const policy = restartPolicyOf(service.Spec);
-  if (policy.Condition === "none") return false;
+  if (policy.Condition === "none") {
+    const { State } = task.Status;
+    const endedByItself = (State === "complete" || State === "failed") && !isEvicted(task);
+    return resumes(service.Spec) && !endedByItself;
+  }
   if (policy.Condition === "on-failure" && task.Status.State === "complete") return false;
   if (policy.MaxAttempts === 0 || !isOfVersion(service, task)) return true;
   if (policy.Window === 0) return (task.Attempts ?? 0) < policy.MaxAttempts;
@@ -56,7 +62,7 @@ function attemptTimes(task: Task, sinceMs: number): readonly string[] {
  * restart condition "none" forbids this, because that condition means "run at most once".
  */
 export function mayMove(service: Service): boolean {
-  return restartPolicyOf(service.Spec).Condition !== "none";
+  return !runsAtMostOnce(service.Spec);
 }
 
 export function isOfVersion(service: Service, task: Task): boolean {

@@ -9,6 +9,7 @@ import { isRelocating } from "./relocate.ts";
 import { isOfVersion, mayRestart, moveFields, restartFields, stateSinceMs } from "./restart.ts";
 import { createWaiting, workingState } from "./supervise.ts";
 import type { SlotState } from "./supervise.ts";
+import { hasFixedAddress } from "../../model/endpoint_options.ts";
 
 /** The state of one slot's rollout, which determines the slot's next step. */
 export interface Stage {
@@ -265,6 +266,7 @@ function begin(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean {
  * same data, only these settings can choose start-first.
  */
 function startsFirst(draft: Draft, { stale, outdated }: Stage, pace: Pace): boolean {
+  if (hasFixedAddress(draft.service.Spec.TaskTemplate)) return false;
   const isWished = pace.startFirst ||
     (!outdated && stale.some((task) => isRelocating(draft, task)));
   if (!isWished || pace.isSetByPerson) return isWished;

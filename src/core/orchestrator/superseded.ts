@@ -2,14 +2,17 @@ import { fileIds, isSuperseded } from "../../model/file_versions.ts";
 import type { FileKind } from "../../model/file_versions.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import type { Change, View } from "../../model/view.ts";
+import { isKeptByVersion } from "../../model/relations.ts";
 
 /**
  * Removes an old version of a secret or config once nothing refers to it. References can come from
- * a service's current or previous spec, or from a task that can still run.
+ * a service's current or previous spec, from a version of a stack, or from a task
+ * that can still run.
  */
 export function forgetSuperseded(view: View, kind: FileKind, id: string): Change[] {
   const object = view.get(kind, id);
   if (!object || !isSuperseded(object)) return [];
+  if (kind === "config" && isKeptByVersion(view, object)) return [];
   for (const { Spec, PreviousSpec } of view.all("service")) {
     for (const spec of [Spec, PreviousSpec]) {
       if (fileIds(spec?.TaskTemplate?.ContainerSpec, kind).includes(id)) return [];

@@ -6,6 +6,7 @@ import type { TaskState } from "../../model/task_state.ts";
 import { isEvicted } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
+import { isStranded } from "./stranded.ts";
 import { isOutdated } from "./dirty.ts";
 import type { Draft } from "./draft.ts";
 import { newTask, placeOf } from "./new_task.ts";
@@ -72,13 +73,17 @@ export function superviseSlot(
   const { view } = draft.situation;
   const isLost = options.isLost ??
     ((task: Task) => task.NodeID !== undefined && isGone(view.get("node", task.NodeID)));
+  const follows = (task: Task): boolean => isStranded(view, draft.service, task);
   const live: Task[] = [];
   const over: Task[] = [];
   for (const task of slot.tasks) {
     if (!isWanted(task)) continue;
-    if (isTerminal(task.Status.State) || isLost(task)) over.push(task);
+    if (isTerminal(task.Status.State) || isLost(task) || follows(task)) over.push(task);
     else live.push(task);
   }
+  // An owner that has ended runs again on its members' node, because they need its volumes there.
+  const [newest] = slot.tasks;
+  if (newest?.Regroup && newest.DesiredState === "shutdown") over.push(newest);
   const last = over[0];
   if (last && live.length === 0 && restsUntilDue(draft, last)) {
     return { key: slot.key, tasks: slot.tasks, live, idle: "until restart" };
@@ -123,6 +128,10 @@ function isSuperseded(draft: Draft, task: Task): boolean {
  */
 function succession(draft: Draft, last: Task): Partial<Task> | undefined {
   const { service, nowMs } = draft;
+  if (isStranded(draft.situation.view, service, last)) {
+    const hasStarted = last.RunningAt !== undefined || last.Status.State === "starting";
+    return mayMove(service) || !hasStarted ? moveFields(service, last) : undefined;
+  }
   if (!isTerminal(last.Status.State) || isEvicted(last)) {
     return mayMove(service) ? moveFields(service, last) : undefined;
   }

@@ -18,6 +18,7 @@ import { advance, attemptedAtMs, isAhead, isUnderWay, stageOf } from "./rollout.
 import type { Pace, Stage, StageRules } from "./rollout.ts";
 import type { SlotState } from "./supervise.ts";
 import { isScheduledRestart } from "./runs.ts";
+import { keepStopped } from "../../model/stopped.ts";
 
 type Config = Required<UpdateConfig>;
 
@@ -175,7 +176,7 @@ function rollBack(draft: Draft, spec: Service["Spec"], message: string): void {
   const domains = isServed ? domainsIfValid(() => freeDomains(view, spec, rest.ID)) : [];
   draft.changeService({
     ...rest,
-    Spec: keepScaled(spec, rest.Spec),
+    Spec: keepStopped(keepScaled(spec, rest.Spec), rest.Spec),
     // Use a new version, so that failures during the rollback are counted separately from earlier
     // failures of the same spec.
     SpecVersion: { Index: Math.max(rest.SpecVersion?.Index ?? 0, previous?.Index ?? 0) + 1 },

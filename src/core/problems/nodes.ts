@@ -7,6 +7,7 @@ import { slotsInNeed } from "../data/slots_in_need.ts";
 import { action, fine } from "../../model/problem.ts";
 import type { Check } from "../../model/problem.ts";
 import type { Managers } from "../../model/tolerance.ts";
+import { faultsOf } from "./faults.ts";
 
 const START = "start its agent (systemctl start fleet)";
 
@@ -57,6 +58,7 @@ function* ofNode(view: View, node: Node, known: Managers): Iterable<Check> {
     const WayOut = `fleet node update --availability active ${word}`;
     yield { ...own, Kind: "node-inactive", Severity: "notice", Sentence, WayOut };
   }
+  yield* faultsOf(node);
   const { Problem, Problems = [] } = node.Description?.Overlay ?? {};
   for (const Sentence of new Set([Problem, ...Problems])) {
     const Title = "Networks do not work on a node";

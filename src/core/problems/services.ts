@@ -11,6 +11,8 @@ import { serviceStatus } from "../../model/service_status.ts";
 import { STACK_LABEL } from "../data/task_data.ts";
 import { action, fine } from "../../model/problem.ts";
 import type { Action, Check, Problem } from "../../model/problem.ts";
+import { finishedTasks } from "../../model/task_endings.ts";
+import { poorHealth } from "../../model/task_health.ts";
 
 /** A longer wait for a node is an error. */
 const PENDING_MS = 5_000;
@@ -83,7 +85,27 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
         LogOf,
       };
   }
+  const sick = tasks.filter((task) => isWanted(task) && poorHealth(task.Status) === "unhealthy");
+  if (sick.length > 0) {
+    return yield {
+      ...own,
+      Kind: "tasks-fail",
+      Title: "Health check fails",
+      Sentence: `${count}; ${reasonsOf(sick)}`,
+      WayOut: `correct its health check, or try "fleet restart ${shellWord(Subject)}"`,
+      Tasks: sick.length,
+      Actions: [change],
+      LogOf: logOf(sick[0]),
+    };
+  }
   if (pending.length > 0) return;
+  if (isStopped(Spec) && running === 0) {
+    return yield fine(Subject, `stopped until: fleet start ${shellWord(Subject)}`);
+  }
+  const finished = finishedTasks(Spec, tasks).length;
+  if (finished > 0 && running + finished >= wanted) {
+    return yield fine(Subject, `${count}, ${finished} finished`);
+  }
   yield running < wanted
     ? { ...own, Kind: "tasks-missing", Severity: "notice", Sentence }
     : fine(Subject, wanted === 0 && Spec.Mode?.ReplicatedJob ? "its job is complete" : count);

@@ -3,12 +3,13 @@
  * here, whether a restart, an update, a drain or a lost node has caused it.
  */
 import type { Task } from "../../model/task.ts";
+import { folderTies } from "../data/project_folders.ts";
 import { dataNames, dataTitle } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import type { VolumePlace } from "../../model/volume.ts";
 import { restoredNext } from "../data/backup_state.ts";
 import { stackSettlesMs } from "../data/bundle.ts";
-import { isOnlyCopied, twinsOf } from "../data/home.ts";
+import { isOnlyCopied, placeOn, twinsOf } from "../data/home.ts";
 import { awaitsLook } from "../data/looks.ts";
 import { apart, waitsForData, waitsForSibling, waitsForWork } from "../data/reasons.ts";
 import { switching } from "../data/switching.ts";
@@ -54,6 +55,11 @@ function chosenPlace(task: Task, pass: Pass): Placed | Later | string {
   const all = dataOf(view, task);
   const found = all.flatMap((data) => whereaboutsOf(view, task, data, claims.get(data.name)) ?? [])
     .sort((a, b) => Number(b.kind === "own") - Number(a.kind === "own"));
+  for (const { name, nodeId } of folderTies(view, task)) {
+    const data = { name, target: "", writes: false, counts: true, isCommon: true };
+    const places = [placeOn(claims.get(name), nodeId) ?? { NodeID: nodeId }];
+    found.push({ data, places, kind: "found" });
+  }
   const taken = takenPlaces(task, all, pass);
   const needed = found.filter(({ data }) => data.counts);
   const [first] = needed;
@@ -71,7 +77,7 @@ function chosenPlace(task: Task, pass: Pass): Placed | Later | string {
 const idOf = ({ NodeID }: VolumePlace) => NodeID;
 
 /** Under `anywhere`, whether the task may start although no node with its data takes it. */
-function mayStartWithout(view: View, task: Task, needed: readonly Whereabouts[]): boolean {
+export function mayStartWithout(view: View, task: Task, needed: readonly Whereabouts[]): boolean {
   const [{ places, kind }] = needed as [Whereabouts];
   const isSurplus = (place: VolumePlace) =>
     kind !== "own" && siblingsOf(task, place).length > 0 && !staysWithData(view, task);

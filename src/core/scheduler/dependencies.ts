@@ -7,6 +7,7 @@ import { significant } from "../../model/significant_spec.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
+import { poorHealth } from "../../model/task_health.ts";
 
 /**
  * Returns a sentence that says why a service's tasks must not start yet; undefined if they may.
@@ -75,13 +76,14 @@ function lackOf(view: View, service: Service, condition: Condition): string | un
   // A task with a health check is `starting` until it is healthy; other tasks are `running` at
   // once.
   const least = condition === "service_healthy" ? "running" : "starting";
-  const met = tasks.some(({ Status: { State } }) =>
+  const isSick = ({ Status }: Task) => least === "running" && poorHealth(Status) !== undefined;
+  const met = tasks.filter((task) => !isSick(task)).some(({ Status: { State } }) =>
     State === "complete" || (!isTerminal(State) && compareStates(State, least) >= 0)
   );
   if (met) return undefined;
   const furthest = tasks.map(({ Status }) => Status.State).filter((state) => !isTerminal(state))
     .sort(compareStates).at(-1);
-  return furthest ?? "no task yet";
+  return tasks.find(isSick)?.Status.Message ?? furthest ?? "no task yet";
 }
 
 /** Whether a task belongs to the current run of a job. Always true if the service is not a job. */

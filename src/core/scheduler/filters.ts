@@ -8,11 +8,16 @@ import type { Node } from "../../model/node.ts";
 import type { Platform } from "../../model/service_spec.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
+import { settingsOf } from "../../model/container_settings.ts";
+import { equipmentNeeds } from "./equipment.ts";
+import type { EquipmentNeed } from "./equipment.ts";
 import { bindSources, hostPortsOf } from "./node_info.ts";
 import type { NodeInfo } from "./node_info.ts";
 import { nodeLevel } from "../../model/levels.ts";
 import { taskLevels } from "../../model/task_levels.ts";
 import { nodeName } from "../../model/node.ts";
+import { isExternal } from "../../model/node_networks.ts";
+import type { NetworkSpec } from "../../model/network.ts";
 
 /** Decides whether a node can take a task, and explains a refusal. */
 export interface Filter {
@@ -59,14 +64,23 @@ export function filtersFor(view: View, task: Task, nowMs: number): Filter[] {
   }
   for (const feature of engineFeatures(task.Spec)) filters.push(engineFilter(feature));
   for (const need of Object.entries(taskLevels([task]))) filters.push(levelFilter(...need));
+  filters.push(...equipmentNeeds(view, task).map(equipmentFilter));
   for (const path of bindSources(task)) filters.push(pathFilter(path, nowMs));
-  if (task.NetworksAttachments?.some(({ Addresses }) => Addresses?.length)) filters.push(overlay);
+  if (task.NetworksAttachments?.some(({ Addresses, OnNode }) => Addresses?.length && !OnNode)) {
+    filters.push(overlay);
+  }
+  for (const { OnNode } of task.NetworksAttachments ?? []) {
+    if (OnNode) filters.push(carrier(OnNode));
+  }
   const encrypted = (task.NetworksAttachments ?? []).flatMap(({ NetworkID }) => {
     const network = view.get("network", NetworkID);
     return network && isEncrypted(network) ? [network.Spec.Name ?? network.ID] : [];
   });
   if (encrypted.length > 0) filters.push(encryption(encrypted[0]!));
-  if (placement?.Platforms?.length) filters.push(platformFilter(placement.Platforms));
+  // A task that names its platform can also run through an emulator.
+  if (placement?.Platforms?.length && !settingsOf(task.Spec.ContainerSpec).platform) {
+    filters.push(platformFilter(placement.Platforms));
+  }
   const image = task.Spec.ContainerSpec?.Image;
   if (image !== undefined) filters.push(variantFilter(image, nowMs));
   for (const port of hostPortsOf(task)) filters.push(hostPortFilter(port, swapsWith(view, task)));
@@ -231,6 +245,27 @@ const overlay: Filter = {
   },
 };
 
+/** Refuses nodes without the external network, or without the parent of a macvlan or ipvlan. */
+function carrier(network: NetworkSpec): Filter {
+  const { name, node: owner, parent = "" } = network.Driver?.Options ?? {};
+  const what = isExternal(network)
+    ? `the external network ${name}`
+    : `the interface ${parent} of network ${network.Name}`;
+  // The engine creates a VLAN such as eth0.10 by itself.
+  const isParent = (one: string): boolean => one === parent || one === parent.split(".")[0];
+  return {
+    dynamic: false,
+    passes: ({ node }) =>
+      isExternal(network)
+        ? node.ID === owner
+        : !parent || (node.Description?.Overlay?.Interfaces?.some(isParent) ?? true),
+    refusal: () => ({
+      what,
+      say: (count) => `${nodes(count)} ${count === 1 ? "lacks" : "lack"} ${what}`,
+    }),
+  };
+}
+
 /**
  * Refuses nodes that cannot encrypt overlay traffic. A task there could not reach the tasks on
  * other nodes over an encrypted network.
@@ -261,6 +296,17 @@ function engineFilter(feature: EngineFeature): Filter {
       what: `engine ${feature.name}`,
       say: (count) =>
         `engine too old for ${feature.name} on ${nodes(count)}, needs Docker ${feature.since}`,
+    }),
+  };
+}
+
+function equipmentFilter({ what, isMet }: EquipmentNeed): Filter {
+  return {
+    dynamic: false,
+    passes: ({ node }) => isMet(node.Description ?? {}),
+    refusal: () => ({
+      what,
+      say: (count) => `${nodes(count)} ${count === 1 ? "lacks" : "lack"} ${what}`,
     }),
   };
 }

@@ -1,7 +1,7 @@
 import type { Node } from "../../model/node.ts";
 import type { GenericResource } from "../../model/service_spec.ts";
 import { relocatesUntilMs } from "../../model/task.ts";
-import type { Task } from "../../model/task.ts";
+import type { Join, Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { explain, filtersFor } from "./filters.ts";
 import type { Filter, Refusal } from "./filters.ts";
@@ -17,6 +17,7 @@ export interface Placed {
   readonly task: Task;
   readonly info: NodeInfo;
   readonly generic: readonly GenericResource[];
+  readonly joins?: readonly Join[];
 }
 
 type Choice = (tree: SpreadTree) => Candidate | undefined;
@@ -37,7 +38,7 @@ export class PlacementGroup {
   /** Sorted by id. */
   readonly #infos: readonly NodeInfo[];
   readonly #byId: ReadonlyMap<string, NodeInfo>;
-  readonly #lasting: readonly Filter[];
+  readonly #lasting: Filter[];
   readonly #passing: readonly Filter[];
   readonly #first: Task;
   readonly #nowMs: number;
@@ -73,6 +74,11 @@ export class PlacementGroup {
     const filters = filtersFor(view, first, nowMs);
     this.#lasting = filters.filter(({ dynamic }) => !dynamic);
     this.#passing = filters.filter(({ dynamic }) => dynamic);
+  }
+
+  /** Adds a static filter. Call it before the first placement. */
+  require(filter: Filter): void {
+    this.#lasting.push(filter);
   }
 
   /**

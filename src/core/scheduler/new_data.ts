@@ -1,5 +1,6 @@
 /** Chooses the node for a task that begins with empty data. */
 import type { Node } from "../../model/node.ts";
+import { getsAgentSocket } from "../../model/bind_settings.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
@@ -71,7 +72,12 @@ function onFreeNode(task: Task, search: Search, { view, group, claims }: Pass): 
     const placed = taken.has(id) || isMissed(id) ? "" : group.place(task, id);
     if (typeof placed !== "string") return placed;
   }
-  return group.placeWhere(task, (node) => isClean(node) && suitsAll(node)) ??
+  const isBest = (node: Node) => isClean(node) && suitsAll(node);
+  // Only a manager's socket shows the cluster.
+  const onManager = getsAgentSocket(task.Spec.ContainerSpec)
+    ? group.placeWhere(task, (node) => node.Role === "manager" && isBest(node))
+    : undefined;
+  return onManager ?? group.placeWhere(task, isBest) ??
     group.placeWhere(task, suitsAll) ?? group.placeWhere(task, isClean) ??
     group.placeWhere(task, isFree);
 }

@@ -244,7 +244,7 @@ export function isNodeFailure(task: Task): boolean {
  * device. The task may well run on another node.
  */
 const OF_NODE_ALONE =
-  /port is already allocated|address already in use|is in use by .* on this node|no space left on device|error gathering device information/;
+  /this node has no container|port is already allocated|address already in use|is in use by .* on this node|no space left on device|error gathering device information|CDI device|could not select device driver|pull_policy is never/;
 
 function isOfNodeAlone({ Status }: Task): boolean {
   return OF_NODE_ALONE.test(Status.Err ?? "");

@@ -1,13 +1,14 @@
-import { restartPolicyOf } from "../../model/defaults.ts";
 import { isPaused, isRollingOut, modeOf } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import { nodeName } from "../../model/node.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import { relocatesUntilMs, slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
+import { isSharing } from "./together.ts";
 import type { View } from "../../model/view.ts";
 import { PlacementGroup } from "./group.ts";
 import { isBooked, NodeInfo } from "./node_info.ts";
+import { runsAtMostOnce } from "../../model/task_endings.ts";
 
 /** A task that should move to another node. */
 export interface Move {
@@ -55,7 +56,8 @@ export function planRebalance(view: View, scope: RebalanceScope): Move[] {
     if (isPaused(service)) continue;
     // Skip a service whose restart condition is `none`. Its tasks must run only once, and a move
     // would start them again on another node.
-    if (restartPolicyOf(service.Spec).Condition === "none") continue;
+    if (runsAtMostOnce(service.Spec)) continue;
+    if (isSharing(view, { ServiceID: service.ID, Spec: service.Spec.TaskTemplate ?? {} })) continue;
     for (;;) {
       const move = moves.length < MAX_MOVES
         ? bestMove(view, infos, byId, service, scope)

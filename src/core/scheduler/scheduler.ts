@@ -6,12 +6,14 @@ import type { Task } from "../../model/task.ts";
 import { assertTransition } from "../../model/task_transitions.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
 import { Claims } from "./claims.ts";
+import { isSharing, Together } from "./together.ts";
 import { waitsFor } from "./dependencies.ts";
 import { placeWithData } from "./data.ts";
 import { PlacementGroup } from "./group.ts";
 import type { Placed } from "./group.ts";
 import { isBooked, isNodeFailure, NodeInfo, versionKey } from "./node_info.ts";
 import { NodeQueue } from "./node_queue.ts";
+import { poorHealth } from "../../model/task_health.ts";
 
 /** The result of one scheduling pass. */
 export interface Schedule {
@@ -74,7 +76,10 @@ export class Scheduler {
         else this.#setTask(task, previous);
         const frees = previous ? isBooked(previous) && !isBooked(task) : isBooked(task);
         if (frees || task.Status.State === "pending") look = true;
-        if (this.#dependent && task.Status.State !== previous?.Status.State) look = true;
+        look ||= this.#dependent && (task.Status.State !== previous?.Status.State ||
+          task.DesiredState !== previous.DesiredState ||
+          task.Status.ContainerStatus?.PID !== previous.Status.ContainerStatus?.PID ||
+          poorHealth(task.Status) !== poorHealth(previous.Status));
       } else if (change.table === "service") {
         look ||= this.#dependent || (this.#pending.size > 0 && hasMounts(change.object));
       } else if (change.table === "volume" || change.table === "cluster") {
@@ -153,12 +158,14 @@ export class Scheduler {
       );
     const placed: Pick<Placed, "info" | "task">[] = [];
     const claims = new Claims(view, nowMs);
+    const together = new Together(nodes.infos, this.#nodes);
     let wakeAtMs = Infinity;
     this.#dependent = false;
     for (const { tasks } of queue) {
       tasks.sort((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0) || (a.ID < b.ID ? -1 : 1));
       const unready = waitsFor(view, tasks[0]!.ServiceID);
-      this.#dependent ||= unready !== undefined;
+      const shares = isSharing(view, tasks[0]!);
+      this.#dependent ||= shares || unready !== undefined;
       const group = new PlacementGroup(view, nodes.infos, this.#nodes, tasks[0]!, nowMs, nodes);
       const pass = { view, group, claims, nowMs };
       for (const task of tasks) {
@@ -166,7 +173,7 @@ export class Scheduler {
           wakeAtMs = nowMs;
           break;
         }
-        const result = unready ?? placeWithData(task, pass);
+        const result = unready ?? (shares ? together.place(task, pass) : placeWithData(task, pass));
         if (typeof result !== "string" && "untilMs" in result) {
           wakeAtMs = Math.min(wakeAtMs, result.untilMs);
         } else if (typeof result !== "string") {
@@ -195,7 +202,7 @@ export class Scheduler {
       info.count(task, -1);
       nodes.changed(info);
     }
-    changes.unshift(...claims.changes());
+    changes.unshift(...claims.changes(), ...together.changes());
     return wakeAtMs === Infinity ? { changes } : { changes, wakeAtMs };
   }
 
@@ -234,11 +241,12 @@ function isUnwanted(task: Task): boolean {
   return task.DesiredState === "shutdown" || task.DesiredState === "remove";
 }
 
-function assigned(task: Task, { info, generic }: Placed, now: string): Task {
+function assigned(task: Task, { info, generic, joins }: Placed, now: string): Task {
   const { Err: _, ...status } = task.Status;
   const object: Task = {
     ...task,
     NodeID: info.node.ID,
+    ...(joins ? { Joins: joins } : {}),
     ...(generic.length > 0 ? { GenericResources: generic } : {}),
     Status: {
       ...status,

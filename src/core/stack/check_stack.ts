@@ -2,6 +2,9 @@ import { messageOf } from "../../base/errors.ts";
 import { parseConstraints } from "../../model/constraint.ts";
 import { validateServiceSpec } from "../../model/validate_service.ts";
 import { convertService } from "./convert_service.ts";
+import { SHARING_KEYS } from "../../model/sharing.ts";
+import { checkShares } from "./check_sharing.ts";
+import { predecessorsOf } from "./sharing.ts";
 import { nearest } from "./keys.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
 
@@ -55,23 +58,10 @@ export function checkReferences(file: StackFile, fail: Fail, note: Note): void {
       );
     }
   }
+  checkShares(file, fail, note);
   const circle = circleOf(file.services);
   if (circle) {
     fail(["services", circle[0]!, "depends_on"], `waits for itself: ${circle.join(" -> ")}`);
-  }
-}
-
-/**
- * Warns that `restart: no` has no effect. As with Docker's client, a service with that setting gets
- * the cluster's default restart policy, so its containers do restart after exiting.
- */
-export function noteRestarts(file: StackFile, note: Note): void {
-  for (const [service, { restart, deploy }] of Object.entries(file.services)) {
-    if (restart !== "no" || deploy?.restart_policy || deploy?.mode?.endsWith("job")) continue;
-    note(
-      ["services", service, "restart"],
-      '"no" has no effect, so the container starts again when it ends: set deploy.restart_policy.condition to none',
-    );
   }
 }
 
@@ -97,6 +87,8 @@ export function checkSpecs(stack: string | undefined, file: StackFile, fail: Fai
       parseConstraints(spec.TaskTemplate?.Placement?.Constraints ?? []);
     } catch (error) {
       const message = messageOf(error);
+      const [, setting, problem = ""] = SETTING.exec(message) ?? [];
+      if (setting) fail([...path, setting], problem);
       const [, ...key] = KEYS.find(([pattern]) => pattern.test(message)) ?? [/^/];
       fail([...path, ...key], message.replace(FIELD, ""));
     }
@@ -107,13 +99,18 @@ export function checkSpecs(stack: string | undefined, file: StackFile, fail: Fai
  * Matches the API field name at the start of an error message from `src/model`. The name is
  * stripped from the message, because compose files use different names.
  */
-const FIELD = /^(ContainerSpec|EndpointSpec|TaskTemplate)[\w.]*: /;
+const FIELD =
+  /^(ContainerSpec|EndpointSpec|TaskTemplate|network_mode|pid|ipc|volumes_from)[\w.]*: /;
+
+/** Matches a message about the label of a container setting, which is named after its key. */
+const SETTING = /^io\.fleet\.setting\.(\w+): (.*)/;
 
 /**
  * Patterns for messages from `src/model`, each with the compose key that the message is about. The
  * first match wins.
  */
 const KEYS: readonly (readonly [RegExp, ...string[]])[] = [
+  ...SHARING_KEYS.map((key) => [new RegExp(`^${key}: `), key] as const),
   [/^ContainerSpec\.Mounts/, "volumes"],
   [/^ContainerSpec\.Privileges\.CredentialSpec/, "credential_spec"],
   [/^ContainerSpec\.StopGracePeriod/, "stop_grace_period"],
@@ -136,7 +133,7 @@ function circleOf(services: Readonly<Record<string, ServiceEntry>>): string[] | 
   const visit = (name: string, trail: readonly string[]): string[] | undefined => {
     if (trail.includes(name)) return [...trail.slice(trail.indexOf(name)), name];
     if (done.has(name)) return undefined;
-    for (const next of Object.keys(services[name]?.depends_on ?? {})) {
+    for (const next of predecessorsOf(name, services)) {
       const found = visit(next, [...trail, name]);
       if (found) return found;
     }

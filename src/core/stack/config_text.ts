@@ -114,7 +114,7 @@ function envFileDocument({ path, required, raw }: EnvFile): unknown {
 
 function dependsDocument(depends: NonNullable<ServiceEntry["depends_on"]>): unknown {
   const plain = Object.values(depends).every((each) =>
-    each.condition === "service_started" && each.required
+    each.condition === "service_started" && each.required && !each.restart
   );
   return plain ? Object.keys(depends) : mapped(depends);
 }
@@ -148,6 +148,7 @@ function deployDocument(deploy: Deploy): unknown {
             ? {
               reservations: {
                 ...amounts(reservations),
+                ...(reservations.devices ? { devices: reservations.devices } : {}),
                 ...(reservations.generic_resources
                   ? {
                     generic_resources: reservations.generic_resources.map((each) => ({

@@ -1,6 +1,13 @@
 import type { Mount } from "../../model/container_spec.ts";
+import { rulesOf } from "./rules.ts";
+import { ownLabel } from "../../model/own_labels.ts";
+import {
+  ENGINE_SOCKET,
+  isDockerSocket,
+  RELABEL_LABEL,
+  SOCKET_LABEL,
+} from "../../model/bind_settings.ts";
 import { parseBytes } from "../../base/quantities.ts";
-import { FleetError } from "../../base/errors.ts";
 import { nameOf, STACK_LABEL } from "./naming.ts";
 import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
 
@@ -11,9 +18,39 @@ import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
 export function convertMounts(stack: string, entry: ServiceEntry, file: StackFile): Mount[] {
   return [
     ...(entry.volumes ?? []).map((use) => convertVolume(stack, use, file)),
-    ...(entry.tmpfs ?? []).map(convertTmpfs),
+    ...(entry.use_api_socket && !entry.volumes?.some(({ target }) => target === ENGINE_SOCKET)
+      ? [{ Type: "bind", Source: ENGINE_SOCKET, Target: ENGINE_SOCKET }]
+      : []),
+    ...(entry.tmpfs ?? []).filter(fitsMount).map(convertTmpfs),
   ];
 }
+
+/** Watchtower would replace another node's container with a local one. */
+const REPLACES_CONTAINERS = /watchtower/;
+
+/** The container labels for the settings of bind mounts that have no field. */
+export function bindLabels(entry: ServiceEntry, file: StackFile): Record<string, string> {
+  const { volumes = [], deploy, image = "" } = entry;
+  const relabel = volumes.flatMap(({ type, target, bind }) =>
+    type === "bind" && bind?.selinux ? [[target, bind.selinux]] : []
+  );
+  const hasSocket = entry.use_api_socket ||
+    volumes.some(({ type: Type, source: Source = "" }) => isDockerSocket({ Type, Source }));
+  // With Compose, the socket shows all containers. A global service looks at each node separately.
+  const seesAll = hasSocket && rulesOf(file) === "compose" && !deploy?.mode?.startsWith("global") &&
+    !REPLACES_CONTAINERS.test(image) && !ownLabel(entry.labels, SOCKET_LABEL);
+  return {
+    ...(relabel.length > 0 ? { [RELABEL_LABEL]: JSON.stringify(Object.fromEntries(relabel)) } : {}),
+    ...(seesAll ? { [SOCKET_LABEL]: "cluster" } : {}),
+  };
+}
+
+/** The field of `BindOptions` for each value of `bind.recursive`, except the default. */
+export const RECURSION_FIELDS = new Map<string, keyof NonNullable<Mount["BindOptions"]>>([
+  ["disabled", "NonRecursive"],
+  ["writable", "ReadOnlyNonRecursive"],
+  ["readonly", "ReadOnlyForceRecursive"],
+]);
 
 function convertVolume(stack: string, use: VolumeUse, file: StackFile): Mount {
   const common = {
@@ -25,9 +62,12 @@ function convertVolume(stack: string, use: VolumeUse, file: StackFile): Mount {
   const source = use.source === undefined ? {} : { Source: use.source };
   switch (use.type) {
     case "volume":
-      return use.source === undefined ? common : { ...common, ...namedVolume(stack, use, file) };
+      if (use.source !== undefined) return { ...common, ...namedVolume(stack, use, file) };
+      return use.volume ? { ...common, VolumeOptions: ownOptions(use) } : common;
     case "bind": {
+      const recursion = RECURSION_FIELDS.get(use.bind?.recursive ?? "");
       const options = {
+        ...(recursion ? { [recursion]: true } : {}),
         ...(use.bind?.propagation === undefined ? {} : { Propagation: use.bind.propagation }),
         ...(use.bind?.create_host_path ? { CreateMountpoint: true } : {}),
       };
@@ -64,12 +104,17 @@ function convertVolume(stack: string, use: VolumeUse, file: StackFile): Mount {
   }
 }
 
+function ownOptions({ volume }: VolumeUse): NonNullable<Mount["VolumeOptions"]> {
+  return {
+    ...(volume?.nocopy ? { NoCopy: true } : {}),
+    ...(volume?.subpath === undefined ? {} : { Subpath: volume.subpath }),
+    ...(volume?.labels ? { Labels: volume.labels } : {}),
+  };
+}
+
 function namedVolume(stack: string, use: VolumeUse, file: StackFile): Partial<Mount> {
   const entry = file.volumes[use.source!];
-  const own = {
-    ...(use.volume?.nocopy ? { NoCopy: true } : {}),
-    ...(use.volume?.subpath === undefined ? {} : { Subpath: use.volume.subpath }),
-  };
+  const own = ownOptions(use);
   const Source = nameOf(stack, use.source!, entry);
   if (entry?.external) return { Source, VolumeOptions: own };
   const driver = entry?.driver !== undefined || entry?.driver_opts !== undefined
@@ -82,8 +127,20 @@ function namedVolume(stack: string, use: VolumeUse, file: StackFile): Partial<Mo
     : {};
   return {
     Source,
-    VolumeOptions: { ...own, Labels: { ...entry?.labels, [STACK_LABEL]: stack }, ...driver },
+    VolumeOptions: {
+      ...own,
+      Labels: { ...own.Labels, ...entry?.labels, [STACK_LABEL]: stack },
+      ...driver,
+    },
   };
+}
+
+/** Whether a mount can hold all options of a `tmpfs` entry. Other entries become a setting. */
+export function fitsMount(text: string): boolean {
+  const [, options = ""] = text.split(":", 2);
+  return options.split(",").every((one) =>
+    /^(|rw|no(suid|dev|exec)|size=[^%]*|mode=[0-7]{1,5})$/.test(one)
+  );
 }
 
 /** Converts a `tmpfs` entry in short syntax, such as `/run:size=64m,mode=1777`. */
@@ -93,10 +150,7 @@ function convertTmpfs(text: string): Mount {
   for (const option of options === "" ? [] : options.split(",")) {
     const [key, value = ""] = option.split("=", 2);
     if (key === "size") out.SizeBytes = parseBytes(value);
-    else if (key === "mode" && /^[0-7]{1,5}$/.test(value)) out.Mode = Number.parseInt(value, 8);
-    else if (!["rw", "nosuid", "nodev", "noexec"].includes(key ?? "")) {
-      throw new FleetError("invalid", `tmpfs "${text}": the options are size= and mode=`);
-    }
+    else if (key === "mode") out.Mode = Number.parseInt(value, 8);
   }
   return {
     Type: "tmpfs",

@@ -1,7 +1,7 @@
 import { createCapabilities } from "../../model/capabilities.ts";
 import { DOMAIN_LABEL } from "../../model/service_domains.ts";
 import { DEVICES_LABEL, PRIVILEGED_LABEL } from "../../model/host_access.ts";
-import { dependenciesText, DEPENDS_LABEL } from "../../model/dependencies.ts";
+import { dependenciesText, DEPENDS_LABEL, RESTARTS_WITH_LABEL } from "../../model/dependencies.ts";
 import type { ContainerSpec } from "../../model/container_spec.ts";
 import type {
   EndpointSpec,
@@ -12,11 +12,20 @@ import type {
   UpdateConfig,
 } from "../../model/service_spec.ts";
 import { taggedImage } from "../../model/tagged_image.ts";
+import { isCdiName } from "../../model/equipment.ts";
+import { privilegesOf } from "../../model/security_options.ts";
+import { convertSettings, resourcesOf } from "./convert_settings.ts";
 import { convertFiles } from "./convert_files.ts";
-import { convertMounts } from "./convert_mounts.ts";
+import { modeNetwork, withSharing } from "./sharing.ts";
+import { bindLabels, convertMounts } from "./convert_mounts.ts";
 import { builtImage, IMAGE_LABEL, networkName, runsBuiltImage, STACK_LABEL } from "./naming.ts";
 import type { Deploy, Rollout, ServiceEntry, StackFile } from "./stack_file.ts";
 import { ownLabel } from "../../model/own_labels.ts";
+import { RESUME_LABEL } from "../../model/task_endings.ts";
+import { UNHEALTHY_LABEL } from "../../model/task_health.ts";
+import { convertRestart, resumeValue, unhealthyValue } from "./convert_life_cycle.ts";
+import { attachmentOptions, distinctPorts, networkLabels } from "./convert_networks.ts";
+import { rulesOf } from "./rules.ts";
 
 /**
  * Converts an entry to a service spec as Docker's client does, but also applies keys that Docker's
@@ -29,9 +38,10 @@ export function convertService(
   given: ServiceEntry,
   file: StackFile,
 ): ServiceSpec {
-  const entry = runsBuiltImage(given, file)
+  const built = runsBuiltImage(given, file)
     ? { ...given, image: builtImage(stack, name, given) }
     : given;
+  const entry = withSharing(stack, name, built, file);
   const { deploy = {} } = entry;
   const update = convertRollout(deploy.update_config);
   const rollback = convertRollout(deploy.rollback_config);
@@ -39,6 +49,7 @@ export function convertService(
     Name: `${stack}_${name}`,
     Labels: {
       ...unlessSet(deploy.labels, DOMAIN_LABEL, entry["x-domains"]?.join(" ")),
+      ...unlessSet(deploy.labels, RESUME_LABEL, resumeValue(name, entry, file)),
       ...deploy.labels,
       ...dependencyLabel(stack, entry, file),
       [IMAGE_LABEL]: entry.image ?? "",
@@ -63,8 +74,12 @@ function dependencyLabel(
 ): Record<string, string> {
   const list = Object.entries(entry.depends_on ?? {})
     .filter(([name]) => Object.hasOwn(file.services, name))
-    .map(([name, { condition }]) => ({ name: `${stack}_${name}`, condition }));
-  return list.length > 0 ? { [DEPENDS_LABEL]: dependenciesText(list) } : {};
+    .map(([name, dependency]) => ({ name: `${stack}_${name}`, ...dependency }));
+  const restarts = list.filter(({ restart }) => restart).map(({ name }) => name).sort().join(",");
+  return {
+    ...(list.length > 0 ? { [DEPENDS_LABEL]: dependenciesText(list) } : {}),
+    ...(restarts ? { [RESTARTS_WITH_LABEL]: restarts } : {}),
+  };
 }
 
 function convertTask(
@@ -74,11 +89,11 @@ function convertTask(
   file: StackFile,
 ): TaskSpec {
   const { deploy = {}, logging } = entry;
-  const restart = convertRestart(entry);
+  const restart = convertRestart(name, entry, file);
   const networks = convertNetworks(stack, name, entry, file);
   return {
     ContainerSpec: convertContainer(stack, entry, file),
-    Resources: convertResources(deploy.resources),
+    Resources: convertResources(resourcesOf(entry)),
     ...(restart ? { RestartPolicy: restart } : {}),
     Placement: convertPlacement(deploy.placement),
     Networks: networks,
@@ -107,7 +122,15 @@ function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): 
   });
   return dropEmpty<ContainerSpec>({
     Image: taggedImage(entry.image ?? ""),
-    Labels: { ...hostAccessLabels(entry), ...entry.labels, [STACK_LABEL]: stack },
+    Labels: {
+      ...hostAccessLabels(entry),
+      ...convertSettings(entry, rulesOf(file)),
+      ...unlessSet(entry.labels, UNHEALTHY_LABEL, unhealthyValue(entry, file)),
+      ...networkLabels(entry, file),
+      ...bindLabels(entry, file),
+      ...entry.labels,
+      [STACK_LABEL]: stack,
+    },
     Command: entry.entrypoint,
     Args: entry.command,
     Hostname: entry.hostname,
@@ -115,7 +138,11 @@ function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): 
     Dir: entry.working_dir,
     User: entry.user,
     Groups: entry.group_add,
-    Privileges: { NoNewPrivileges: false, ...convertCredentials(entry) },
+    Privileges: {
+      NoNewPrivileges: false,
+      ...privilegesOf(entry.security_opt).privileges,
+      ...convertCredentials(entry),
+    },
     Init: entry.init,
     StopSignal: entry.stop_signal,
     TTY: entry.tty || undefined,
@@ -146,7 +173,11 @@ function hostAccessLabels(
 ): Record<string, string> {
   return {
     ...unlessSet(labels, PRIVILEGED_LABEL, privileged ? "true" : undefined),
-    ...unlessSet(labels, DEVICES_LABEL, devices.join(",") || undefined),
+    ...unlessSet(
+      labels,
+      DEVICES_LABEL,
+      devices.filter((one) => !isCdiName(one)).join(",") || undefined,
+    ),
   };
 }
 
@@ -185,30 +216,6 @@ function convertHealthcheck({ healthcheck: check }: ServiceEntry): ContainerSpec
     StartInterval: check.start_interval,
     Retries: check.retries,
   });
-}
-
-const ON_FAILURE = "on-failure";
-
-/**
- * Converts `deploy.restart_policy`, falling back to `restart`. The cluster's default policy applies
- * if neither key is set, or if the fallback is `restart: no`.
- */
-function convertRestart({ deploy, restart }: ServiceEntry): TaskSpec["RestartPolicy"] {
-  const policy = deploy?.restart_policy;
-  if (policy) {
-    return {
-      ...(policy.condition === undefined ? {} : { Condition: policy.condition }),
-      ...(policy.delay === undefined ? {} : { Delay: policy.delay }),
-      ...(policy.max_attempts === undefined ? {} : { MaxAttempts: policy.max_attempts }),
-      ...(policy.window === undefined ? {} : { Window: policy.window }),
-    };
-  }
-  if (restart === "always" || restart === "unless-stopped") return { Condition: "any" };
-  if (!restart?.startsWith(ON_FAILURE)) return undefined;
-  return {
-    Condition: ON_FAILURE,
-    MaxAttempts: Number(restart.slice(ON_FAILURE.length + 1) || 0),
-  };
 }
 
 function convertResources(resources: Deploy["resources"]): NonNullable<TaskSpec["Resources"]> {
@@ -256,14 +263,17 @@ function convertNetworks(
   entry: ServiceEntry,
   file: StackFile,
 ): NetworkAttachmentConfig[] {
+  const only = modeNetwork(entry);
+  if (only !== undefined) return [{ Target: only }];
   const uses = Object.keys(entry.networks ?? {}).length > 0 ? entry.networks! : { default: {} };
+  const names = new Set([entry.container_name || service, service]);
   return Object.entries(uses).map(([key, use]) => {
     const Target = networkName(stack, key, file);
-    const aliases = [...use.aliases ?? [], ...(PREDEFINED.has(Target) ? [] : [service])];
+    const aliases = [...use.aliases ?? [], ...(PREDEFINED.has(Target) ? [] : names)];
     return dropEmpty<NetworkAttachmentConfig>({
       Target,
       Aliases: aliases,
-      DriverOpts: use.driver_opts,
+      DriverOpts: attachmentOptions(entry, key),
     });
   }).sort((a, b) => (a.Target ?? "") < (b.Target ?? "") ? -1 : 1);
 }
@@ -296,7 +306,7 @@ function convertRollout(rollout: Rollout | undefined): UpdateConfig | undefined 
 function convertEndpoint({ deploy, ports = [] }: ServiceEntry): EndpointSpec {
   return dropEmpty<EndpointSpec>({
     Mode: deploy?.endpoint_mode,
-    Ports: ports
+    Ports: distinctPorts(ports)
       .map((port) => ({
         ...(port.name === undefined ? {} : { Name: port.name }),
         Protocol: port.protocol,

@@ -11,6 +11,8 @@ export interface Remarks {
   readonly unsupported: Map<string, string[]>;
   /** Messages for the user, each prefixed with its source location. */
   readonly notes: string[];
+  /** How the files write the source of each bind mount, by its absolute path. */
+  binds?: Map<string, { readonly isRelative: boolean; readonly isShort: boolean }>;
 }
 
 export function noRemarks(): Remarks {

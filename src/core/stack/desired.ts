@@ -1,13 +1,22 @@
+import { RULES_LABEL } from "../../model/compose_labels.ts";
+import { rulesOf } from "./rules.ts";
+import { withVolumeNames } from "./unnamed_volumes.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { FileRequest } from "./convert_files.ts";
 import { convertService, dropEmpty } from "./convert_service.ts";
+import { modeNetwork, predecessorsOf } from "./sharing.ts";
+import { withOwnersVolumes } from "./owners_volumes.ts";
 import { nameOf, networkName, STACK_LABEL } from "./naming.ts";
 import type { NetworkEntry, StackFile } from "./stack_file.ts";
+import { isBridge } from "./convert_networks.ts";
+import { KEPT_FOR, LAN_DRIVERS } from "../../model/node_networks.ts";
+import { inCidr } from "../../base/cidr.ts";
 
 /** The body of POST /networks/create. */
 export interface NetworkRequest {
   readonly Name: string;
   readonly Driver: string;
+  readonly Scope?: "swarm";
   readonly Internal: boolean;
   readonly Attachable: boolean;
   readonly EnableIPv6?: boolean;
@@ -15,6 +24,7 @@ export interface NetworkRequest {
   readonly Labels: Readonly<Record<string, string>>;
   readonly IPAM?: {
     readonly Driver?: string;
+    readonly Options?: Readonly<Record<string, string>>;
     readonly Config?: readonly Readonly<Record<string, unknown>>[];
   };
 }
@@ -37,10 +47,13 @@ export interface DesiredStack {
 export function desiredStack(stack: string, file: StackFile): DesiredStack {
   const keys = new Set<string>();
   for (const entry of Object.values(file.services)) {
+    if (entry.network_mode) continue;
     const own = Object.keys(entry.networks ?? {});
     for (const key of own.length > 0 ? own : ["default"]) keys.add(key);
   }
   const external = [...keys].filter((key) => file.networks[key]?.external);
+  const made = [...keys].map((key) => networkName(stack, key, file));
+  const modes = new Set(Object.values(file.services).flatMap((entry) => modeNetwork(entry) ?? []));
   const files = (["secret", "config"] as const).flatMap((kind) =>
     Object.entries(file[`${kind}s`])
       .filter(([, entry]) => !entry.external)
@@ -52,20 +65,29 @@ export function desiredStack(stack: string, file: StackFile): DesiredStack {
     networks: [...keys].filter((key) => !external.includes(key))
       .map((key) => networkRequest(stack, key, file))
       .sort((a, b) => a.Name < b.Name ? -1 : 1),
-    externalNetworks: external.map((key) => networkName(stack, key, file)).sort(),
+    externalNetworks: external.map((key) => networkName(stack, key, file))
+      .concat([...modes].filter((name) => !made.includes(name))).sort(),
     files,
-    services: inOrder(file)
-      .map((name) => convertService(stack, name, file.services[name]!, file)),
+    services: withOwnersVolumes(
+      inOrder(file)
+        .map((name) => convertService(stack, name, file.services[name]!, file))
+        .map((spec) => rulesOf(file) === "compose" ? underCompose(spec) : spec),
+    ),
   };
 }
 
 function networkRequest(stack: string, key: string, file: StackFile): NetworkRequest {
   const entry: NetworkEntry = file.networks[key] ?? {};
+  // As in the engine, an IPv6 subnet counts only with `enable_ipv6`.
+  const subnets = entry.ipam?.config?.filter(({ subnet }) =>
+    entry.enable_ipv6 || !subnet?.includes(":")
+  );
   return {
     Name: networkName(stack, key, file),
-    Driver: entry.driver ?? "overlay",
+    Driver: isBridge(key, file) ? "overlay" : entry.driver || "overlay",
+    ...(LAN_DRIVERS.includes(entry.driver ?? "") ? { Scope: "swarm" } : {}),
     Internal: entry.internal ?? false,
-    Attachable: entry.attachable ?? false,
+    Attachable: entry.attachable ?? isBridge(key, file),
     ...(entry.enable_ipv6 ? { EnableIPv6: true } : {}),
     ...(entry.driver_opts ? { Options: entry.driver_opts } : {}),
     Labels: { ...entry.labels, [STACK_LABEL]: stack },
@@ -73,12 +95,16 @@ function networkRequest(stack: string, key: string, file: StackFile): NetworkReq
       ? {
         IPAM: dropEmpty<NonNullable<NetworkRequest["IPAM"]>>({
           Driver: entry.ipam.driver,
-          Config: entry.ipam.config?.map((config) =>
+          Options: entry.ipam.options,
+          Config: subnets?.map((config) =>
             dropEmpty<Record<string, unknown>>({
               Subnet: config.subnet,
               IPRange: config.ip_range,
               Gateway: config.gateway,
-              AuxiliaryAddresses: config.aux_addresses,
+              AuxiliaryAddresses: {
+                ...config.aux_addresses,
+                ...keptAddresses(key, file, config.subnet),
+              },
             })
           ),
         }),
@@ -87,11 +113,25 @@ function networkRequest(stack: string, key: string, file: StackFile): NetworkReq
   };
 }
 
+/** The fixed addresses in a subnet. Services that are created earlier must not get them. */
+function keptAddresses(key: string, file: StackFile, subnet = ""): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(file.services).flatMap(([name, { networks }]) => {
+      const address = networks?.[key]?.ipv4_address ?? "";
+      return inCidr(address, subnet) ? [[KEPT_FOR + name, address]] : [];
+    }),
+  );
+}
+
+function underCompose(spec: ServiceSpec): ServiceSpec {
+  return withVolumeNames({ ...spec, Labels: { ...spec.Labels, [RULES_LABEL]: "compose" } });
+}
+
 /** Service names in dependency order. Validation has already rejected cycles. */
 function inOrder({ services }: StackFile): string[] {
   const out = new Set<string>();
   const add = (name: string) => {
-    for (const other of Object.keys(services[name]?.depends_on ?? {}).sort()) {
+    for (const other of predecessorsOf(name, services).sort()) {
       if (!out.has(other) && Object.hasOwn(services, other)) add(other);
     }
     out.add(name);

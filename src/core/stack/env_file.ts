@@ -2,10 +2,17 @@ import { FleetError } from "../../base/errors.ts";
 import { Expansion } from "./expansion.ts";
 import type { Lookup } from "./interpolate.ts";
 import { counted, substituteLoosely } from "./interpolate.ts";
+import type { Rules } from "./rules.ts";
 
 // Errors never quote a line: a mistyped one often contains a password.
 const BAD_NAME = "the start of this line is not a variable name: write NAME=value";
 const BAD_LINE = "this line is not written as NAME=value";
+
+/** Drops a byte order mark, and converts a file whose lines end in CR alone. */
+function withLineFeeds(text: string): string {
+  const bare = text.replace(/^\uFEFF/, "");
+  return bare.trimEnd().includes("\n") ? bare : bare.replace(/\r\n?/g, "\n");
+}
 
 /**
  * Parses a service's `env_file` as `docker stack deploy` does: `NAME=value` is taken literally,
@@ -17,7 +24,7 @@ export function parseEnvFile(
   lookup: Lookup,
 ): Map<string, string | null> {
   const out = new Map<string, string | null>();
-  for (const [index, raw] of text.replace(/^\uFEFF/, "").split("\n").entries()) {
+  for (const [index, raw] of withLineFeeds(text).split("\n").entries()) {
     const line = raw.replace(/\r$/, "").trimStart();
     if (line === "" || line.startsWith("#")) continue;
     const at = line.indexOf("=");
@@ -47,7 +54,7 @@ const VARIABLE = /\$[$_{a-zA-Z]/;
  * fleet take each value literally.
  */
 export function readDifferently(text: string): string[] {
-  return text.replace(/^\uFEFF/, "").split("\n").flatMap((raw) => {
+  return withLineFeeds(text).split("\n").flatMap((raw) => {
     const [, name, value] = /^\s*([^\s=#]+)=(.*?)\r?$/.exec(raw) ?? [];
     return name !== undefined &&
         [QUOTED, COMMENTED, SPACED, VARIABLE].some((pattern) => pattern.test(value!))
@@ -69,10 +76,21 @@ export function parseDotEnv(
   text: string,
   lookup: Lookup,
   onUnset: (variable: string) => void = () => {},
+  { rules, earlier = {} }: {
+    /** By Compose's rules, only a space inside a value begins a comment, and names can have `[]`. */
+    readonly rules?: Rules | undefined;
+    /** The values of earlier files, which count like earlier lines. */
+    readonly earlier?: Readonly<Record<string, string | null>>;
+  } = {},
 ): Map<string, string> {
   const out = new Map<string, string>();
-  const known = counted((variable) => lookup(variable) ?? out.get(variable), new Expansion());
-  const source = text.replace(/^\uFEFF/, "").replaceAll("\r\n", "\n");
+  const known = counted(
+    (variable) =>
+      lookup(variable) ?? out.get(variable) ??
+        (Object.hasOwn(earlier, variable) ? earlier[variable] ?? undefined : undefined),
+    new Expansion(),
+  );
+  const source = withLineFeeds(text).replaceAll("\r\n", "\n");
   let at = 0;
   let line = 1;
   const fail = (message: string) => new FleetError("invalid", `${name}:${line}: ${message}`);
@@ -94,7 +112,9 @@ export function parseDotEnv(
     }
     if (!match) throw fail(BAD_LINE);
     const key = match[1]!;
-    if (!/^[\w.\-]+$/.test(key)) throw fail(BAD_NAME);
+    if (!(rules === "compose" ? /^[\p{L}\w.\-[\]]+$/u : /^[\w.\-]+$/).test(key)) {
+      throw fail(BAD_NAME);
+    }
     if (!/[=:]/.test(match[0])) {
       if (whole.slice(match[0].length).trim() !== "") {
         throw fail(BAD_LINE);
@@ -113,12 +133,15 @@ export function parseDotEnv(
       const rest = source.slice(close + 1).split("\n", 1)[0] ?? "";
       if (!/^\s*(#.*)?$/.test(rest)) throw fail(`unexpected text after the value of ${key}`);
       const body = source.slice(start + 1, close);
-      out.set(key, quote === "'" ? body.replaceAll("\\'", "'") : expand(unescape(body)));
+      out.set(key, quote === "'" ? body.replaceAll("\\'", "'") : expand(unescape(body, rules)));
       line += source.slice(at, close).split("\n").length;
       at = close + 1 + rest.length + 1;
       continue;
     }
-    const bare = whole.slice(match[0].length).replace(/(^|\s)#.*$/, "").trimEnd();
+    const bare = whole.slice(match[0].length).replace(
+      rules === "compose" ? / #.*$/ : /(^|\s)#.*$/,
+      "",
+    ).trimEnd();
     out.set(key, expand(bare));
     at = end + 1;
     line++;
@@ -154,11 +177,13 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '"': '"',
   "\\": "\\",
 };
+const ALL_ESCAPES: typeof ESCAPES = { ...ESCAPES, a: "\x07", b: "\b", f: "\f", v: "\v" };
 
 /**
  * Replaces the escapes of a double-quoted value. `\$` becomes `$$`, which {@link substituteLoosely}
  * later turns into a single dollar sign.
  */
-function unescape(text: string): string {
-  return text.replace(/\\(.)/gs, (whole, c: string) => c === "$" ? "$$" : ESCAPES[c] ?? whole);
+function unescape(text: string, rules: Rules | undefined): string {
+  const escapes = rules === "compose" ? ALL_ESCAPES : ESCAPES;
+  return text.replace(/\\(.)/gs, (whole, c: string) => c === "$" ? "$$" : escapes[c] ?? whole);
 }

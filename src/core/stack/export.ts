@@ -1,8 +1,17 @@
 import type { ContainerSpec, Mount } from "../../model/container_spec.ts";
-import { dependenciesOf, DEPENDS_LABEL } from "../../model/dependencies.ts";
+import { RECURSION_FIELDS } from "./convert_mounts.ts";
+import {
+  dependenciesOf,
+  DEPENDS_LABEL,
+  RESTARTS_WITH_LABEL,
+  restartsWith,
+} from "../../model/dependencies.ts";
 import { modeOf } from "../../model/service.ts";
 import type { ServiceSpec, TaskSpec, UpdateConfig } from "../../model/service_spec.ts";
+import { withSettingKeys } from "./convert_settings.ts";
 import { dropEmpty } from "./convert_service.ts";
+import { JOINED_BY_LABEL } from "../../model/sharing.ts";
+import { soleEngineNetwork, withSharingKeys } from "./sharing.ts";
 import { IMAGE_LABEL, runsLabelledImage, STACK_LABEL } from "./naming.ts";
 import type {
   Deploy,
@@ -16,7 +25,13 @@ import type {
   VolumeUse,
 } from "./stack_file.ts";
 import { PLAIN_VOLUMES_LABEL } from "../../model/plain_volumes.ts";
+import { RULES_LABEL, STACK_SIZE_LABEL } from "../../model/compose_labels.ts";
+import { rulesEntry, rulesOfServices } from "./rules.ts";
 import { REPO_LABEL } from "../../model/repo_names.ts";
+import { exportOptions, exportPorts } from "./export_networks.ts";
+import { PORTS_LABEL } from "../../model/port_addresses.ts";
+import { driverOptionsOf } from "../../model/endpoint_options.ts";
+import { resumedSpec } from "../../model/stopped.ts";
 
 /** The objects of a running stack. Networks are referred to by name, not by id. */
 export interface RunningStack {
@@ -49,6 +64,7 @@ export function exportStack(stack: string, running: RunningStack): StackFile {
   for (const spec of running.services) {
     const container = spec.TaskTemplate?.ContainerSpec ?? {};
     for (const { Target = "" } of spec.TaskTemplate?.Networks ?? []) {
+      if (Target === soleEngineNetwork(spec)) continue;
       const key = keys.network(Target);
       const found = running.networks[Target] ?? { external: true };
       if (key === "default" && Object.keys(found).length === 0) continue;
@@ -72,9 +88,19 @@ export function exportStack(stack: string, running: RunningStack): StackFile {
         volumes[key] = volumeEntry(stack, mount, own(key, mount.Source));
       }
     }
-    services[shortName(stack, spec.Name)] = serviceEntry(stack, spec, keys);
+    services[shortName(stack, spec.Name)] = withSettingKeys(
+      withSharingKeys(serviceEntry(stack, spec, keys), spec, (name) => shortName(stack, name)),
+      container,
+    );
   }
-  return { services, networks, volumes, secrets, configs, extensions: {} };
+  return {
+    services,
+    networks,
+    volumes,
+    secrets,
+    configs,
+    extensions: rulesEntry(rulesOfServices(running.services)),
+  };
 }
 
 /** For each kind of object, a function that maps its name in the cluster to its key in the file. */
@@ -112,13 +138,19 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
   const container = task.ContainerSpec ?? {};
   const credentials = container.Privileges?.CredentialSpec;
   const depends = dependenciesOf(spec)
-    .map(({ name, condition }) => [shortName(stack, name), { condition, required: true }] as const);
+    .map(({ name, condition }) =>
+      [shortName(stack, name), {
+        condition,
+        required: true,
+        ...(restartsWith(spec).includes(name) ? { restart: true as const } : {}),
+      }] as const
+    );
   return dropEmpty<ServiceEntry>({
     image: (runsLabelledImage(spec) && spec.Labels?.[IMAGE_LABEL]) || container.Image || "",
     command: copy(container.Args),
     entrypoint: copy(container.Command),
     environment: environment(container.Env),
-    labels: texts(without(container.Labels, [STACK_LABEL])),
+    labels: texts(without(container.Labels, [PORTS_LABEL, STACK_LABEL])),
     hostname: container.Hostname,
     user: container.User,
     group_add: copy(container.Groups),
@@ -155,13 +187,7 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
       ? dropEmpty({ file: credentials.File, registry: credentials.Registry })
       : undefined,
     networks: networks(stack, spec, keys),
-    ports: spec.EndpointSpec?.Ports?.map((port) => ({
-      ...(port.Name ? { name: port.Name } : {}),
-      mode: port.PublishMode ?? "ingress",
-      target: port.TargetPort ?? 0,
-      ...(port.PublishedPort ? { published: port.PublishedPort } : {}),
-      protocol: port.Protocol ?? "tcp",
-    })),
+    ports: exportPorts(spec),
     volumes: container.Mounts?.map((mount) => volumeUse(mount, keys)),
     secrets: container.Secrets?.map(({ File, SecretName = "" }) =>
       fileUse(File, keys.secret(SecretName))
@@ -169,7 +195,7 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
     configs: container.Configs?.filter(({ File }) => File)
       .map(({ File, ConfigName = "" }) => fileUse(File, keys.config(ConfigName))),
     depends_on: Object.fromEntries(depends),
-    deploy: deploy(stack, spec, task),
+    deploy: deploy(stack, resumedSpec(spec) ?? spec, task),
   });
 }
 
@@ -217,11 +243,12 @@ function healthcheck(check: ContainerSpec["Healthcheck"]): ServiceEntry["healthc
  */
 function networks(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntry["networks"] {
   const own = shortName(stack, spec.Name);
-  const uses = (spec.TaskTemplate?.Networks ?? []).map(({ Target = "", Aliases, DriverOpts }) => [
+  const uses = (spec.TaskTemplate?.Networks ?? []).map(({ Target = "", Aliases, ...use }) => [
     keys.network(Target),
     dropEmpty<NonNullable<ServiceEntry["networks"]>[string]>({
       aliases: Aliases?.filter((alias) => alias !== own),
-      driver_opts: texts(DriverOpts),
+      driver_opts: driverOptionsOf(use),
+      ...exportOptions(use),
     }),
   ]);
   return Object.fromEntries(uses);
@@ -263,9 +290,14 @@ function volumeUse(mount: Mount, keys: Keys): VolumeUse {
     consistency: mount.Consistency,
     bind: dropEmpty({
       propagation: bind?.Propagation,
+      recursive: [...RECURSION_FIELDS].find(([, field]) => bind?.[field])?.[0],
       create_host_path: bind?.CreateMountpoint || undefined,
     }),
-    volume: dropEmpty({ nocopy: volume?.NoCopy || undefined, subpath: volume?.Subpath }),
+    volume: dropEmpty({
+      nocopy: volume?.NoCopy || undefined,
+      subpath: volume?.Subpath,
+      labels: volume?.Labels?.[STACK_LABEL] ? undefined : volume?.Labels,
+    }),
     tmpfs: dropEmpty({ size: tmpfs?.SizeBytes, mode: tmpfs?.Mode }),
     image: dropEmpty({ subpath: mount.ImageOptions?.Subpath }),
   });
@@ -280,7 +312,11 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
     [
       IMAGE_LABEL,
       DEPENDS_LABEL,
+      RESTARTS_WITH_LABEL,
+      JOINED_BY_LABEL,
       REPO_LABEL,
+      RULES_LABEL,
+      STACK_SIZE_LABEL,
       PLAIN_VOLUMES_LABEL,
       ...(spec.Labels?.[STACK_LABEL] === stack ? [STACK_LABEL] : []),
     ],
@@ -310,7 +346,7 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
       condition: restart?.Condition,
       delay: restart?.Delay,
       max_attempts: restart?.MaxAttempts,
-      window: restart?.Window,
+      window: restart?.Window || undefined,
     }),
     placement: dropEmpty({
       constraints: copy(task.Placement?.Constraints),

@@ -24,8 +24,8 @@ const MAX_NESTING = 32;
 /**
  * Replaces the variables in a file: `$A`, `${A}`, `${A:-default}`, `${A-default}`, `${A:?message}`,
  * `${A?message}`, `${A:+other}`, `${A+other}`; `$$` is a dollar sign. The forms with a colon treat
- * an empty variable as unset. Within a default, a dollar sign without a variable stays as it is, so
- * that password hashes can be written there. @throws FleetError invalid, with file and line
+ * an empty variable as unset. A dollar sign without a variable stays as it is, as in Compose.
+ * @throws FleetError invalid, with file and line
  */
 export function interpolateFile(
   source: Source,
@@ -83,7 +83,7 @@ export function substitute(
   return new Template(text, lookup, onUnset, false).all();
 }
 
-/** Like {@link substitute}, but a dollar sign without a variable stays as it is: `$2y$05$9bc`. */
+/** Like {@link substitute}, but an error quotes nothing, because the text can be a password. */
 export function substituteLoosely(
   text: string,
   lookup: Lookup,
@@ -137,7 +137,7 @@ class Template {
     if (braced) this.#at++;
     const name = /^[_a-zA-Z][_a-zA-Z0-9]*/.exec(this.#text.slice(this.#at))?.[0];
     if (name === undefined) {
-      if (!braced && (this.#loose || nesting > 0)) return "$";
+      if (!braced) return "$";
       throw this.#bad();
     }
     this.#at += name.length;

@@ -1,5 +1,5 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { checkReferences, checkSpecs, noteRestarts } from "./check_stack.ts";
+import { checkReferences, checkSpecs } from "./check_stack.ts";
 import { Cursor, noRemarks } from "./cursor.ts";
 import type { Remarks } from "./cursor.ts";
 import { parseDotEnv, parseEnvFile, readDifferently } from "./env_file.ts";
@@ -17,14 +17,20 @@ import {
 } from "./include.ts";
 import type { Include } from "./include.ts";
 import { mergeFiles, mergeServices } from "./merge.ts";
+import { mergeComposeFiles, mergeComposeServices, withoutUnusedFiles } from "./merge_compose.ts";
 import { withOddSpace } from "./odd_spaces.ts";
 import { folderOf } from "./paths.ts";
 import type { Places } from "./paths.ts";
 import { readService } from "./read_service.ts";
 import { readFileEntry, readNetwork, readVolume } from "./read_top_level.ts";
+import { RULES_KEY, rulesEntry } from "./rules.ts";
+import type { Rules } from "./rules.ts";
+import { withSettingFiles } from "./setting_files.ts";
 import type { EnvFile, ServiceEntry, StackFile } from "./stack_file.ts";
 import { parseYaml } from "./yaml_source.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
+import { withLinkOrder } from "./convert_networks.ts";
+import { checkNetworks } from "./check_networks.ts";
 
 /** The text of a compose file. `name` is the file's path, used as a prefix in error messages. */
 export interface ComposeText {
@@ -51,10 +57,16 @@ export interface LoadOptions {
    * their profiles is selected.
    */
   readonly profiles?: readonly string[];
+  /** Services that are read even if none of their profiles is selected. */
+  readonly services?: readonly string[];
+  /** The rules for files that name none; Swarm's by default. */
+  readonly rules?: Rules | undefined;
 }
 
 export interface LoadedStack {
   readonly file: StackFile;
+  /** The services that are left out because of their profiles. */
+  readonly inactive?: readonly string[];
   readonly remarks: Remarks;
   /**
    * Values of the variables that hold the data of secrets and configs. Contains only variables that
@@ -88,9 +100,14 @@ async function loadWith(
   options: LoadOptions,
 ): Promise<LoadedStack> {
   const merged = await loader.readAll(texts);
-  const file = { ...merged, services: active(merged.services, options.profiles ?? []) };
+  const named = (options.services ?? []).flatMap((name) => merged.services[name]?.profiles ?? []);
+  const file = {
+    ...merged,
+    services: active(withLinkOrder(merged.services), [...options.profiles ?? [], ...named]),
+    extensions: { ...merged.extensions, ...rulesEntry(loader.shared.rules) },
+  };
   checkReferences(file, loader.fail, loader.note);
-  noteRestarts(file, loader.note);
+  checkNetworks(file, loader.fail, loader.note);
   // List the unset variables for the messages below. Check the specs only if interpolation is on:
   // without interpolation, the specs are incomplete.
   const unset = [...loader.unset].sort().join(", ");
@@ -100,7 +117,12 @@ async function loadWith(
       loader.fail(path, unset === "" ? message : `${message} (not set: ${unset})`));
   }
   if (unset !== "") loader.remarks.notes.push(`not set, so an empty text stands for: ${unset}`);
-  return { file, remarks: loader.remarks, variables: loader.shared.variables };
+  return {
+    file: loader.shared.rules === "compose" ? withoutUnusedFiles(file) : file,
+    inactive: Object.keys(merged.services).filter((name) => !Object.hasOwn(file.services, name)),
+    remarks: loader.remarks,
+    variables: loader.shared.variables,
+  };
 }
 
 /** State that all files share, including included ones. */
@@ -112,6 +134,7 @@ interface Shared {
   readonly expansion: Expansion;
   /** Number of included files so far. */
   included: number;
+  rules: Rules;
 }
 
 class Loader {
@@ -140,6 +163,7 @@ class Loader {
         variables: new Map(),
         expansion: new Expansion(),
         included: 0,
+        rules: options.rules ?? "swarm",
       };
     this.#trail = trail;
   }
@@ -151,15 +175,26 @@ class Loader {
    */
   async readAll(texts: readonly ComposeText[], cleared: readonly Path[] = []): Promise<StackFile> {
     const sources = texts.map(({ name, text }) => this.#source(name, text));
+    if (this.#trail.length === 0) { for (const source of sources) this.#takeRules(source); }
     let merged: StackFile | undefined;
     for (const [i, source] of sources.entries()) {
       // Before reading a compose file, drop the keys that a later file resets. Otherwise a file
       // named under such a key, for example under `env_file`, would still be opened.
       const later = [...sources.slice(i + 1).flatMap((one) => one.cleared), ...cleared];
       const file = await this.#read({ ...source, root: withoutPaths(source.root, later) }, later);
-      merged = merged ? mergeFiles([withoutPaths(merged, source.cleared), file]) : file;
+      const merge = this.shared.rules === "compose" ? mergeComposeFiles : mergeFiles;
+      merged = merged ? merge([withoutPaths(merged, source.cleared), file]) : file;
     }
     return withSourceFolders(merged!, this.#options.places.folder);
+  }
+
+  #takeRules(source: Source): void {
+    const at = new Cursor(source, [], source.root, this.remarks).child(RULES_KEY);
+    if (at.isNull) return;
+    const word = at.text();
+    this.shared.rules = word === "compose" || word === "swarm"
+      ? word
+      : at.fail("must be compose or swarm");
   }
 
   async #read(source: Source, later: readonly Path[]): Promise<StackFile> {
@@ -178,6 +213,7 @@ class Loader {
       at.expandsTo("services", 1);
       const entry = await this.#service(at, places, [`${name} ${service}`]);
       services[service] = await this.#withEnvironment(withoutPaths(entry, within(at, later)));
+      services[service] = await withSettingFiles(at, services[service], this.#options);
       at.expandsTo("characters", JSON.stringify(services[service]).length);
     }
     const file: StackFile = {
@@ -235,7 +271,9 @@ class Loader {
     const own = new Map<string, string>();
     const both: Lookup = (key) => lookup(key) ?? own.get(key);
     const read = (path: string, text: string) => {
-      for (const [key, value] of parseDotEnv(path, text, both)) own.set(key, value);
+      for (
+        const [key, value] of parseDotEnv(path, text, both, undefined, { rules: this.shared.rules })
+      ) own.set(key, value);
     };
     for (const path of envFiles ?? []) read(path, await this.#text(at, path));
     if (envFiles) return both;
@@ -330,7 +368,8 @@ class Loader {
     const extension = at.child("extends");
     if (extension.isNull) return own;
     const base = await this.#extendedService(extension, places, trail);
-    return mergeServices(withoutPaths(base, within(at, at.source.cleared)), own);
+    const merge = this.shared.rules === "compose" ? mergeComposeServices : mergeServices;
+    return merge(withoutPaths(base, within(at, at.source.cleared)), own);
   }
 
   async #extendedService(at: Cursor, places: Places, trail: readonly string[]) {
@@ -393,6 +432,15 @@ class Loader {
         return this.#named.get(file)!.fail(`${path} cannot be read: ${messageOf(error)}`);
       }
       this.#named.get(file)!.expandsTo("characters", text.length);
+      if (this.shared.rules === "compose" && !file.raw) {
+        const known: Lookup = (name) => lookup(name) ?? entry.environment?.[name] ?? undefined;
+        const values = parseDotEnv(path, text, known, (name) => this.unset.add(name), {
+          rules: "compose",
+          earlier: all,
+        });
+        for (const [name, value] of values) all[name] = value;
+        continue;
+      }
       const kept = file.raw ? [] : readDifferently(text);
       if (kept.length > 0) this.#keptAsWritten(file, kept);
       for (const [name, value] of parseEnvFile(path, text, lookup)) all[name] = value;
@@ -426,8 +474,8 @@ function holds(root: Value, path: Path): boolean {
 
 function checkVersion(at: Cursor): string {
   const text = typeof at.value === "number" ? String(at.value) : at.text();
-  if (!/^3(\.([0-9]|1[0-3]))?$/.test(text)) {
-    at.fail(`version "${text}" is not supported: write 3 to 3.13, or leave the line out`);
+  if (!/^[23](\.\d+)*$/.test(text)) {
+    at.fail(`version "${text}" is not supported: write 2.x or 3.x, or leave the line out`);
   }
   return text;
 }

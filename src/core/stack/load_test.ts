@@ -23,7 +23,7 @@ Deno.test("mistakes are reported with file, line, column and a solution", async 
       web("    imagee: y"),
       /^a\.yml:4:5: services\.web\.imagee: unknown key; did you mean image\?$/,
     ],
-    [web("    mem_limit: 1g"), /^a\.yml:4:5: .*deploy\.resources\.limits$/],
+    [web("    pre_start: []"), /^a\.yml:4:5: .*service_completed_successfully$/],
     [web("    volumes_from: [y]"), /a\.yml:4:5: services\.web\.volumes_from: /],
     [
       web("    ports: ['80:80', nope]"),
@@ -65,7 +65,7 @@ Deno.test("mistakes are reported with file, line, column and a solution", async 
     ["secrets: {s: {}}", /has no content/],
     ["secrets: {s: {file: a, environment: B}}", /has file and environment/],
     ["volumes: {n: {external: true, driver: x}}", /driver: does not go with external: true/],
-    ["version: '2.4'", /^a\.yml:1:1: version: version "2\.4" is not supported/],
+    ["version: '1'", /^a\.yml:1:1: version: version "1" is not supported/],
     ["include: [b.yml]", /^a\.yml:1:11: include\[0\]: \/work\/b\.yml cannot be read/],
     ["include: [{folder: x}]", /include\[0\]\.folder: unknown key/],
     ["include: [{env_file: x}]", /include\[0\]: names no path/],
@@ -228,25 +228,9 @@ Deno.test("a service that runs an image which another service builds gets the bu
 
 Deno.test("keys without a meaning on a cluster cause a remark with their place", async () => {
   const volumes = "volumes: {d: {x-cluster-spec: {}}}";
-  const { remarks } = await load(
-    web(`    attach: true\n    container_name: w\n    ipc: host\n    x-own: 1\n${volumes}`),
-  );
-  deepStrictEqual([...remarks.unsupported], [
-    ["attach", ["a.yml:4:5"]],
-    ["ipc", ["a.yml:6:5"]],
-    ["x-cluster-spec", ["a.yml:8:15"]],
-  ]);
-  match(remarks.notes.join(), /^a\.yml:5:5: services\.web\.container_name: ignored: /);
-});
-
-Deno.test("restart: no causes a remark, except with a restart policy and in jobs", async () => {
-  const remark = async (deploy: string) => {
-    const { remarks } = await load(web(`    restart: "no"\n    deploy: {${deploy}}`));
-    return remarks.notes.join();
-  };
-  match(await remark("replicas: 1"), /^a\.yml:4:5: services\.web\.restart: "no" has no effect/);
-  strictEqual(await remark("restart_policy: {condition: none}"), "");
-  strictEqual(await remark("mode: replicated-job"), "");
+  const { remarks } = await load(web(`    attach: true\n    x-own: 1\n${volumes}`));
+  deepStrictEqual([...remarks.unsupported], [["x-cluster-spec", ["a.yml:6:15"]]]);
+  match(remarks.notes.join(), /^a\.yml:4:5: services\.web\.attach: ignored: /);
 });
 
 Deno.test("stack config reads back as the same stack", async () => {
@@ -577,6 +561,6 @@ Deno.test("privileged and devices become the labels that request them", async ()
     await refusal(web("    devices: [fuse]")),
     /^a\.yml:4:15: services\.web\.devices\[0\]: .*write it as/,
   );
-  match(await refusal(web("    devices: ['vendor.com/gpu=all']")), /devices\[0\]: .*write it as/);
+  match(await refusal(web("    devices: ['vendor.com/gpu']")), /devices\[0\]: .*write it as/);
   match(await refusal(web("    devices: ['/dev/a,/dev/b']")), /devices\[0\]: .*comma/);
 });

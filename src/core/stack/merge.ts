@@ -32,6 +32,8 @@ type Rule<K extends keyof ServiceEntry> = (
  * How the keys of a service are merged. Without a rule, the later value replaces the earlier one.
  */
 const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
+  annotations: spread,
+  blkio_config: spread,
   build: ({ dockerfile, dockerfile_inline, ...base }, over) => ({
     // A file has either `dockerfile` or `dockerfile_inline`. If a later file has one of them,
     // neither is taken from the earlier file.
@@ -51,16 +53,22 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
   configs: byKey((use: FileUse) => use.source),
   depends_on: spread,
   deploy: mergeDeploy,
-  devices: byKey((device: string) => device.split(":")[1] ?? ""),
+  device_cgroup_rules: union,
+  devices: byKey((device: string) => device.startsWith("/") ? device.split(":")[1]! : device),
   dns: append,
   dns_opt: append,
   dns_search: append,
   env_file: append,
   environment: spread,
+  external_links: append,
+  expose: union,
   extra_hosts: append,
+  gpus: append,
   group_add: append,
   healthcheck: spread,
+  label_file: append,
   labels: spread,
+  links: append,
   logging: (base, over) =>
     over.driver === undefined || base.driver === undefined || base.driver === over.driver
       ? { ...base, ...over, options: { ...base.options, ...over.options } }
@@ -68,16 +76,17 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
   networks: (base, over) => mergeMaps(base, over, spread),
   // A published port maps to only one target, so the published port is the merge key. For entries
   // without a published port, the target is the key.
-  ports: byKey((port: Port) =>
-    port.published === undefined
-      ? `target ${port.target}/${port.protocol}`
-      : `${port.published}/${port.protocol}`
-  ),
+  ports: mergePorts,
+  post_start: append,
+  pre_stop: append,
   secrets: byKey((use: FileUse) => use.source),
+  security_opt: append,
+  storage_opt: spread,
   sysctls: spread,
   tmpfs: byKey((text: string) => text.split(":", 1)[0] ?? ""),
   ulimits: spread,
   volumes: byKey((use: VolumeUse) => use.target ?? ""),
+  volumes_from: byKey((text: string) => text.replace(/:r[ow]$/, "")),
 };
 
 /**
@@ -106,6 +115,16 @@ export function mergeServices(base: ServiceEntry, over: ServiceEntry): ServiceEn
     out[key] = before === undefined || rule === undefined ? value : rule(before, value);
   }
   return out as ServiceEntry;
+}
+
+/** The later file's entries for a port replace all earlier ones, whichever addresses they have. */
+function mergePorts(base: Port[], over: Port[]): Port[] {
+  const keyOf = ({ published, target, protocol }: Port): string =>
+    `${published ?? `target ${target}`}/${protocol}`;
+  const merged = new Map([...Map.groupBy(base, keyOf), ...Map.groupBy(over, keyOf)]);
+  return [...merged.values()].flatMap((same) =>
+    byKey((port: Port) => port.host_ip ?? "")([], same)
+  );
 }
 
 function mergeDeploy(base: Deploy, over: Deploy): Deploy {
@@ -157,6 +176,10 @@ function append<T>(base: readonly T[], over: readonly T[]): T[] {
   return [...base, ...over];
 }
 
+function union(base: readonly string[], over: readonly string[]): string[] {
+  return [...new Set([...base, ...over])];
+}
+
 function spread<T extends object>(base: T, over: T): T {
   return { ...base, ...over };
 }
@@ -173,7 +196,7 @@ function byKey<T>(keyOf: (item: T) => string): (base: T[], over: T[]) => T[] {
   };
 }
 
-function mergeMaps<T>(
+export function mergeMaps<T>(
   base: Readonly<Record<string, T>>,
   over: Readonly<Record<string, T>>,
   merge: (base: T, over: T) => T,

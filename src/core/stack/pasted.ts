@@ -1,10 +1,12 @@
 import { FleetError } from "../../base/errors.ts";
+import { withComposeRules } from "../../model/rules_line.ts";
 import { configText } from "./config_text.ts";
 import { desiredStack } from "./desired.ts";
 import type { DesiredStack } from "./desired.ts";
 import { loadStack } from "./load.ts";
 import type { ComposeText, LoadedStack } from "./load.ts";
 import { builtImage, nameOf, runsBuiltImage } from "./naming.ts";
+import { rulesEntry, rulesOf } from "./rules.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
 
 /**
@@ -107,7 +109,7 @@ export async function withoutSecretValues(stack: string, text: string): Promise<
     entry.content === undefined ? entry : { name: nameOf(stack, key, entry), external: true },
   ]));
   // Leave out top-level `x-` fields: they have no effect, and may contain a secret's value.
-  return asWritten(configText({ ...file, secrets, extensions: {} }));
+  return asWritten(configText({ ...file, secrets, extensions: rulesEntry(rulesOf(file)) }));
 }
 
 /**
@@ -122,8 +124,9 @@ export async function keptText(
 ): Promise<string> {
   const [only, ...more] = texts;
   if (only && more.length === 0) {
-    const alone = await readPasted(stack, only.text).catch(() => undefined);
-    if (alone && meaning(alone.desired) === meaning(desiredStack(stack, file))) return only.text;
+    const text = withComposeRules(only.text, rulesOf(file) === "compose");
+    const alone = await readPasted(stack, text).catch(() => undefined);
+    if (alone && meaning(alone.desired) === meaning(desiredStack(stack, file))) return text;
   }
   // Leave out the keys that depend on the file's folder or on the options of this deployment.
   const complete = (name: string, entry: ServiceEntry): ServiceEntry => {

@@ -1,14 +1,21 @@
 import type { ServiceSpec, TaskSpec } from "../../model/service_spec.ts";
+import { partOf } from "../../model/packed_files.ts";
 import { plainVolumes, withPlainVolumes } from "../../model/plain_volumes.ts";
+import { STACK_SIZE_LABEL } from "../../model/compose_labels.ts";
+import { rulesOfServices } from "./rules.ts";
+import { unnamedVolumes, withVolumes } from "./unnamed_volumes.ts";
 import { keepScaled } from "../../model/scaling.ts";
 import { isCronjob } from "../../model/schedule_labels.ts";
 import type { DesiredStack, NetworkRequest } from "./desired.ts";
 import { specDifferences } from "./differences.ts";
 import type { FieldChange } from "./differences.ts";
 import { IMAGE_LABEL, runsLabelledImage } from "./naming.ts";
+import { withStandIns } from "./engine_networks.ts";
+import { keepStopped } from "../../model/stopped.ts";
+import { settingsOf } from "../../model/container_settings.ts";
 
 /** When to ask the registry for the digest of an image. */
-export type ResolveImage = "always" | "changed" | "never";
+export type ResolveImage = "always" | "changed" | "never" | "as-compose";
 
 export interface ObservedService {
   readonly ID: string;
@@ -16,6 +23,8 @@ export interface ObservedService {
   readonly Spec: ServiceSpec;
   /** Number of tasks that should run now. */
   readonly tasks: number;
+  /** Whether a task has failed, and the restart policy does not replace it. */
+  readonly hasFailed?: boolean;
 }
 
 /** The objects in the cluster that are relevant to the stack. */
@@ -23,6 +32,8 @@ export interface ObservedStack {
   readonly services: readonly ObservedService[];
   /** Names of all cluster networks. */
   readonly networks: ReadonlySet<string>;
+  /** Names of the networks that only the engine of the deploying node has. */
+  readonly engineNetworks?: ReadonlySet<string>;
   /** Maps each network's id to its name. Needed because stored specs refer to networks by id. */
   readonly networkNames: ReadonlyMap<string, string>;
   /** The planned action for each secret and config, keyed by `secret NAME` or `config NAME`. */
@@ -68,15 +79,22 @@ export interface StackPlan {
  * has these labels.
  */
 export function planStack(
-  desired: DesiredStack,
+  written: DesiredStack,
   observed: ObservedStack,
   resolveImage: ResolveImage,
   mark: Readonly<Record<string, string>> = {},
 ): StackPlan {
+  const desired = withStandIns(written, observed.networks, observed.engineNetworks);
   const isMarked = ({ Spec }: ObservedService) =>
     Object.entries(mark).every(([label, value]) => Spec.Labels?.[label] === value);
   const current = new Map(observed.services.map((service) => [service.Spec.Name ?? "", service]));
   const wanted = new Set(desired.services.map((spec) => spec.Name ?? ""));
+  const size = String(new Set([...wanted, ...current.keys()]).size);
+  const sizeLabel = (spec: ServiceSpec) => {
+    const now = current.get(spec.Name ?? "");
+    const value = now ? now.Spec.Labels?.[STACK_SIZE_LABEL] : size;
+    return value && rulesOfServices([spec]) === "compose" ? { [STACK_SIZE_LABEL]: value } : {};
+  };
   return {
     createNetworks: desired.networks.filter(({ Name }) => !observed.networks.has(Name)),
     files: desired.files.map(({ kind, name }) => ({
@@ -85,8 +103,9 @@ export function planStack(
       step: observed.files.get(`${kind} ${name}`) ?? "create",
     })),
     services: desired.services.map((spec) => {
-      const marked = { ...spec, Labels: { ...spec.Labels, ...mark } };
-      return planService(marked, current.get(spec.Name ?? ""), observed, resolveImage);
+      const marked = { ...spec, Labels: { ...spec.Labels, ...sizeLabel(spec), ...mark } };
+      const resolves = byPullPolicy(spec, resolveImage);
+      return planService(marked, current.get(spec.Name ?? ""), observed, resolves);
     }),
     gone: observed.services.filter((service) =>
       !wanted.has(service.Spec.Name ?? "") && isMarked(service)
@@ -102,6 +121,16 @@ export function planStack(
 export function pruneProblem(stack: string, { services, gone }: StackPlan): string | undefined {
   if (services.length > 0 || gone.length === 0) return undefined;
   return `no service of the file runs, so --prune would remove the whole stack: for that, use fleet stack rm ${stack}`;
+}
+
+/**
+ * A digest would make nodes pull although they have the image, so only `pull_policy: always` allows
+ * a lookup. `as-compose` is `changed`, except for services with that policy.
+ */
+function byPullPolicy({ TaskTemplate }: ServiceSpec, asked: ResolveImage): ResolveImage {
+  const { pull_policy: policy } = settingsOf(TaskTemplate?.ContainerSpec);
+  if (policy === "missing" || policy === "never") return "never";
+  return asked === "as-compose" ? policy ?? "changed" : asked;
 }
 
 function planService(
@@ -153,12 +182,22 @@ export function withResolvedImage(
   return compared({ ...plan, spec: answered ? spec : plan.asItRuns ?? spec }, observed);
 }
 
+/** The plan for another spec of the same service. */
+export function withSpec(
+  plan: ServicePlan,
+  spec: ServiceSpec,
+  observed: ObservedStack,
+): ServicePlan {
+  return compared({ ...plan, spec }, observed);
+}
+
 function compared(plan: ServicePlan, observed: ObservedStack): ServicePlan {
   const { current, spec } = plan;
   if (!current) return plan;
   const changes = [
     ...specDifferences(byName(betweenRuns(current.Spec, spec), observed), byName(spec, observed)),
     ...rotated(spec, observed),
+    ...packedChanges(current.Spec, spec),
   ];
   const replaced = changes.some((change) => change.replaces);
   return {
@@ -181,11 +220,14 @@ const betweenRuns = (current: ServiceSpec, next: ServiceSpec): ServiceSpec =>
 
 /**
  * Copies values from the running service into the new spec, because the compose file does not
- * specify them: the counter of forced updates, the autoscaled number of replicas, the list of plain
- * volumes and, if `keepImage` is true, the running image.
+ * specify them: a stop, the counter of forced updates, the autoscaled number of replicas, the list
+ * of plain volumes, the unnamed volumes and, if `keepImage` is true, the running image.
  */
 function continued(file: ServiceSpec, current: ServiceSpec, keepImage: boolean): ServiceSpec {
-  const wanted = withPlainVolumes(keepScaled(file, current), plainVolumes(current.Labels));
+  const wanted = withPlainVolumes(
+    withVolumes(keepStopped(keepScaled(file, current), current), unnamedVolumes(current)),
+    plainVolumes(current.Labels),
+  );
   const [task, now] = [wanted.TaskTemplate ?? {}, current.TaskTemplate ?? {}];
   const platforms = now.Placement?.Platforms;
   const next: TaskSpec = { ...task, ForceUpdate: now.ForceUpdate ?? 0 };
@@ -227,7 +269,9 @@ function byName(spec: ServiceSpec, { networkNames, fileIds }: ObservedStack): Se
       ContainerSpec: {
         ...task.ContainerSpec,
         Privileges: { ...privileges, CredentialSpec: credentials },
-        Secrets: (task.ContainerSpec?.Secrets ?? []).map(({ SecretID, SecretName, ...rest }) => ({
+        Secrets: (task.ContainerSpec?.Secrets ?? []).filter(({ File }) => !partOf(File?.Name)).map((
+          { SecretID, SecretName, ...rest },
+        ) => ({
           ...rest,
           SecretName: versioned("secret", SecretName, SecretID),
         })),
@@ -238,6 +282,24 @@ function byName(spec: ServiceSpec, { networkNames, fileIds }: ObservedStack): Se
       },
     },
   };
+}
+
+/** The changes of the project's files that travel with a service. New content has a new name. */
+function packedChanges(before: ServiceSpec, after: ServiceSpec): FieldChange[] {
+  const namesOf = ({ TaskTemplate }: ServiceSpec) =>
+    new Map((TaskTemplate?.ContainerSpec?.Secrets ?? []).flatMap(({ File, SecretName }) => {
+      const found = partOf(File?.Name);
+      return found?.part === 0 ? [[found.target, SecretName] as const] : [];
+    }));
+  const [old, next] = [namesOf(before), namesOf(after)];
+  return [...new Set([...old.keys(), ...next.keys()])].sort()
+    .filter((target) => old.get(target) !== next.get(target))
+    .map((target) => ({
+      field: `mount ${target}`,
+      before: "",
+      after: next.has(target) ? "new content from the project" : "no longer sent",
+      replaces: true,
+    }));
 }
 
 function rotated(spec: ServiceSpec, observed: ObservedStack): FieldChange[] {

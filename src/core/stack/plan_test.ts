@@ -5,6 +5,7 @@ import { loadStack } from "./load.ts";
 import { planStack } from "./plan.ts";
 import type { FileStep, ObservedStack, ResolveImage } from "./plan.ts";
 import { planLines } from "./plan_text.ts";
+import { resumedSpec, withStop } from "../../model/stopped.ts";
 
 async function desired(text: string) {
   const { file } = await loadStack([{ name: "a.yml", text }], {
@@ -273,4 +274,17 @@ Deno.test("the replicas of a run by swarm-cronjob's labels do not count as a cha
   deepStrictEqual([next!.step, next!.spec.Mode], ["update", { Replicated: { Replicas: 0 } }]);
   const other = planStack(await desired(text("x:1", "other")), ran, "never");
   strictEqual(planLines(other, false).some((line) => /1 replicas/.test(line)), true);
+});
+
+Deno.test("a stopped service gets the file's changes, and stays stopped", async () => {
+  const observed = deployed((await desired(BASE)).services.map(withStop));
+  const plan = async (text: string) => planStack(await desired(text), observed, "never").services;
+  deepStrictEqual((await plan(BASE)).map(({ step }) => step), ["none", "none"]);
+  const changed = await plan(
+    BASE.replace("nginx:1", "nginx:2").replace("replicas: 3", "replicas: 5"),
+  );
+  const { spec } = changed.find(({ name }) => name === "shop_web")!;
+  strictEqual(spec.TaskTemplate?.ContainerSpec?.Image, "nginx:2");
+  strictEqual(spec.Mode?.Replicated?.Replicas, 0);
+  strictEqual(resumedSpec(spec)?.Mode?.Replicated?.Replicas, 5);
 });

@@ -1,5 +1,6 @@
 import type { FieldChange } from "./differences.ts";
 import type { ServicePlan, StackPlan } from "./plan.ts";
+import { newKeyLines } from "./new_keys.ts";
 
 /**
  * Describes a deployment plan, with one line per service, per other changed object, and per changed
@@ -32,7 +33,7 @@ function serviceLines({ name, step, changes, replaces }: ServicePlan): string[] 
   const head = replaces > 0
     ? `service ${name}: replaces ${tasks} because of ${why.join(", ")}`
     : `service ${name}: changes in place`;
-  return [head, ...changes.map(changeLine)];
+  return [head, ...changes.map(changeLine), ...newKeyLines(changes)];
 }
 
 function changeLine({ field, before, after }: FieldChange): string {

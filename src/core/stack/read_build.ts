@@ -4,37 +4,39 @@ import { absolutePath } from "./paths.ts";
 import type { Places } from "./paths.ts";
 import { readHosts, readPairs, readTexts } from "./read_texts.ts";
 import type { Build } from "./stack_file.ts";
+import { readUlimits } from "./read_ulimits.ts";
 
 const KEYS = {
   known: [
     "additional_contexts",
     "args",
     "cache_from",
+    "cache_to",
     "context",
     "dockerfile",
     "dockerfile_inline",
+    "entitlements",
     "extra_hosts",
     "labels",
     "network",
     "no_cache",
+    "no_cache_filter",
     "platforms",
+    "privileged",
+    "provenance",
     "pull",
+    "sbom",
     "secrets",
     "shm_size",
     "ssh",
-    "target",
-  ],
-  unsupported: [
-    "cache_to",
-    "entitlements",
-    "isolation",
-    "privileged",
-    "provenance",
-    "sbom",
     "tags",
+    "target",
     "ulimits",
   ],
+  ignored: { isolation: "engines apply it only on Windows" },
 };
+
+const SET_BY_MOUNT = "set it in the Dockerfile, with RUN --mount=type=secret";
 
 /** Matches remote build contexts (URLs and Git addresses), which the builder fetches itself. */
 const REMOTE = /^(?:[a-z][a-z0-9+.-]*:\/\/|git@|github\.com\/)/;
@@ -69,7 +71,20 @@ export function readBuild(at: Cursor, places: Places): Build {
       case "labels":
         out.labels = readTexts(value);
         break;
+      case "no_cache_filter":
+        out[key] = value.stringOrList();
+        break;
+      case "provenance":
+      case "sbom":
+        if (value.scalar() !== "false") out[key] = value.scalar();
+        break;
+      case "ulimits":
+        out.ulimits = readUlimits(value);
+        break;
       case "cache_from":
+      case "cache_to":
+      case "entitlements":
+      case "tags":
       case "platforms":
         out[key] = value.strings();
         break;
@@ -77,6 +92,7 @@ export function readBuild(at: Cursor, places: Places): Build {
         out.extra_hosts = readHosts(value);
         break;
       case "no_cache":
+      case "privileged":
       case "pull":
         out[key] = value.boolean();
         break;
@@ -88,7 +104,7 @@ export function readBuild(at: Cursor, places: Places): Build {
           if (!item.isMap) return { source: item.text() };
           const entries = checkedEntries(item, {
             known: ["source", "target"],
-            unsupported: ["gid", "mode", "uid"],
+            ignored: { gid: SET_BY_MOUNT, mode: SET_BY_MOUNT, uid: SET_BY_MOUNT },
           });
           const parts = Object.fromEntries(entries.map(([name, text]) => [name, text.text()]));
           return parts as { source: string; target?: string };

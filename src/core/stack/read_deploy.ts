@@ -2,6 +2,7 @@ import type { Cursor } from "./cursor.ts";
 import { checkedEntries, DEPLOY_KEYS } from "./keys.ts";
 import { readTexts } from "./read_texts.ts";
 import type { Deploy, Rollout } from "./stack_file.ts";
+import { readReservedDevices } from "./read_device_requests.ts";
 
 const MODES = ["replicated", "global", "replicated-job", "global-job"];
 
@@ -78,10 +79,11 @@ function readResources(at: Cursor): NonNullable<Deploy["resources"]> {
       continue;
     }
     const kept: NonNullable<typeof out.reservations> = {};
-    const keys = { known: ["cpus", "generic_resources", "memory"], unsupported: ["devices"] };
+    const keys = { known: ["cpus", "devices", "generic_resources", "memory"] };
     for (const [name, each] of checkedEntries(value, keys)) {
       if (name === "cpus") kept.cpus = each.nanoCpus();
       else if (name === "memory") kept.memory = each.bytes();
+      else if (name === "devices") kept.devices = readReservedDevices(each);
       else kept.generic_resources = each.items().map(readGenericResource);
     }
     out.reservations = kept;

@@ -1,5 +1,5 @@
-import { shellWords } from "../../base/shell_words.ts";
 import { deviceText, parseDevice } from "../../model/host_access.ts";
+import { isCdiName } from "../../model/equipment.ts";
 import { CONDITIONS } from "../../model/dependencies.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Cursor } from "./cursor.ts";
@@ -9,22 +9,23 @@ import type { Places } from "./paths.ts";
 import { readBuild } from "./read_build.ts";
 import { readDeploy } from "./read_deploy.ts";
 import { readPorts } from "./read_ports.ts";
-import { readHosts, readPairs, readTexts } from "./read_texts.ts";
+import { readSetting } from "./read_settings.ts";
+import { readUlimits } from "./read_ulimits.ts";
+import { readCommand, readHosts, readPairs, readTexts } from "./read_texts.ts";
 import { readVolumes } from "./read_volumes.ts";
 import type { Dependency, EnvFile, FileUse, Healthcheck, ServiceEntry } from "./stack_file.ts";
+import { readLinks, readNetworks, readOption } from "./read_networks.ts";
 
 /** Reads one service into its long form, without `extends`. @throws FleetError invalid */
 export function readService(at: Cursor, places: Places): ServiceEntry {
   const out: ServiceEntry = {};
-  let platform: Cursor | undefined;
   for (const [key, value] of checkedEntries(at, SERVICE_KEYS)) {
-    if (key === "platform") platform = value;
+    const setting = readSetting(key, value, places);
+    if (setting) Object.assign(out, setting);
     else readKey(out, key as keyof ServiceEntry | "extends" | "scale", value, places);
   }
-  // As in Compose, `platform` sets the platform for which an image is built. Without `build` it has
-  // no effect: the image itself determines which nodes can run it.
-  if (platform && !out.build) platform.unsupported();
-  else if (platform && platform.text() !== "") out.build!.platforms ??= [platform.text()];
+  // As in Compose, `platform` sets the platform for which an image is built.
+  if (out.platform && out.build) out.build.platforms ??= [out.platform];
   return out;
 }
 
@@ -57,6 +58,7 @@ function readKey(
     case "dns_opt":
     case "group_add":
     case "profiles":
+    case "volumes_from":
       out[key] = at.strings();
       break;
     case "dns":
@@ -74,12 +76,17 @@ function readKey(
     case "privileged":
     case "read_only":
     case "stdin_open":
+    case "use_api_socket":
     case "tty":
       out[key] = at.boolean();
       break;
+    case "container_name":
     case "hostname":
     case "image":
+    case "ipc":
     case "isolation":
+    case "network_mode":
+    case "pid":
     case "stop_signal":
     case "user":
     case "working_dir":
@@ -113,6 +120,13 @@ function readKey(
     case "networks":
       out.networks = readNetworks(at);
       break;
+    case "links":
+    case "external_links":
+      out[key] = readLinks(at);
+      break;
+    case "mac_address":
+      out[key] = readOption(key, at);
+      break;
     case "depends_on":
       out.depends_on = readDependencies(at);
       break;
@@ -133,18 +147,6 @@ function readKey(
       break;
     case "extends":
       break;
-  }
-}
-
-/** Reads a command. A string is split into words by shell rules, without running a shell. */
-function readCommand(at: Cursor): string[] {
-  if (at.isList) return at.strings();
-  const line = at.text();
-  try {
-    return shellWords(line);
-  } catch (error) {
-    // A command can contain a password.
-    return at.fail(messageOf(error).replace(`"${line}"`, "the command"));
   }
 }
 
@@ -174,8 +176,10 @@ function readDevice(at: Cursor): string {
         .map(([key, value]) => [key, value.text()]),
     );
     const source = parts.get("source") ?? "";
+    if (isCdiName(source)) return source;
     text = [source, parts.get("target") ?? source, parts.get("permissions") ?? "rwm"].join(":");
   } else text = at.text();
+  if (isCdiName(text)) return text;
   if (text.includes(",")) at.fail(`device "${text}": it must not contain a comma`);
   try {
     return deviceText(parseDevice(text));
@@ -210,34 +214,6 @@ function readFileUse(at: Cursor): FileUse {
   return use;
 }
 
-function readNetworks(at: Cursor): NonNullable<ServiceEntry["networks"]> {
-  const out: NonNullable<ServiceEntry["networks"]> = {};
-  if (at.isList) {
-    for (const name of at.strings()) out[name] = {};
-    return out;
-  }
-  for (const [name, use] of at.entries()) {
-    out[name] = {};
-    const keys = {
-      known: ["aliases", "driver_opts"],
-      unsupported: [
-        "gw_priority",
-        "interface_name",
-        "ipv4_address",
-        "ipv6_address",
-        "link_local_ips",
-        "mac_address",
-        "priority",
-      ],
-    };
-    for (const [key, value] of checkedEntries(use, keys)) {
-      if (key === "aliases") out[name].aliases = value.strings();
-      else out[name].driver_opts = readTexts(value);
-    }
-  }
-  return out;
-}
-
 function readDependencies(at: Cursor): Record<string, Dependency> {
   const out: Record<string, Dependency> = {};
   if (at.isList) {
@@ -246,10 +222,11 @@ function readDependencies(at: Cursor): Record<string, Dependency> {
   }
   for (const [name, each] of at.entries()) {
     const dependency: Dependency = { condition: "service_started", required: true };
-    const keys = { known: ["condition", "required"], unsupported: ["restart"] };
+    const keys = { known: ["condition", "required", "restart"] };
     for (const [key, value] of checkedEntries(each, keys)) {
       if (key === "condition") dependency.condition = value.word(...CONDITIONS);
-      else dependency.required = value.boolean();
+      else if (key === "required") dependency.required = value.boolean();
+      else if (value.boolean()) dependency.restart = true;
     }
     out[name] = dependency;
   }
@@ -291,21 +268,6 @@ function readLogging(at: Cursor): NonNullable<ServiceEntry["logging"]> {
   for (const [key, value] of checkedEntries(at, { known: ["driver", "options"] })) {
     if (key === "driver") out.driver = value.text();
     else out.options = readTexts(value);
-  }
-  return out;
-}
-
-function readUlimits(at: Cursor): NonNullable<ServiceEntry["ulimits"]> {
-  const out: NonNullable<ServiceEntry["ulimits"]> = {};
-  for (const [name, value] of at.entries()) {
-    if (!value.isMap) {
-      const limit = value.integer(-1);
-      out[name] = { soft: limit, hard: limit };
-      continue;
-    }
-    const [soft, hard] = [value.child("soft"), value.child("hard")];
-    checkedEntries(value, { known: ["hard", "soft"] });
-    out[name] = { soft: soft.integer(-1), hard: hard.integer(-1) };
   }
   return out;
 }

@@ -1,3 +1,5 @@
+import { messageOf } from "../../base/errors.ts";
+import { shellWords } from "../../base/shell_words.ts";
 import type { Cursor } from "./cursor.ts";
 
 /**
@@ -38,4 +40,16 @@ export function readHosts(at: Cursor): string[] {
     const address = text.slice(cut + 1).replace(/^\[(.*)\]$/, "$1");
     return `${text.slice(0, cut)}:${address}`;
   });
+}
+
+/** Reads a command. A string is split into words by shell rules, without running a shell. */
+export function readCommand(at: Cursor): string[] {
+  if (at.isList) return at.strings();
+  const line = at.text();
+  try {
+    return shellWords(line);
+  } catch (error) {
+    // A command can contain a password.
+    return at.fail(messageOf(error).replace(`"${line}"`, "the command"));
+  }
 }

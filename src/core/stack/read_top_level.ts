@@ -20,6 +20,9 @@ export function readNetwork(at: Cursor): NetworkEntry {
       case "external":
         readExternal(out, at, value);
         break;
+      case "enable_ipv4":
+        if (!value.boolean()) value.fail("a cluster network always has IPv4: remove this key");
+        break;
       case "ipam":
         out.ipam = readIpam(value);
         break;
@@ -50,11 +53,11 @@ function readIpam(at: Cursor): NonNullable<NetworkEntry["ipam"]> {
   const out: NonNullable<NetworkEntry["ipam"]> = {};
   for (
     const [key, value] of checkedEntries(at, {
-      known: ["config", "driver"],
-      unsupported: ["options"],
+      known: ["config", "driver", "options"],
     })
   ) {
     if (key === "driver") out.driver = value.text();
+    else if (key === "options") out.options = readTexts(value);
     else {
       out.config = value.items().map((item) => {
         const config: NonNullable<typeof out.config>[number] = {};

@@ -1,10 +1,14 @@
 import type { Cursor } from "./cursor.ts";
+import { readTexts } from "./read_texts.ts";
 import { checkedEntries } from "./keys.ts";
 import { absolutePath, DRIVE } from "./paths.ts";
 import type { Places } from "./paths.ts";
 import type { VolumeUse } from "./stack_file.ts";
 
+/** These change nothing on Linux. The engine labels a volume for SELinux by itself. */
+const NEEDLESS = ["rw", "z", "Z", "cached", "delegated", "consistent"];
 const TYPES = ["bind", "cluster", "image", "npipe", "tmpfs", "volume"];
+const RECURSIONS = ["enabled", "disabled", "writable", "readonly"];
 const PROPAGATIONS = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];
 
 /** Reads a service's `volumes`; paths on the host become absolute. @throws FleetError invalid */
@@ -16,6 +20,14 @@ export function readVolumes(at: Cursor, places: Places): VolumeUse[] {
     if (type === "bind" && source === undefined) item.fail("type bind needs a source");
     if (type !== "bind") return use;
     const path = absolutePath(source!, places);
+    const before = at.remarks.binds?.get(path);
+    (at.remarks.binds ??= new Map()).set(path, {
+      isRelative: before?.isRelative || !/^[/~]/.test(source!),
+      isShort: before?.isShort || !item.isMap,
+    });
+    if (use.bind?.selinux && !["enabled", undefined].includes(use.bind.recursive)) {
+      item.fail("the engine cannot combine selinux with recursive: leave one out");
+    }
     return DRIVE.test(path) || source!.startsWith("\\\\")
       ? windowsPath(item, source!)
       : { ...use, source: path };
@@ -67,14 +79,17 @@ function readLong(at: Cursor): VolumeUse {
 
 function readOptions(use: VolumeUse, kind: string, at: Cursor): void {
   const known = {
-    bind: { known: ["create_host_path", "propagation"], unsupported: ["recursive", "selinux"] },
-    volume: { known: ["nocopy", "subpath"], unsupported: ["labels"] },
+    bind: { known: ["create_host_path", "propagation", "recursive", "selinux"] },
+    volume: { known: ["labels", "nocopy", "subpath"] },
     tmpfs: { known: ["mode", "size"] },
     image: { known: ["subpath"] },
   }[kind]!;
-  const options: Record<string, string | number | boolean> = {};
+  const options: Record<string, unknown> = {};
   for (const [key, value] of checkedEntries(at, known)) {
     if (key === "propagation") options[key] = value.word(...PROPAGATIONS);
+    else if (key === "recursive") options[key] = value.word(...RECURSIONS);
+    else if (key === "selinux") options[key] = value.word("z", "Z");
+    else if (key === "labels") options[key] = readTexts(value);
     else if (key === "subpath") options[key] = value.text();
     else if (key === "size") options[key] = value.bytes();
     else if (key === "mode") options[key] = value.mode();
@@ -104,8 +119,9 @@ function readShort(at: Cursor): VolumeUse {
   for (const option of options === "" ? [] : options.split(",")) {
     if (option === "ro") use.read_only = true;
     else if (option === "nocopy") use.volume = { nocopy: true };
-    else if (PROPAGATIONS.includes(option)) use.bind = { propagation: option };
-    else if (!["rw", "z", "Z"].includes(option)) at.note(`the option "${option}" is ignored`);
+    else if (PROPAGATIONS.includes(option)) use.bind = { ...use.bind, propagation: option };
+    else if (bind && ["z", "Z"].includes(option)) use.bind = { ...use.bind, selinux: option };
+    else if (!NEEDLESS.includes(option)) at.note(`the option "${option}" is ignored`);
   }
   return use;
 }

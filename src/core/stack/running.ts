@@ -5,6 +5,10 @@ import { stackVersionOf } from "../../model/stack_version.ts";
 import { exportStack } from "./export.ts";
 import { STACK_LABEL } from "./naming.ts";
 import type { NetworkEntry, StackFile } from "./stack_file.ts";
+import { EXTERNAL_DRIVER, KEPT_FOR, LAN_DRIVERS } from "../../model/node_networks.ts";
+import { hasFixedAddress } from "../../model/endpoint_options.ts";
+import type { IPAMConfig } from "../../model/network.ts";
+import { dropEmpty } from "./convert_service.ts";
 
 /** A network as Docker's API shows it. */
 export interface ShownNetwork {
@@ -13,6 +17,7 @@ export interface ShownNetwork {
   readonly Driver?: string;
   readonly Internal?: boolean;
   readonly Attachable?: boolean;
+  readonly IPAM?: { readonly Config?: readonly IPAMConfig[] | null };
   readonly EnableIPv6?: boolean;
   readonly Labels?: Readonly<Record<string, string>> | null;
   readonly Options?: Readonly<Record<string, string>> | null;
@@ -30,12 +35,23 @@ export function runningFile(
     readonly configs: readonly ConfigSpec[];
   },
 ): StackFile {
-  const names = new Map(networks.map(({ Id, Name }) => [Id, Name]));
+  const names = new Map(
+    networks.map((
+      { Id, Name, Driver, Options },
+    ) => [Id, Driver === EXTERNAL_DRIVER ? Options?.["name"] ?? Name : Name]),
+  );
+  const fixed = new Set(
+    services.flatMap(({ TaskTemplate }) => TaskTemplate?.Networks ?? []).filter((use) =>
+      hasFixedAddress({ Networks: [use] })
+    ).map(({ Target }) => Target),
+  );
   return exportStack(stack, {
     services: services.map((spec) => withNames(spec, names))
       .sort((a, b) => (a.Name ?? "") < (b.Name ?? "") ? -1 : 1),
     networks: Object.fromEntries(
-      networks.map((network) => [network.Name, networkEntry(stack, network)]),
+      networks.map((
+        network,
+      ) => [network.Name, networkEntry(stack, network, fixed.has(network.Id))]),
     ),
     configs: Object.fromEntries(configs.flatMap(({ Name = "", Labels, Data = "", Templating }) => {
       const content = stackVersionOf(Labels) === undefined ? textOf(Data) : undefined;
@@ -55,18 +71,34 @@ function withNames(spec: ServiceSpec, names: ReadonlyMap<string, string>): Servi
   return networks ? { ...spec, TaskTemplate: { ...spec.TaskTemplate, Networks: networks } } : spec;
 }
 
-function networkEntry(stack: string, network: ShownNetwork): NetworkEntry {
+function networkEntry(stack: string, network: ShownNetwork, hasFixed: boolean): NetworkEntry {
   const { [STACK_LABEL]: owner, ...labels } = network.Labels ?? {};
   if (owner !== stack) return { external: true };
   const options = Object.entries(network.Options ?? {})
     .filter(([key]) => key !== "com.docker.network.driver.overlay.vxlanid_list");
   return {
     ...(network.Driver && network.Driver !== "overlay" ? { driver: network.Driver } : {}),
+    ...(hasFixed || LAN_DRIVERS.includes(network.Driver ?? "") ? { ipam: ipamOf(network) } : {}),
     ...(network.Internal ? { internal: true } : {}),
     ...(network.Attachable ? { attachable: true } : {}),
     ...(network.EnableIPv6 ? { enable_ipv6: true } : {}),
     ...(Object.keys(labels).length > 0 ? { labels } : {}),
     ...(options.length > 0 ? { driver_opts: Object.fromEntries(options) } : {}),
+  };
+}
+
+function ipamOf({ IPAM }: ShownNetwork): NonNullable<NetworkEntry["ipam"]> {
+  return {
+    config: (IPAM?.Config ?? []).map(({ Subnet, IPRange, Gateway, AuxiliaryAddresses = {} }) =>
+      dropEmpty({
+        subnet: Subnet,
+        ip_range: IPRange,
+        gateway: Gateway,
+        aux_addresses: Object.fromEntries(
+          Object.entries(AuxiliaryAddresses).filter(([name]) => !name.startsWith(KEPT_FOR)),
+        ),
+      })
+    ),
   };
 }
 

@@ -1,4 +1,5 @@
 import type { Condition } from "../../model/dependencies.ts";
+import type { ContainerSettings, DeviceRequest } from "../../model/container_settings.ts";
 
 /**
  * A compose file, or several merged ones, in the long form: short syntaxes are expanded, durations
@@ -39,18 +40,47 @@ export interface Build {
   pull?: boolean;
   shm_size?: number;
   ssh?: string[];
+  cache_to?: string[];
+  entitlements?: string[];
+  no_cache_filter?: string[];
+  privileged?: boolean;
+  provenance?: string;
+  sbom?: string;
+  tags?: string[];
+  ulimits?: Record<string, { soft: number; hard: number }>;
 }
 
-export interface ServiceEntry {
+/** Settings that have no key, or whose key has another form. */
+type Derived =
+  | "device_requests"
+  | "empty_entrypoint"
+  | "literal_environment"
+  | "pull_policy"
+  | "tmpfs";
+
+/** The keys of `read_settings.ts`. Their values are written to a file as they are. */
+export interface SettingKeys extends Omit<ContainerSettings, Derived> {
+  /** Whole CPUs. */
+  cpus?: number;
+  gpus?: DeviceRequest[];
+  /** Absolute paths. The loader moves their contents to `labels`. */
+  label_file?: string[];
+  mem_limit?: number;
+  pids_limit?: number;
+  pull_policy?: "always" | "build" | "missing" | "never";
+}
+
+export interface ServiceEntry extends SettingKeys {
   build?: Build;
   cap_add?: string[];
   cap_drop?: string[];
   command?: string[];
   configs?: FileUse[];
+  container_name?: string;
   credential_spec?: { config?: string; file?: string; registry?: string };
   depends_on?: Record<string, Dependency>;
   deploy?: Deploy;
-  /** `HOST:CONTAINER:PERMISSIONS`. */
+  /** `HOST:CONTAINER:PERMISSIONS`, or a CDI name. */
   devices?: string[];
   dns?: string[];
   dns_opt?: string[];
@@ -59,6 +89,7 @@ export interface ServiceEntry {
   env_file?: EnvFile[];
   /** null for a name without a value. */
   environment?: Record<string, string | null>;
+  external_links?: string[];
   /** `name:address`. */
   extra_hosts?: string[];
   group_add?: string[];
@@ -66,11 +97,17 @@ export interface ServiceEntry {
   hostname?: string;
   image?: string;
   init?: boolean;
+  ipc?: string;
   isolation?: string;
   labels?: Record<string, string>;
+  /** `SERVICE` or `SERVICE:ALIAS`. */
+  links?: string[];
+  mac_address?: string;
   logging?: { driver?: string; options?: Record<string, string> };
+  network_mode?: string;
   networks?: Record<string, NetworkUse>;
   oom_score_adj?: number;
+  pid?: string;
   ports?: Port[];
   privileged?: boolean;
   profiles?: string[];
@@ -84,8 +121,10 @@ export interface ServiceEntry {
   tmpfs?: string[];
   tty?: boolean;
   ulimits?: Record<string, { soft: number; hard: number }>;
+  use_api_socket?: boolean;
   user?: string;
   volumes?: VolumeUse[];
+  volumes_from?: string[];
   working_dir?: string;
   /** A fleet extension: the domain names at which browsers reach the service. */
   "x-domains"?: string[];
@@ -103,6 +142,8 @@ export interface EnvFile {
 
 export interface Dependency {
   condition: Condition;
+  /** A deployment that replaces the dependency's tasks also replaces this service's. */
+  restart?: true;
   required: boolean;
 }
 
@@ -126,12 +167,20 @@ export interface Healthcheck {
 
 export interface NetworkUse {
   aliases?: string[];
+  ipv4_address?: string;
+  ipv6_address?: string;
+  mac_address?: string;
+  link_local_ips?: string[];
+  interface_name?: string;
+  priority?: number;
+  gw_priority?: number;
   driver_opts?: Record<string, string>;
 }
 
 export interface Port {
   name?: string;
   mode: string;
+  host_ip?: string;
   target: number;
   published?: number;
   protocol: string;
@@ -143,8 +192,8 @@ export interface VolumeUse {
   target?: string;
   read_only?: boolean;
   consistency?: string;
-  bind?: { propagation?: string; create_host_path?: boolean };
-  volume?: { nocopy?: boolean; subpath?: string };
+  bind?: { propagation?: string; create_host_path?: boolean; recursive?: string; selinux?: string };
+  volume?: { nocopy?: boolean; subpath?: string; labels?: Texts };
   tmpfs?: { size?: number; mode?: number };
   image?: { subpath?: string };
 }
@@ -169,6 +218,7 @@ export interface Deploy {
     reservations?: {
       cpus?: number;
       memory?: number;
+      devices?: DeviceRequest[];
       generic_resources?: { kind: string; value: number }[];
     };
   };
@@ -183,6 +233,7 @@ export interface NetworkEntry {
   driver?: string;
   driver_opts?: Record<string, string>;
   ipam?: {
+    options?: Record<string, string>;
     driver?: string;
     config?: {
       subnet?: string;

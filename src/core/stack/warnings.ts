@@ -4,6 +4,7 @@ import { labelWarnings } from "../../model/label_warnings.ts";
 import { serviceWarnings } from "../../model/service_warnings.ts";
 import type { DesiredStack } from "./desired.ts";
 import type { StackPlan } from "./plan.ts";
+import { stopWarnings } from "../../model/stopped.ts";
 
 /**
  * The warnings of a stack's labels and data. Start-first is named for unchanged services too,
@@ -23,6 +24,7 @@ export function stackWarnings(
     ),
     ...services.flatMap(({ spec, current }) => [
       ...serviceWarnings(spec, { before: current?.Spec, policy }),
+      ...stopWarnings(spec),
       ...startFirstWarnings(spec, ["update", "rollback"]),
     ]),
   ];

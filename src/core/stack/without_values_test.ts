@@ -17,7 +17,7 @@ Deno.test("an error in a file of variables names the line, and never quotes it",
 
 Deno.test("errors do not quote commands, variables and broken YAML", async () => {
   const mistakes = [
-    "environment: {A: hunter2$}",
+    "environment: {A: 'hunter2${'}",
     "environment: [=hunter2]",
     "environment: A=hunter2",
     "command: login 'hunter2",

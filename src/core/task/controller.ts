@@ -1,6 +1,7 @@
 import type { ContainerStatus, Task } from "../../model/task.ts";
 import type { NodeDescription } from "../../model/node.ts";
 import type { PortConfig } from "../../model/service_spec.ts";
+import type { PoorHealth } from "../../model/task_health.ts";
 
 /** The result of a task's program. */
 export interface Exit {
@@ -28,6 +29,8 @@ export function exitSentence({ code, reason, interrupted }: Exit): string {
 export interface TaskFacts {
   readonly container?: ContainerStatus;
   readonly ports?: readonly PortConfig[];
+  /** Set if the container runs although it is not healthy. */
+  readonly health?: { readonly state: PoorHealth; readonly reason?: string };
 }
 
 /**
@@ -48,7 +51,7 @@ export interface Controller {
   start(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void>;
   /**
    * Resolves when the program has ended, for any reason. The `runs` callback receives the
-   * container's details when the wait begins, and again when `docker restart` changes them.
+   * container's details when the wait begins, and again when they change.
    */
   wait(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<Exit>;
   /**

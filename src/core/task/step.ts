@@ -5,6 +5,7 @@ import { INTERRUPTED } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import type { Controller, TaskFacts } from "./controller.ts";
 import { exitSentence, InterruptedError, TemporaryError } from "./controller.ts";
+import { HEALTH_MESSAGES, poorHealth } from "../../model/task_health.ts";
 
 /**
  * Advances a task by exactly one lifecycle step and returns its new status, or `undefined` when
@@ -36,14 +37,16 @@ export async function step(
 ): Promise<TaskStatus | undefined> {
   const state: TaskState = status.State;
   const { signal, now } = options;
+  const { Err: _, ...healthy } = status;
+  const base = poorHealth(status) ? { ...healthy, Message: "started" } : status;
   const next = (to: TaskState, message: string, more: Partial<TaskStatus> = {}): TaskStatus => ({
-    ...status,
+    ...base,
+    Message: message,
     ...more,
     State: to,
-    Message: message,
     Timestamp: timeText(now()),
   });
-  const runs = (facts: TaskFacts) => options.runs?.({ ...status, ...inStatus(facts) });
+  const runs = (facts: TaskFacts) => options.runs?.({ ...base, ...inStatus(facts) });
   if (isTerminal(state)) return undefined;
 
   if (compareStates(task.DesiredState, "shutdown") >= 0) {
@@ -121,8 +124,10 @@ async function factsOf(controller: Controller): Promise<Partial<TaskStatus>> {
   }
 }
 
-function inStatus({ container, ports }: TaskFacts): Partial<TaskStatus> {
+function inStatus({ container, ports, health }: TaskFacts): Partial<TaskStatus> {
   return {
+    ...(health ? { Message: HEALTH_MESSAGES[health.state] } : {}),
+    ...(health?.reason ? { Err: health.reason } : {}),
     ...(container ? { ContainerStatus: container } : {}),
     ...(ports ? { PortStatus: { Ports: ports } } : {}),
   };

@@ -6,6 +6,7 @@ import { addWeb } from "./core/web_assignments.ts";
 import { OwnProxy } from "./wiring/proxy.ts";
 import { domainTools } from "./wiring/tools.ts";
 import { startDomains } from "./leader/leader_domains.ts";
+import { PortWatch } from "./leader/port_watch.ts";
 import { problems } from "./core/problems.ts";
 import { domainRoutes } from "./routes/domains.ts";
 import { checkDomains, checkTakeOver } from "./routes/rights.ts";
@@ -24,6 +25,9 @@ export const domains: Feature<OwnProxy> = {
   open: (host) => new OwnProxy(host),
   ports: (own) => ({ beginProxy: (taskFolder) => own.begin(taskFolder) }),
   nodeCalls: (own) => own.calls(),
-  lead: (leader) => startDomains(leader.group, { ...leader, tools: domainTools }),
+  lead: (leader) => {
+    startDomains(leader.group, { ...leader, tools: domainTools });
+    leader.group.go("ports of domains", (signal) => new PortWatch(leader).run(signal));
+  },
   specChecks: [checkDomains, checkTakeOver],
 };

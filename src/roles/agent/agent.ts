@@ -190,6 +190,7 @@ export class Agent {
     if (proxy) group.go("web proxy", (signal) => proxy.run(signal));
     if (attached) group.go("attached containers", (signal) => attached(signal));
     group.wait().catch((error: unknown) => {
+      this.#options.logger.faults?.note("agent-part-ended", error);
       this.#options.logger.log("error", "the agent's loops ended", { error: messageOf(error) });
     });
   }

@@ -197,6 +197,7 @@ export class AttachedContainers {
 
   /** Logs a problem once, not at each check. */
   #tell(trouble: string): void {
+    if (trouble !== "") this.#options.logger.faults?.note("container-unchecked", trouble);
     if (trouble !== "" && trouble !== this.#trouble) {
       this.#options.logger.log(
         "warn",

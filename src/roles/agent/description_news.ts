@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Executor } from "../../core/task/controller.ts";
 import type { NodeDescription, TLSInfo } from "../../model/node.ts";
 import type { FromAgent } from "../../model/session.ts";
+import type { Logger } from "../../base/log.ts";
 
 /** How often the node's description is checked for changes, as in Docker. */
 const DESCRIBE_EVERY_MS = 20_000;
@@ -16,6 +17,7 @@ export interface OwnCertificate {
 interface DescriptionOptions {
   readonly executor: Pick<Executor, "describe">;
   readonly clock: Clock;
+  readonly logger?: Logger;
   readonly tls?: OwnCertificate;
 }
 
@@ -29,12 +31,18 @@ export class DescriptionNews {
 
   /** @throws if the engine does not answer */
   async current(signal: AbortSignal): Promise<NodeDescription> {
-    return this.#withTls(await this.#options.executor.describe(signal));
+    return this.#completed(await this.#options.executor.describe(signal));
   }
 
-  #withTls(description: NodeDescription): NodeDescription {
-    const { tls } = this.#options;
-    return tls ? { ...description, TLSInfo: tls.info() } : description;
+  #completed(description: NodeDescription): NodeDescription {
+    const { tls, logger } = this.#options;
+    const { Faults: _, ...rest } = description;
+    const Faults = logger?.faults?.listed() ?? {};
+    return {
+      ...rest,
+      ...(tls ? { TLSInfo: tls.info() } : {}),
+      ...(Object.keys(Faults).length > 0 ? { Faults } : {}),
+    };
   }
 
   /**
@@ -51,7 +59,7 @@ export class DescriptionNews {
     let known = told;
     let toldText = JSON.stringify(told);
     for (;;) {
-      const description = this.#withTls(known);
+      const description = this.#completed(known);
       const text = JSON.stringify(description);
       if (text !== toldText) {
         toldText = text;

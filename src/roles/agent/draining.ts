@@ -180,7 +180,9 @@ export class Draining {
 
 /** Whether the task can get traffic through a virtual address or a published port. */
 function isBalanced(task: Task): boolean {
-  return task.ServiceID !== undefined && (task.NetworksAttachments ?? []).length > 0;
+  // On these networks, the connections in a task's namespace are the host's or another service's.
+  return task.ServiceID !== undefined &&
+    (task.NetworksAttachments ?? []).some(({ Name }) => Name !== "host" && Name !== "none");
 }
 
 function drainMs({ ServiceAnnotations }: Task): number {

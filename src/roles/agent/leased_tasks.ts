@@ -98,6 +98,7 @@ class Guard implements Controller {
         await this.#inner.shutdown(signal, Math.max(0, killAtMs - clock.monotonic()));
         if (!wasStarting) break;
       } catch (error) {
+        logger.faults?.note("container-stuck", error);
         const fields = { task: this.#taskId, error: messageOf(error) };
         if (failures++ === 0) logger.log("warn", "cannot stop a task without a lease yet", fields);
       }

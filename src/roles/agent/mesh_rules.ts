@@ -12,6 +12,7 @@ import { nftRuleset } from "../../core/network/nftables/ruleset.ts";
 import type { MeshPorts } from "../../core/network/nftables/senders.ts";
 import { routedBridges } from "../../core/network/observed.ts";
 import type { ObservedState } from "../../core/network/observed.ts";
+import { nftIpv6Rules } from "../../core/network/nftables/ipv6.ts";
 
 /** The machine's nftables rules and IPVS; `src/adapters/network` implements them. */
 export interface RulesHost {
@@ -24,6 +25,8 @@ export interface RulesHost {
   applyRuleset(script: string, signal: AbortSignal): Promise<string>;
   /** Atomically applies a script that changes some of the rules. */
   patchRuleset(script: string, signal: AbortSignal): Promise<void>;
+  /** Applies the script for networks with IPv6, unless the kernel has it already. */
+  ensureIpv6Rules?(script: string, signal: AbortSignal): Promise<void>;
   /** A listing of fleet's rules for bridges; empty if there are none. */
   listBridgeRules?(signal: AbortSignal): Promise<string>;
   /**
@@ -117,6 +120,7 @@ export class MeshRules {
       await this.#host.applyIpvs(ipvs, signal);
     }
     const ruleset = await this.#applyRules(desired, observed, how, signal);
+    await this.#host.ensureIpv6Rules?.(nftIpv6Rules(desired), signal);
     await this.#shortenMemory(nftMemoryScript(desired), how.fresh || how.renew, signal);
     return { ruleset, ...(ipvs ? { ipvs } : {}) };
   }

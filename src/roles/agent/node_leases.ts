@@ -65,6 +65,7 @@ export class NodeLeases {
       try {
         part.start();
       } catch (error) {
+        this.#parts.logger.faults?.note("lease-unread", error);
         this.#parts.logger.log("error", "a lease was not resumed", { error: messageOf(error) });
       }
     }

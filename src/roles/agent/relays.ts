@@ -49,5 +49,5 @@ export function relayAll(
   return found;
 }
 
-const isNames = ({ protocol, published }: RelayedPort) =>
-  protocol === "tcp" && published === NAME_PORT;
+const isNames = ({ protocol, published, addresses }: RelayedPort) =>
+  protocol === "tcp" && published === NAME_PORT && !addresses;

@@ -51,6 +51,7 @@ export class StatusJournal {
       this.#unwritten.clear();
       this.#failing = false;
     } catch (error) {
+      this.#logger.faults?.note("state-unstored", error);
       if (!this.#failing) {
         this.#logger.log("error", "task states cannot be stored", { error: messageOf(error) });
       }

@@ -1,6 +1,10 @@
 import type { PublishedServer } from "../../core/network/balancing/balancer.ts";
 
-type Port = { readonly protocol: "tcp" | "udp" | "sctp"; readonly port: number };
+type Port = {
+  readonly protocol: "tcp" | "udp" | "sctp";
+  readonly port: number;
+  readonly addresses?: readonly string[];
+};
 
 /** The published ports that the mesh can and cannot serve. */
 export interface TakenLook {
@@ -52,11 +56,15 @@ export class TakenPorts {
     published: readonly PublishedServer[],
     audit: boolean,
   ): Promise<TakenLook> {
-    const asked = published.map(keyOf).join();
+    const asked = published.map((server) => [keyOf(server), server.addresses]).join();
     const again = (audit && published.length > 0) || this.#passing.size > 0;
     if (asked !== this.#known || again) {
       this.#found = published.length === 0 ? new Map() : await this.#users(
-        published.map(({ protocol, published: port }) => ({ protocol, port })),
+        published.map(({ protocol, published: port, addresses }) => ({
+          protocol,
+          port,
+          ...(addresses ? { addresses } : {}),
+        })),
       );
       const ofTasks = this.#found.size > 0 ? await this.#ofTasks() : new Set();
       this.#passing = new Set([...this.#found.keys()].filter((key) => ofTasks.has(key)));

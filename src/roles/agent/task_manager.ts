@@ -104,6 +104,7 @@ export class TaskManager {
         return;
       } catch (error) {
         if (signal.aborted) throw error;
+        logger.faults?.note("container-stuck", error);
         logger.log("warn", "cannot remove the task's container yet", { error: messageOf(error) });
         await sleep(clock, delayMs, signal);
       }
@@ -131,6 +132,7 @@ export class TaskManager {
         if (this.#closed) return;
         if (signal.aborted) continue;
         const level = error instanceof TemporaryError ? "debug" : "warn";
+        if (level === "warn") logger.faults?.note("task-stuck");
         logger.log(level, "a step of the task did not succeed; trying again", {
           state: this.#status.State,
           error: messageOf(error),

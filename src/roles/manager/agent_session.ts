@@ -163,6 +163,7 @@ export class AgentSession {
 
   /** Logs that the node claims another task's container, which an honest node never does. */
   refuse({ taskId, containerId, owner }: RefusedClaim): void {
+    this.#options.logger.faults?.note("foreign-claim", `node ${this.nodeId}`);
     if (this.#refusals++ >= MAX_REFUSALS_LOGGED) return;
     this.#options.logger.log(
       "warn",

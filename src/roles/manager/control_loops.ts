@@ -23,6 +23,7 @@ import {
 import { rebalanceReconciler } from "./rebalancer.ts";
 import { networkKeysReconciler } from "./network_keys.ts";
 import type { Writer } from "./writer.ts";
+import { deploymentReconciler } from "./deployment_results.ts";
 
 export interface ControlLoopsOptions {
   readonly store: MemoryStore;
@@ -47,6 +48,7 @@ export function startControlLoops(group: Group, options: ControlLoopsOptions): v
     schedulerReconciler(),
     reaperReconciler(random),
     supersededReconciler(),
+    deploymentReconciler(),
     enforcerReconciler(random),
     auditReconciler(),
     networkKeysReconciler(random),

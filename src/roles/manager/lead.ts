@@ -61,6 +61,7 @@ export class Lead {
   #failed(group: Group, error: unknown): void {
     if (this.#group !== group) return;
     const { clock, logger, handOver } = this.#options;
+    logger.faults?.note("leader-fails");
     logger.log("error", "the leader's work failed; handing over", { error: messageOf(error) });
     this.#group = undefined;
     this.#work = undefined;

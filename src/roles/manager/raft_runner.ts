@@ -390,6 +390,7 @@ export class RaftRunner implements Proposer {
       }
     } catch (error) {
       if (kindOf(error) !== "unavailable") throw error;
+      this.#options.logger.faults?.note("state-unstored", error);
       if (!this.#unwritten) {
         this.#options.logger.log("error", "the log cannot be written; trying again", {
           error: messageOf(error),
@@ -462,8 +463,10 @@ export class RaftRunner implements Proposer {
       if (this.#stopped || index < (log.snapshot()?.meta.index ?? 0)) return;
       const keepFrom = Math.max(index - this.#options.entriesForSlowFollowers(), log.firstIndex());
       await log.saveSnapshot({ meta: { index, term, conf }, data }, keepFrom);
+      logger.faults?.end("snapshot-failed");
       logger.log("debug", "snapshot written", { index, bytes: data.length });
     }).catch((error: unknown) => {
+      logger.faults?.note("snapshot-failed", error);
       logger.log("warn", "snapshot failed; the log grows until the next one", {
         error: messageOf(error),
       });

@@ -10,6 +10,7 @@ import { forgetSuperseded } from "../../core/orchestrator/superseded.ts";
 import { mustLeaveData } from "../../core/data/switching.ts";
 import { Scheduler } from "../../core/scheduler/scheduler.ts";
 import { rotateRoot } from "../../core/pki/root_rotation.ts";
+import { memberNames } from "../../model/sharing.ts";
 import type { RotationTools } from "../../core/pki/root_rotation.ts";
 import type { Config } from "../../model/config.ts";
 import { fileIds, isSuperseded } from "../../model/file_versions.ts";
@@ -45,6 +46,16 @@ function* servicesAffectedBy({ object, previous }: Applied<"node">, view: View):
   for (const { ID } of globalServices(view)) yield ID;
 }
 
+/** Ids of the services that share namespaces or volumes of the changed service or task. */
+function membersAffectedBy(change: Applied, view: View): string[] {
+  const owner = change.table === "task"
+    ? view.get("service", change.object.ServiceID ?? "")
+    : change.table === "service"
+    ? change.previous ?? change.object
+    : undefined;
+  return memberNames(owner?.Spec ?? {}).flatMap((name) => view.byName("service", name)?.ID ?? []);
+}
+
 /** All services, including removed ones that still have tasks. */
 function* allServices(view: View): Iterable<string> {
   const seen = new Set<string>();
@@ -58,7 +69,10 @@ export function orchestratorReconciler(random: Random): Reconciler {
     name: "orchestrator",
     tables: SERVICE_TABLES,
     allKeys: allServices,
-    keysOf: serviceKeys,
+    *keysOf(change, view) {
+      yield* serviceKeys(change, view);
+      yield* membersAffectedBy(change, view);
+    },
     reconcile: (view, key, nowMs) => orchestrate({ view, nowMs, newId: () => newId(random) }, key),
   };
 }
@@ -161,9 +175,12 @@ export function allocatorReconciler(logger: Logger): Reconciler {
     reconcile: (view, _key, nowMs) => {
       for (const usage of allocator.changedUsages(view)) {
         const { network, used, nodes, capacity } = usage;
-        if (used < CALM_AT * capacity) warned.delete(network.ID);
+        if (used < CALM_AT * capacity && warned.delete(network.ID) && warned.size === 0) {
+          logger.faults?.end("addresses-low");
+        }
         if (!isNearlyFull(usage) || warned.has(network.ID)) continue;
         warned.add(network.ID);
+        logger.faults?.note("addresses-low", network.Spec.Name);
         logger.log("warn", `network ${network.Spec.Name} is running out of addresses`, {
           network: network.ID,
           used,

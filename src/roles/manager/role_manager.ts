@@ -79,6 +79,7 @@ export async function runRoleManager(
       await settleOnce(options);
       said = "";
     } catch (error) {
+      options.logger.faults?.note("roles-unsettled", error);
       const problem = messageOf(error);
       if (problem !== said) {
         options.logger.log("warn", "cannot settle the managers' roles yet", { error: problem });

@@ -55,6 +55,7 @@ export function followUnlockKey(
       if (lock.setUnlockKey(key) && key) void onSealed();
       hasFailed = false;
     } catch (error) {
+      logger.faults?.note("keys-unsealed", error);
       if (!hasFailed) {
         logger.log("error", `the keys could not be sealed again yet: ${messageOf(error)}`);
       }

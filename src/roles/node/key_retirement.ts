@@ -81,6 +81,7 @@ export class KeyRetirement {
       }
       logger.log("info", "keys that were stored unsealed are refused from now on");
     } catch (error) {
+      logger.faults?.note("keys-unsealed", error);
       // Log each reason only once: if the leader runs an older version, every retry fails.
       const said = messageOf(error);
       if (said !== this.#said) {

@@ -234,6 +234,7 @@ export class MemberLife {
       try {
         retirement.begin();
       } catch (error) {
+        logger.faults?.note("keys-unsealed", error);
         logger.log("warn", `the unsealed keys are not replaced yet: ${messageOf(error)}`);
         clock.after(SEALED_RETRY_MS, () => {
           if (isRunning()) void onSealed();

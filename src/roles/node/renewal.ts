@@ -118,6 +118,7 @@ export class Renewal {
       this.#options.credentials.replace(credentials);
       await this.#options.onRenewed(credentials, reply.role);
       this.#failures = 0;
+      this.#options.logger.faults?.end("certificate-unrenewed");
       this.#options.logger.log("info", "certificate renewed", {
         node: reply.nodeId,
         role: reply.role,
@@ -127,6 +128,7 @@ export class Renewal {
       noted = signed.noted;
     } catch (error) {
       const delay = renewalRetryDelay(++this.#failures);
+      this.#options.logger.faults?.note("certificate-unrenewed", error);
       this.#options.logger.log("warn", "certificate not renewed; trying again", {
         error: messageOf(error),
         delayMs: delay,

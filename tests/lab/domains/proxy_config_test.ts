@@ -44,7 +44,7 @@ const labels = fc.record({
   host,
   path,
   port: mostly(one("1", "80", "65535"), one("0", "80.5", "1e3", "0x50", "65536")),
-  options: fc.subarray(["strip", "h2c", "https", "http-only"]),
+  options: fc.subarray(["strip", "h2c", "https", "http-only", "sticky"]),
   to: mostly(one(""), joined(one(",to="), host)),
   logins: mostly(fc.constant<string[]>([]), fc.array(login, { minLength: 1, maxLength: 2 })),
   isTraefik: fc.boolean(),
@@ -124,4 +124,69 @@ Deno.test("a site that only HAProxy refuses is left out, also after a restart", 
   assert.deepEqual(await statuses(), [308, 404, 308]);
   await proxy.apply("t2", good);
   assert.deepEqual(await statuses(), [308, 308, 308]);
+});
+
+/** An addition that plays the tasks: it answers with its address, the client and the scheme. */
+const config = `frontend tasks
+  bind :8000
+  http-request return status 200 content-type text/plain lf-string "%[dst] %[req.fhdr(x-forwarded-for)] %[req.fhdr(x-forwarded-proto)]"
+`;
+const tasksAt = (...numbers: number[]) =>
+  numbers.map((n) => ({ name: `${n}`.repeat(25), address: `127.0.1.${n}`, drains: false }));
+
+Deno.test("visitors can tell a closed port from a service without tasks", async () => {
+  const sites = accepted([{ "fleet.domain": "a.lan:81,http-only" }]);
+  await using proxy = await realProxy();
+  await proxy.start("t1", sites);
+  await proxy.status("ready");
+  assert.equal(await proxy.curl("a.lan"), "No task of service app is ready.");
+  await proxy.apply("t1", sites, { tasks: tasksAt(1) });
+  assert.equal(await proxy.curl("a.lan"), "Nothing answers on port 81 of service app.");
+});
+
+Deno.test("only trusted proxies can name the client and its scheme", async () => {
+  const sites = accepted([{ "fleet.domain": "a.lan:8000 b.lan:8000,http-only" }]);
+  await using proxy = await realProxy();
+  const trusted = ["127.0.0.2", "10.8.0.0/24", "fd00::/8"];
+  await proxy.start("t1", sites, { config, trusted, tasks: tasksAt(1) });
+  assert.equal(await proxy.status("a.lan"), "308");
+  const via = (source: string, host: string, chain: string, scheme = "https") =>
+    proxy.curl(
+      host,
+      ...["--interface", source, "-w", " %{http_code}"],
+      ...["-H", `X-Forwarded-For: ${chain}`, "-H", `X-Forwarded-Proto: ${scheme}`],
+    );
+  const clients = {
+    "192.0.2.7": "192.0.2.7",
+    "192.0.2.1, 192.0.2.7, fd00::1, 10.8.0.3": "192.0.2.7",
+    "2001:db8::7": "2001:db8::7",
+    "192.0.2.1, unknown": "127.0.0.2",
+    "": "127.0.0.2",
+  };
+  for (const [chain, client] of Object.entries(clients)) {
+    assert.equal(await via("127.0.0.2", "a.lan", chain), `127.0.1.1 ${client} https 200`);
+  }
+  assert.match(await via("127.0.0.2", "a.lan", "192.0.2.7", "http"), /308$/);
+  assert.equal(await via("127.0.0.3", "b.lan", "10.8.0.3"), "127.0.1.1 127.0.0.3 http 200");
+  assert.match(await via("127.0.0.3", "a.lan", "10.8.0.3"), /--trusted-proxies 127.0.0.3 403$/);
+});
+
+Deno.test("a sticky browser keeps its task, at every proxy, until the task stops", async () => {
+  const sites = accepted([{ "fleet.domain": "a.lan:8000,http-only,sticky" }]);
+  await using proxy = await realProxy();
+  await proxy.start("t1", sites, { config });
+  await proxy.status("ready");
+  await proxy.apply("t1", sites, { config, tasks: tasksAt(2) });
+  const [, cookie] = /set-cookie: (fleet-\w+=\w+)/i.exec(await proxy.curl("a.lan", "-i")) ?? [];
+  assert(cookie, "a task that is added at run time has a cookie");
+  const reaches = async (task: RegExp) => {
+    for (let i = 0; i < 4; i++) assert.match(await proxy.curl("a.lan", "-b", cookie), task);
+  };
+  await proxy.apply("t1", sites, { config, tasks: tasksAt(1, 2, 3) });
+  await reaches(/^127.0.1.2 /);
+  await proxy.start("t2", sites, { config, tasks: tasksAt(1, 2, 3) });
+  await proxy.status("ready");
+  await reaches(/^127.0.1.2 /);
+  await proxy.apply("t2", sites, { config, tasks: tasksAt(1, 3) });
+  await reaches(/^127.0.1.[13] /);
 });

@@ -41,7 +41,7 @@ Deno.test("stacks follow a Git repository", async (t) => {
         "apps/built/compose.yaml": "services: { web: { build: ., stop_grace_period: 1s } }\n",
         "apps/bind/compose.yaml": web("1").replace(
           "    stop",
-          "    volumes: [./word.txt:/w]\n    stop",
+          "    volumes: [../../../word.txt:/w]\n    stop",
         ),
         "apps/bad/compose.yaml": "services:\n  x:\n    imag: y\n",
         "apps/spy/compose.yaml": web("1", SECRET.replace("word.txt", "/etc/hostname")),
@@ -75,7 +75,7 @@ Deno.test("stacks follow a Git repository", async (t) => {
         assert.match(state, new RegExp(`web ${short} in step with ${short}`));
         assert.match(state, new RegExp(`built ${short} in step with ${short}`));
         assert.match(state, new RegExp(`bad ${short} failed: .*imag`));
-        assert.match(state, new RegExp(`bind ${short} failed: .* mounts apps/bind/word.txt`));
+        assert.match(state, new RegExp(`bind ${short} failed: .*outside the repository`));
         assert.match(state, new RegExp(`spy ${short} failed: .*outside the repository`));
         assert.equal(await versions(lab, "web_web"), "VERSION=1");
         assert.match(await lab.fleet("h1", "doctor", "--quiet"), /stack bad of repo home.*imag/);
@@ -139,6 +139,72 @@ Deno.test("stacks follow a Git repository", async (t) => {
           "the commit's version",
           async () => await versions(lab, "web_web") === "VERSION=2",
         );
+      });
+
+      await t.step("a stop outlasts commits, rollbacks and Docker's deployments", async () => {
+        await lab.fleet("h1", "stop", "web_web", "hand_web");
+        await server.push({ "apps/web/compose.yaml": web("3", SECRET) });
+        await lab.try("h1", "repo", "sync", "home");
+        assert.match(await ls(), /in step with \w+, but stopped: web_web/);
+        const deploy = `stack deploy --resolve-image never -c ${server.folder}/by-hand.yaml hand`;
+        for (
+          const line of [
+            `fleet ${deploy}`,
+            "fleet stack rollback -d --yes hand",
+            "fleet service rollback -d hand_web",
+            `docker -H "$FLEET_HOST" ${deploy}`,
+          ]
+        ) {
+          const { code, stdout, stderr } = await typed(line);
+          assert.equal(code, 0, stderr);
+          assert.match(
+            stdout + stderr,
+            /stays stopped until: fleet start hand_web/,
+            `${line}: ${stdout}${stderr}`,
+          );
+        }
+        for (const name of ["web_web", "hand_web"]) assert.equal(await versions(lab, name), "");
+        await lab.fleet("h1", "start", "web_web");
+        assert.equal(await versions(lab, "web_web"), "VERSION=3");
+      });
+
+      await t.step("a pause holds a release back, and a new token keeps the webhook", async () => {
+        const hookId = () =>
+          lab.fleet("h1", "secret", "inspect", "--format", "{{.ID}}", "home.repo-hook");
+        const before = await hookId();
+        await lab.fleet("h2", "repo", "pause", "home");
+        await server.link(
+          "apps/web/lib",
+          await server.push({
+            ".gitattributes": "*.bin filter=lfs\n",
+            "word.bin": await server.storeLarge("large"),
+          }),
+        );
+        await server.push({
+          ".gitmodules": '[submodule "lib"]\npath = apps/web/lib\nurl = ../home.git\n',
+          "apps/web/compose.yaml": web("4", SECRET.replace("word.txt", "lib/word.bin")),
+        });
+        await server.tag("v1");
+        await Deno.remove(`${server.folder}/work/apps/web/lib`);
+        await server.push({ "word.bin": "", "apps/web/compose.yaml": web("5", SECRET) });
+        await Deno.writeTextFile(`${server.folder}/new`, `${server.token}\n`);
+        await lab.try(
+          "h1",
+          "repo",
+          "update",
+          "--tag",
+          "v*",
+          "--token-file",
+          `${server.folder}/new`,
+          "home",
+        );
+        assert.match(await ls(), /web \w+ paused at/);
+        assert.equal(await versions(lab, "web_web"), "VERSION=3");
+        await lab.try("h1", "repo", "resume", "home");
+        assert.equal(await versions(lab, "web_web"), "VERSION=4", await ls());
+        assert.equal(await lab.fleet("h1", "exec", "web_web", "cat", "/word"), "large");
+        assert.equal(await hookId(), before);
+        await lab.fleet("h1", "repo", "update", "-d", "--branch", "main", "home");
       });
 
       await t.step("hostile files fail alone, reveal nothing and start no program", async () => {

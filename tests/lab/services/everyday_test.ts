@@ -60,6 +60,22 @@ Deno.test("run, restart and stop on real engines", async (t) => {
       await lab.converged("web", 1);
     });
 
+    await t.step("a worker's failed reload is in the managers' list of problems", async () => {
+      const h2 = lab.host("h2");
+      const path = `${h2.layout.dataDir}/node.crt`;
+      const good = await Deno.readTextFile(path);
+      await Deno.writeTextFile(path, "damaged");
+      h2.signal("agent", "SIGHUP");
+      await until(
+        "the problem is listed",
+        async () =>
+          JSON.stringify(await lab.get("h1", "/fleet/problems")).includes("settings-unread"),
+        60_000,
+      )
+        .finally(() => Deno.writeTextFile(path, good));
+      h2.signal("agent", "SIGHUP");
+    });
+
     await t.step("a running agent continues after a restart of Docker", async () => {
       const h2 = lab.host("h2");
       const agent = h2.pid("agent");

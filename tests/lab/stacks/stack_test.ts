@@ -155,7 +155,7 @@ Deno.test("stacks are deployed, changed, rolled back and removed", async (t) => 
       });
 
       await t.step(
-        "a changed config is a new version; the old one is removed later",
+        "a changed config is a new version; the old one is kept",
         async () => {
           await write("site.conf", "second\n");
           assert.deepEqual(await diff(), [
@@ -194,11 +194,8 @@ Deno.test("stacks are deployed, changed, rolled back and removed", async (t) => 
           assert.match(stderr, /shop_web: rolled back: /);
           assert.match(stderr, /\| no good/);
           await lab.converged("shop_web", 2);
-          // fleet deletes a config's old versions a few seconds after they become unused.
-          await until("the first version is gone", async () => {
-            const list = await lab.fleet("h1", "config", "ls", "--format", "{{.Name}}");
-            return !/\.v1$/m.test(list);
-          });
+          // No service needs the first config any more, but a version of the stack does.
+          assert.match(await lab.fleet("h1", "config", "ls"), /shop_site\.v1/);
         },
       );
 

@@ -1,5 +1,7 @@
 import type { FleetLab } from "./fleet_lab.ts";
 import { readMac } from "./container_mac.ts";
+import { addressesIn } from "../../../src/base/cidr.ts";
+import { macOf } from "../../../src/model/network.ts";
 
 /** A container on an overlay network, as its engine reports it. */
 interface Endpoint {
@@ -14,6 +16,8 @@ interface Endpoint {
 interface HostNetwork {
   readonly vni: number;
   readonly gateway: string;
+  /** The addresses that the engine may assign by itself. */
+  readonly range?: string | undefined;
   readonly mac: string;
   readonly addresses: readonly string[];
   readonly endpoints: readonly Endpoint[];
@@ -142,6 +146,9 @@ function differencesOf(
       if (other === host || !there) continue;
       const vtep = lab.host(other).address;
       remote.push({ address: there.gateway, mac: there.mac, vtep });
+      for (const address of addressesIn(there.range ?? "")) {
+        if (address !== there.gateway) remote.push({ address, mac: macOf(address), vtep });
+      }
       for (const { address, mac } of there.endpoints) remote.push({ address, mac, vtep });
     }
     compare("forwarding entries", here.forwarding, remote.map(({ mac, vtep }) => `${mac}@${vtep}`));
@@ -291,7 +298,9 @@ async function hostNetworks(lab: FleetLab, host: string): Promise<Map<string, Ho
     const { stdout } = await lab.host(host).docker([...kind, "inspect", ...ids]);
     return JSON.parse(stdout) as T[];
   };
-  const networks = await engine<{ Name: string; Options: Record<string, string> }>(["network"], [
+  const networks = await engine<
+    { Name: string; Options: Record<string, string>; IPAM: { Config: { IPRange?: string }[] } }
+  >(["network"], [
     ...["network", "ls", "-q", "--filter", "label=io.fleet.network"],
   ]);
   const containers = await engine<{
@@ -313,7 +322,7 @@ async function hostNetworks(lab: FleetLab, host: string): Promise<Map<string, Ho
   }
   const found = new Map<string, HostNetwork>();
   const bridges = new Set<string>();
-  for (const { Name, Options } of networks) {
+  for (const { Name, Options, IPAM } of networks) {
     const bridge = Options["com.docker.network.bridge.name"] ?? "";
     bridges.add(bridge);
     const vxlan = bridge.replace("fl-", "flx-");
@@ -322,6 +331,7 @@ async function hostNetworks(lab: FleetLab, host: string): Promise<Map<string, Ho
       .sort((a, b) => Number(a.endsWith("/32")) - Number(b.endsWith("/32")));
     found.set(Name, {
       vni: Number(bridge.slice(3)),
+      range: IPAM.Config[0]?.IPRange,
       gateway: first?.split("/")[0] ?? "",
       mac: links.find(({ ifname }) => ifname === bridge)?.address ?? "",
       addresses: [...first ? [first] : [], ...others],

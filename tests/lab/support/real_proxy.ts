@@ -2,12 +2,17 @@ import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
 import type { EngineApi } from "../../../src/adapters/docker/engine.ts";
 import { Haproxy } from "../../../src/features/domains/adapters/haproxy.ts";
 import { PROXY_CONFIG, PROXY_FOLDER, PROXY_SOCKETS } from "../../../src/model/proxy_folder.ts";
-import type { WebSite } from "../../../src/model/session.ts";
+import type { WebServer } from "../../../src/features/domains/core/state.ts";
+import type { WebAssignment, WebSite } from "../../../src/model/session.ts";
 import { until } from "../../support/until.ts";
 
 const START = `mount -t tmpfs tmpfs /run; mkdir ${PROXY_FOLDER}; mount --bind "$0" ${PROXY_FOLDER}
 ip link set lo up
 exec haproxy -q -W -db -S ${PROXY_FOLDER}/${PROXY_SOCKETS.master} -f ${PROXY_CONFIG}`;
+
+interface More extends Partial<WebAssignment> {
+  readonly tasks?: readonly WebServer[];
+}
 
 /** The agent's adapter with this machine's HAProxy. Name spaces take the place of a container. */
 export async function realProxy() {
@@ -26,26 +31,27 @@ export async function realProxy() {
     },
   };
   const adapter = new Haproxy({ engine, folderOf: (id) => `${root}/${id}`, hasIPv6: () => false });
-  const apply = (taskId: string, sites: readonly WebSite[]) => {
-    const state = { web: { proxy: "p", sites }, certificates: new Map(), servers: new Map() };
+  const apply = (taskId: string, sites: readonly WebSite[], { tasks = [], ...web }: More = {}) => {
+    const servers = new Map(sites.map(({ serviceId }) => [serviceId, tasks]));
+    const state = { web: { proxy: "p", sites, ...web }, certificates: new Map(), servers };
     return adapter.apply({ taskId, containerId: taskId }, state, new AbortController().signal);
   };
+  const curl = (host: string, ...flags: string[]) =>
+    must(inside("curl", "-sS", "--noproxy", "*", "-H", `Host: ${host}`, ...flags, "127.0.0.1"));
   return {
     apply,
     /** Replaces the running task. */
-    async start(taskId: string, sites: readonly WebSite[]) {
+    async start(taskId: string, sites: readonly WebSite[], more?: More) {
       await child?.[Symbol.asyncDispose]();
-      await apply(taskId, sites);
+      await apply(taskId, sites, more);
       const args = ["--net", "--mount", "sh", "-ec", START, `${root}/${taskId}`];
       child = new Deno.Command("unshare", { args, stderr: "null" }).spawn();
       const socket = `${root}/${taskId}/${PROXY_SOCKETS.worker}`;
       await until("HAProxy listens", () => Deno.stat(socket).then(() => true, () => false));
     },
+    curl,
     status: (host: string) =>
-      must(inside(
-        ...["curl", "-sS", "--noproxy", "*", "--retry", "1", "--retry-connrefused"],
-        ...["-H", `Host: ${host}`, "-o", "/dev/null", "-w", "%{http_code}", "127.0.0.1"],
-      )),
+      curl(host, "--retry", "1", "--retry-connrefused", "-o", "/dev/null", "-w", "%{http_code}"),
     async [Symbol.asyncDispose]() {
       await child?.[Symbol.asyncDispose]();
       await Deno.remove(root, { recursive: true });

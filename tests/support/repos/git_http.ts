@@ -19,6 +19,15 @@ async function answer(request: Request): Promise<Response> {
   if (!given.endsWith(`:${token}`)) {
     return new Response("", { status: 401, headers: { "www-authenticate": "Basic" } });
   }
+  if (pathname.startsWith("/lfs/")) return new Response(await Deno.readFile(folder + pathname));
+  if (pathname.endsWith("/info/lfs/objects/batch")) {
+    const asked = await request.json() as { objects: { oid: string }[] };
+    const objects = asked.objects.map((object) => {
+      const href = new URL(`/lfs/${object.oid}`, request.url).href;
+      return { ...object, actions: { download: { href, header: { authorization } } } };
+    });
+    return Response.json({ objects });
+  }
   const child = new Deno.Command("git", {
     args: ["-c", "safe.directory=*", "http-backend"],
     env: {

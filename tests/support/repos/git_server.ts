@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { must } from "../../../src/adapters/lab_hosts/process.ts";
 
 /** Runs a command on the server's host, which is either this machine or a lab host. */
@@ -91,8 +92,7 @@ export class GitServer {
    */
   async push(files: Readonly<Record<string, string>>, branch = "main"): Promise<string> {
     const work = `${this.folder}/work`;
-    const git = (...args: string[]) =>
-      must(["git", "-C", work, "-c", "user.name=t", "-c", "user.email=t@example.com", ...args]);
+    const git = this.git.bind(this);
     for (const [path, text] of Object.entries(files)) {
       const folder = `${work}/${path}`.replace(/\/[^/]*$/, "");
       await Deno.mkdir(folder, { recursive: true });
@@ -103,6 +103,45 @@ export class GitServer {
     await git("commit", "-q", "--allow-empty", "-m", "change");
     await git("push", "-q", `${this.folder}/home.git`, `HEAD:refs/heads/${branch}`);
     return (await git("rev-parse", "HEAD")).trim();
+  }
+
+  /** Runs git in the working copy from which `push` commits. */
+  git(...args: string[]): Promise<string> {
+    // Tests write pointers themselves, so the machine's LFS filter must not run.
+    const settings = [
+      "user.name=t",
+      "user.email=t@example.com",
+      "filter.lfs.process=",
+      "filter.lfs.clean=",
+      "filter.lfs.required=false",
+    ];
+    return must([
+      "git",
+      "-C",
+      `${this.folder}/work`,
+      ...settings.flatMap((one) => ["-c", one]),
+      ...args,
+    ]);
+  }
+
+  /** Makes `path` a submodule at `commit` in the next push. */
+  async link(path: string, commit: string): Promise<void> {
+    await Deno.mkdir(`${this.folder}/work/${path}`, { recursive: true });
+    await this.git("update-index", "--add", "--cacheinfo", `160000,${commit},${path}`);
+  }
+
+  /** Pushes an annotated tag for the last commit. */
+  async tag(name: string): Promise<void> {
+    await this.git("tag", "-m", name, name);
+    await this.git("push", "-q", `${this.folder}/home.git`, name);
+  }
+
+  /** Stores ASCII text in Git LFS, and returns its pointer. */
+  async storeLarge(text: string): Promise<string> {
+    const oid = createHash("sha256").update(text).digest("hex");
+    await Deno.mkdir(`${this.folder}/lfs`, { recursive: true });
+    await Deno.writeTextFile(`${this.folder}/lfs/${oid}`, text);
+    return `version https://git-lfs.github.com/spec/v1\noid sha256:${oid}\nsize ${text.length}\n`;
   }
 
   async close(): Promise<void> {

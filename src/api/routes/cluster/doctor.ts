@@ -11,6 +11,7 @@ import { listProblems } from "../../../core/problems/list.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
 import type { ProbePort } from "../parts.ts";
+import { portAddresses } from "../../../model/port_addresses.ts";
 
 /** Maximum number of concurrent connection attempts. */
 const PARALLEL = 32;
@@ -23,6 +24,7 @@ interface PublishedPort {
   readonly protocol: string;
   readonly published: number;
   readonly nodeLocal: boolean;
+  readonly addresses: readonly string[] | undefined;
   /** Nodes with running tasks of the service. */
   readonly servedBy: ReadonlySet<string>;
   /** Whether the service should have running tasks. */
@@ -96,6 +98,7 @@ function gather(
     const serving = [...view.tasksOfService(service.ID)].filter((task) =>
       task.Status.State === "running" && compareStates(task.DesiredState, "shutdown") < 0
     );
+    const addressesOf = portAddresses(service.Spec);
     for (const port of service.Endpoint?.Ports ?? []) {
       if ((port.PublishMode ?? "ingress") !== "ingress" || !port.PublishedPort) continue;
       ports.push({
@@ -104,6 +107,7 @@ function gather(
         protocol: port.Protocol ?? "tcp",
         published: port.PublishedPort,
         nodeLocal: sourceOf(service.Spec, port.PublishedPort) === "node-local",
+        addresses: addressesOf(port),
         servedBy: new Set(serving.map(({ NodeID = "" }) => NodeID)),
         wanted: isWanted(service),
       });
@@ -163,6 +167,11 @@ async function look(
     );
   }
   const told = ofPort ?? ofNode;
+  if (port.addresses && !port.addresses.includes(address)) {
+    return told
+      ? verdict("failed", told)
+      : verdict("untried", `published only at ${port.addresses.join(", ")}`);
+  }
   // Only TCP ports are probed, because a missing reply to a datagram does not prove that a port is
   // broken. For other protocols, rely on the problems that the node itself reports.
   if (protocol !== "tcp") {

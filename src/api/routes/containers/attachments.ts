@@ -97,7 +97,7 @@ export function attachmentRoutes(app: Hono, backend: Backend, engine: EngineFetc
     });
     const response = await passOn(
       c,
-      engine,
+      byName(engine, network),
       JSON.stringify({ Container: container.Id, EndpointConfig: settings(endpoint, place) }),
     );
     if (!response.ok) await detachAll(backend, [place]);
@@ -109,13 +109,19 @@ export function attachmentRoutes(app: Hono, backend: Backend, engine: EngineFetc
     if (!network) return await passOn(c, engine);
     const request = parsed(await c.req.text()) as { Container?: string } | undefined;
     const container = await inspect(c, engine, request?.Container ?? "").catch(() => undefined);
-    const response = await passOn(c, engine);
+    const response = await passOn(c, byName(engine, network));
     const isOn = container?.NetworkSettings?.Networks?.[network.name] !== undefined;
     // Also detach if the engine refused because the container was not on the network: the cluster
     // may still hold a leftover attachment.
     if (container && (response.ok || !isOn)) await detach(backend, network, container);
     return response;
   });
+}
+
+/** Puts the network's name into a request's path, because the engine does not know the cluster's id. */
+function byName(engine: EngineFetch, { name }: FoundNetwork): EngineFetch {
+  return (target, init) =>
+    engine(target.replace(/\/networks\/[^/]+/, `/networks/${encodeURIComponent(name)}`), init);
 }
 
 function parsed(text: string): ContainerBody | undefined {

@@ -1,6 +1,7 @@
 import type { Hono } from "hono";
 import { passOn, targetOf } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
+import { listWithClusterIds } from "./network_ids.ts";
 
 /** The label on containers of tasks, as in Docker Swarm. */
 const TASK_LABEL = "com.docker.swarm.task.id";
@@ -19,6 +20,9 @@ export function taskContainerRoute(app: Hono, engine: EngineFetch): void {
     const filters = parsed(url.searchParams.get("filters"));
     const asked = filters && valuesOf(filters["is-task"]);
     const wanted = asked?.[0]?.toLowerCase();
+    if (asked?.length === 0 && url.search.includes("com.docker.compose.project")) {
+      return await listWithClusterIds(c, engine);
+    }
     // Forward the request unchanged if the filter is absent or invalid; the engine rejects bad
     // values.
     if (!filters || asked?.length !== 1 || !["true", "1", "false", "0"].includes(wanted!)) {

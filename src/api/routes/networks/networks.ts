@@ -19,6 +19,7 @@ import { WorkerNetworks } from "./worker_networks.ts";
 import { bodyOf, filtersOf, strictBoolean } from "../query.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
+import { EXTERNAL_DRIVER } from "../../../model/node_networks.ts";
 
 /** The body of `POST /networks/create`. */
 const CreateRequest = obj({
@@ -81,7 +82,13 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       return await passOn(c, engine);
     }
     requireManager(backend);
-    const spec = specOf(request);
+    const isHere = request.Driver === EXTERNAL_DRIVER &&
+      await isEngines(c, engine, request.Options?.["name"] ?? "");
+    const spec = specOf(
+      isHere
+        ? { ...request, Options: { node: backend.localState().nodeId ?? "", ...request.Options } }
+        : request,
+    );
     const { value: taken } = await backend.read((view) => view.byName("network", name));
     // Also refuse the name if this node's engine has an unrelated network with that name. Each
     // cluster network is backed by an engine network of the same name, so the two would clash. If

@@ -5,11 +5,13 @@ import { versionPrefix } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { networkResource } from "../../projection/network.ts";
 import { passesFilters } from "./filters.ts";
+import { LAN_DRIVERS } from "../../../model/node_networks.ts";
 
 /** The engine network that backs a cluster network, as the engine's `GET /networks` returns it. */
 interface LocalPart {
   readonly Id: string;
   readonly Name: string;
+  readonly Driver?: string;
   readonly Created?: string;
   readonly Internal?: boolean;
   readonly Labels?: Readonly<Record<string, string>> | null;
@@ -77,7 +79,7 @@ export class WorkerNetworks {
   }
 
   /** Reconstructs a cluster network from the fields of the engine network that backs it. */
-  #network({ Name, Created, Internal, Labels, Options, IPAM }: LocalPart): Network {
+  #network({ Name, Driver = "", Created, Internal, Labels, Options, IPAM }: LocalPart): Network {
     const vni = /\d+$/.exec(Options?.[BRIDGE_NAME] ?? "")?.[0];
     const created = Created ?? "";
     return {
@@ -88,7 +90,7 @@ export class WorkerNetworks {
       Spec: {
         Name,
         Labels: {},
-        Driver: { Name: "overlay" },
+        Driver: { Name: LAN_DRIVERS.includes(Driver) ? Driver : "overlay" },
         Internal: Internal ?? false,
         Ingress: Name === INGRESS,
       },

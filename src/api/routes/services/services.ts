@@ -28,6 +28,9 @@ import {
 import { read } from "../read.ts";
 import { withStoredLogins } from "../../sight/restore.ts";
 import { serviceStatus } from "../../../model/service_status.ts";
+import { keepStopped, STOPPED, stopWarnings } from "../../../model/stopped.ts";
+import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import { hasNewSettings } from "../../../model/task_levels.ts";
 
 /** The first API version whose service lists include task counts. */
 const STATUS_VERSION = "1.41";
@@ -54,10 +57,19 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
   const logins = (c: Context, given: string | undefined) =>
     lookupLogins(backend, given, c.req.raw.signal);
 
+  /** A leader of 0.1.0 does not make this check. */
+  const checkVersions = async (spec: ServiceSpec): Promise<void> => {
+    if (!hasNewSettings(spec)) return;
+    await backend.read((view) =>
+      checkManagersKnow(view, "kernel", `some settings of ${spec.Name ?? "the service"}`, 2)
+    );
+  };
+
   app.post("/services/create", async (c) => {
     const auth = c.req.header("x-registry-auth");
     const given = withAuth(await bodyOf(c, ServiceSpec, "service spec"), auth);
     const { spec, warnings } = await pinImage(c, engine, given, logins(c, auth));
+    await checkVersions(spec);
     const created = await backend.call("service.create", { spec }, c.req.raw.signal);
     warnings.push(...created.warnings);
     return c.json({
@@ -109,10 +121,17 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
         withoutStalePlatforms(given, service.Spec),
         logins(c, auth ?? authOf(stored)),
       );
+    // `docker stack deploy` drops the label of a stop, and `docker service scale` keeps it. Only the
+    // client's name tells that deployment from `fleet start`.
+    const isDeployment = c.req.header("user-agent")?.startsWith("Docker-Client/") &&
+      spec.Labels?.[STOPPED] === undefined;
+    const next = isDeployment ? keepStopped(spec, service.Spec) : spec;
+    if (isDeployment) warnings.push(...stopWarnings(next));
+    if (rollback !== "previous") await checkVersions(spec);
     const updated = await backend.call("service.update", {
       id: service.ID,
       version,
-      spec: withStoredLogins(spec, service.Spec),
+      spec: withStoredLogins(next, service.Spec),
       registryAuthFrom: from,
       ...(rollback === "previous" ? { rollback } : {}),
       ...(order ? { order } : {}),

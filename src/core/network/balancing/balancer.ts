@@ -45,6 +45,8 @@ export interface PublishedServer {
   readonly protocol: "tcp" | "udp" | "sctp";
   readonly published: number;
   readonly target: number;
+  /** If set, the port answers only at those of these addresses that the node has. */
+  readonly addresses?: readonly string[];
   /**
    * How tasks learn the client's address. If undefined, they only see the node's address.
    * `node-local` and `preserve` keep the client's address, but `node-local` only forwards to tasks

@@ -1,9 +1,11 @@
 import { ownerOf, ownersWithWayOut } from "../confined.ts";
 import type { EndpointNames, NameTable, ServiceNames } from "./names.ts";
 import type { Picture } from "../picture.ts";
+import { withOneHolder } from "../one_holder.ts";
 
 /** Builds the table of DNS names for all networks on which this node has an address. */
-export function nameTable(picture: Picture): NameTable {
+export function nameTable(told: Picture): NameTable {
+  const picture = withOneHolder(told);
   const networks = [...picture.networks].filter(([, { gateway }]) => gateway !== undefined);
   return {
     networks: networks.sort(([, a], [, b]) => a.name < b.name ? -1 : 1).map((
@@ -25,7 +27,7 @@ function servicesOn({ services }: Picture, networkId: string): ServiceNames[] {
   for (const { name, networks } of services.values()) {
     for (const network of networks) {
       if (network.networkId !== networkId) continue;
-      const vips = network.vip === undefined ? [] : [network.vip];
+      const vips = [network.fixed ?? network.vip ?? []].flat();
       found.push({ name, aliases: network.aliases, vips });
     }
   }
@@ -49,6 +51,7 @@ function endpointsOn(
       names: endpoint.names,
       addresses,
       serving: endpoint.serving,
+      ...(endpoint.links ? { links: endpoint.links } : {}),
       ...(open.has(owner) ? {} : { confined: true }),
       ...(endpoint.nameservers ? { nameservers: endpoint.nameservers } : {}),
     });

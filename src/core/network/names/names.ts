@@ -75,6 +75,8 @@ export interface EndpointNames {
    * forwarded to other name servers, because it could exfiltrate data in the names that it queries.
    */
   readonly confined?: boolean;
+  /** Names that only this container resolves, as `NAME:ALIAS`. */
+  readonly links?: readonly string[];
 }
 
 export interface Question {
@@ -128,6 +130,7 @@ interface NetworkIndex {
 }
 
 interface Asker {
+  readonly links: readonly string[];
   readonly networks: readonly NetworkIndex[];
   readonly confined: boolean;
   readonly nameservers?: readonly string[];
@@ -143,8 +146,11 @@ export class NameIndex {
     this.#networks = indexed.map(({ index }) => index);
     const joined = new Map<string, NetworkIndex[]>();
     for (const { network, index } of indexed) {
+      const early = earlyNames(network);
       for (const { owner } of network.endpoints) {
         const of = joined.get(owner) ?? [];
+        const byName = early.get(owner);
+        if (byName) of.unshift({ ...index, byName });
         if (!of.includes(index)) of.push(index);
         joined.set(owner, of);
       }
@@ -154,6 +160,7 @@ export class NameIndex {
         for (const address of endpoint.addresses) {
           this.#askers.set(address, {
             networks: joined.get(endpoint.owner) ?? [],
+            links: endpoint.links ?? [],
             confined: endpoint.confined ?? false,
             ...(endpoint.nameservers?.length ? { nameservers: endpoint.nameservers } : {}),
           });
@@ -171,7 +178,10 @@ export class NameIndex {
     const name = question.name.toLowerCase().replace(/\.$/, "");
     const reverse = addressOfReverseName(name);
     if (reverse !== undefined) return this.#reverse(asker, networks, reverse, question.type);
-    const found = find(networks, name);
+    const link = this.#askers.get(asker)?.links.find((one) =>
+      one.toLowerCase().endsWith(`:${name}`)
+    );
+    const found = find(networks, link?.toLowerCase().split(":")[0] ?? name);
     if (found) return ofType(found, question.type);
     // Do not forward an unqualified name that exists on another network, because that would leak
     // the name to outside servers.
@@ -211,6 +221,26 @@ export class NameIndex {
     );
     return ours ? { kind: "absent" } : this.#forward(asker);
   }
+}
+
+/**
+ * While no task of a service is serving, each task resolves the service's names to itself, by
+ * owner. Otherwise a health check that calls such a name could never pass.
+ */
+function earlyNames({ services, endpoints }: NetworkNames): Map<string, Map<string, Found>> {
+  const tasks = Map.groupBy(endpoints, ({ service }) => service);
+  const found = new Map<string, Map<string, Found>>();
+  for (const { name, aliases } of services) {
+    const own = tasks.get(name) ?? [];
+    if (own.some(({ serving }) => serving)) continue;
+    for (const { owner, addresses } of own) {
+      found.set(
+        owner,
+        new Map([name, ...aliases].map((one) => [one.toLowerCase(), { addresses, ttl: TASK_TTL }])),
+      );
+    }
+  }
+  return found;
 }
 
 function indexNetwork(network: NetworkNames): NetworkIndex {

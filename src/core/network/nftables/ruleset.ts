@@ -2,6 +2,8 @@ import type { MeshKind, PublishedServer, VirtualServer } from "../balancing/bala
 import type { DesiredState } from "../desired.ts";
 import { OWN_MARKS, portMark, vipMarks } from "../balancing/ipvs.ts";
 import { declaredChain } from "./separation.ts";
+import { isLoopback } from "../../../model/port_addresses.ts";
+import { isIPv4 } from "../../../base/addresses.ts";
 
 type Protocol = PublishedServer["protocol"];
 
@@ -113,9 +115,11 @@ function natChains({ networks, balancers, published }: DesiredState): string[] {
     "    type nat hook prerouting priority -110; policy accept;",
     ...(vips.length > 0 ? [`    iifname . ip daddr vmap { ${inside.join(", ")} }`] : []),
     ...meshed.map((rule) => `    ${here} ${rule}`),
+    ...boundRules(networks, published, "prerouting"),
     "  }",
     "  chain output {",
     "    type nat hook output priority -110; policy accept;",
+    ...boundRules(networks, published, "output"),
     ...(vips.length > 0 ? [`    ip daddr vmap { ${own.join(", ")} }`] : []),
     ...meshed.map((rule) => `    ${here} ${rule}`),
     "  }",
@@ -173,14 +177,39 @@ function besideIpvs({ networks, published }: DesiredState): string[] {
   return [
     "  chain prerouting {",
     "    type nat hook prerouting priority -110; policy accept;",
+    ...boundRules(networks, published, "prerouting"),
     ...led(WITH_CRC).map((rule) => `    ${FROM_CONTAINERS} ${here} ${rule}`),
     "  }",
     "  chain output {",
     "    type nat hook output priority -110; policy accept;",
+    ...boundRules(networks, published, "output"),
     ...led(PROTOCOLS).map((rule) => `    ip daddr ${LOCALHOST} ${rule}`),
     ...led(WITH_CRC).map((rule) => `    ${here} ${rule}`),
     "  }",
   ];
+}
+
+/**
+ * Rules for ports with addresses, with either backend. Loopback addresses count only for the node's
+ * own packets, because a neighbour can send a frame with any destination.
+ */
+function boundRules(
+  networks: DesiredState["networks"],
+  published: readonly PublishedServer[],
+  hook: "prerouting" | "output",
+): string[] {
+  return PROTOCOLS.flatMap((protocol) => {
+    const choice = served(published).filter((server) => server.protocol === protocol).flatMap((
+      server,
+    ) =>
+      (server.addresses ?? []).filter((address) =>
+        isIPv4(address) && (hook === "output" || !isLoopback(address))
+      )
+        .map((address) => `${address} . ${server.published} : goto ${publishedChain(server)}`)
+    );
+    if (choice.length === 0) return [];
+    return [`    ${atNode(networks)} ip daddr . ${protocol} dport vmap { ${choice.join(", ")} }`];
+  });
 }
 
 /** The rules for published ports: one map look-up for each protocol in use. */
@@ -192,7 +221,7 @@ function portRules(
 ): string[] {
   return protocols.flatMap((protocol) => {
     const ports = (word === "vmap" ? served(published) : published).filter((server) =>
-      server.protocol === protocol
+      server.protocol === protocol && !server.addresses
     );
     if (ports.length === 0) return [];
     const choice = ports.map((server) => `${server.published} : ${value(server)}`).join(", ");
@@ -271,7 +300,9 @@ function keptSources(
       `ct status dnat meta l4proto ${server.protocol} ct original proto-dst ${server.published}`;
     const which = [
       ...(mesh === "ipvs" ? [`meta mark ${hex(portMark(server))}`] : []),
-      ...(mesh === "nftables" || WITH_CRC.includes(server.protocol) ? [byNft] : []),
+      ...(mesh === "nftables" || server.addresses || WITH_CRC.includes(server.protocol)
+        ? [byNft]
+        : []),
     ];
     return which.map((one) => `    ip saddr != { ${subnets} } ${one} accept`);
   });

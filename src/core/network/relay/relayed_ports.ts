@@ -10,6 +10,8 @@ export interface RelayedPort {
   readonly service: string;
   readonly published: number;
   readonly target: number;
+  /** If set, the port answers only at those of these addresses that the node has. */
+  readonly addresses?: readonly string[];
   /** Whether the task gets the client's address in a PROXY header (version 2); TCP only. */
   readonly header: boolean;
   /**
@@ -51,7 +53,12 @@ export const NAME_PORT = 53;
 
 /** The ports that the agent relays; ports without a task are left out. */
 export function relayedPorts(published: readonly PublishedServer[]): RelayedPort[] {
-  return published.flatMap((server) => server.protocol === "tcp" ? tcp(server) : others(server))
+  return published.flatMap((server): RelayedPort[] => {
+    const ports = server.protocol === "tcp" ? tcp(server) : others(server);
+    const addresses = server.addresses?.filter((one) => one.includes(":") || !isKernels(server));
+    if (!addresses) return ports;
+    return addresses.length > 0 ? ports.map((port) => ({ ...port, addresses })) : [];
+  })
     .filter(({ reals, draining }) => reals.length + draining.length > 0);
 }
 

@@ -156,7 +156,18 @@ function authOf(
   if (secret === undefined) return oauth.None();
   const isPost = known !== undefined && !known.includes("client_secret_basic") &&
     known.includes("client_secret_post");
-  return isPost ? oauth.ClientSecretPost(secret) : oauth.ClientSecretBasic(secret);
+  return isPost ? oauth.ClientSecretPost(secret) : basicAuth(secret);
+}
+
+/**
+ * Encodes the client's id and secret as browsers encode forms (RFC 6749, 2.3.1). The library also
+ * encodes `-`, `.` and `_`, which Google does not decode.
+ */
+function basicAuth(secret: string): oauth.ClientAuth {
+  const encoded = (text: string) => new URLSearchParams({ "": text }).toString().slice(1);
+  return (_server, { client_id: id }, _body, headers) => {
+    headers.set("authorization", `Basic ${btoa(`${encoded(id)}:${encoded(secret)}`)}`);
+  };
 }
 
 /** The provider's error description or error code; for any other error, its message. */

@@ -1,5 +1,6 @@
 import type { Clock } from "../../../base/clock.ts";
 import { FleetError } from "../../../base/errors.ts";
+import { shellWord } from "../../../base/shell_words.ts";
 import { isUserName, updateArgs } from "../core/users.ts";
 import type { User, UserSpec } from "../model/user.ts";
 import { clusterOf } from "../../../model/view.ts";
@@ -121,12 +122,7 @@ export class SignOns<Begun> {
       await this.#backend.call("user.update", args, signal, ACTOR);
       throw new FleetError("forbidden", `${signOn.Name} no longer gives ${name} a role here`);
     }
-    if (!rule) {
-      throw new FleetError(
-        "forbidden",
-        `${name} has no account here: an administrator adds it with fleet user add --sign-on`,
-      );
-    }
+    if (!rule) throw new FleetError("forbidden", noAccount(name, signOn, claims));
     const spec: UserSpec = {
       Name: user?.Spec.Name ?? newName(signOn, claims),
       Role: rule.Role,
@@ -163,6 +159,28 @@ function userOf(view: View, { Issuer: issuer }: SignOn, claims: Claims): User | 
     users.find(({ Spec: { SignOn, Name }, ByRule }) =>
       email !== "" && (SignOn?.toLowerCase() === email || (ByRule && Name === email))
     );
+}
+
+/**
+ * Explains a refused login. The way out uses the subject, which people cannot choose. It names no
+ * account, because an unconfirmed address may belong to another person.
+ */
+function noAccount(name: string, { Name, Claim = "", Rules = [] }: SignOn, claims: Claims): string {
+  const reasons: string[] = [];
+  const email = text(claims["email"]);
+  if (email !== "" && confirmedAddress(claims) === "") {
+    reasons.push(`${Name} does not confirm the address ${email} (email_verified)`);
+  }
+  if (Rules.length > 0) {
+    reasons.push(
+      Object.hasOwn(claims, Claim)
+        ? `no rule matches the claim ${Claim}`
+        : `the login has no claim ${Claim} (some providers need --scope ${Claim})`,
+    );
+  }
+  const why = reasons.length > 0 ? `, because ${reasons.join(" and ")}` : "";
+  const flag = `--sign-on=${shellWord(text(claims["sub"]))}`;
+  return `${name} has no account here${why}: an administrator adds it with fleet user add ${flag} NAME, or links an existing account with fleet user set ${flag} NAME`;
 }
 
 function confirmedAddress(claims: Claims): string {

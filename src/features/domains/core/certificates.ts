@@ -9,6 +9,7 @@ import { findCluster } from "../../../core/control/lookup.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import type { WebSettings } from "../../../model/web_settings.ts";
+import { checkedProxies } from "./trusted_proxies.ts";
 
 const MAX_SENTENCE = 500;
 const MAX_CONFIG = 64 * 1024;
@@ -47,6 +48,10 @@ export function updateWeb(
     if (settings[key] === "") delete next[key];
     else next[key] = settings[key];
   }
+  if (settings.TrustedProxies?.length) {
+    checkManagersKnow(tx, "domains", "trusted proxies", 2);
+    next.TrustedProxies = checkedProxies(settings.TrustedProxies);
+  } else if (settings.TrustedProxies) delete next.TrustedProxies;
   tx.update("cluster", { ...cluster, Web: next });
   // Clear failed attempts, because the next attempt may succeed with the new settings. If the CA
   // has changed, also renew the certificates that the old CA issued.

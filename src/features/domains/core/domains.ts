@@ -12,6 +12,7 @@ import { ensureIngress } from "../../../core/control/networks.ts";
 import { checkPublishedPorts } from "../../../core/control/published_ports.ts";
 import { proxySpec } from "./proxy_service.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import { managerBelow } from "../../../model/levels.ts";
 import { ownLabel } from "../../../model/own_labels.ts";
 import type { Settled } from "../../../core/control/feature.ts";
 import { PROXY_NAME } from "../../../model/proxy_folder.ts";
@@ -37,6 +38,11 @@ export function settleDomains(
   }
   const warnings = [...remarks, ...taken];
   if (domains.length === 0) return { stored: {}, warnings };
+  const dropsSticky = domains.some(({ Sticky }) => Sticky) && managerBelow(tx, "domains", 2);
+  if (dropsSticky) {
+    if (isOwn) checkManagersKnow(tx, "domains", "sticky sessions", 2);
+    warnings.push("Traefik's sticky is ignored, because a manager is older: fleet upgrade --all");
+  }
   try {
     checkManagersKnow(tx, "domains");
     if (isOnHost(tx, spec)) {
@@ -56,7 +62,8 @@ export function settleDomains(
     };
   }
   ensureIngress(tx, newId);
-  return { stored: { Domains: domains }, warnings };
+  const Domains = dropsSticky ? domains.map(({ Sticky: _, ...domain }) => domain) : domains;
+  return { stored: { Domains }, warnings };
 }
 
 /**

@@ -241,3 +241,25 @@ Deno.test("bad domains that an older manager stored are reported, and reach no o
   const problems = listDomains(cluster.store, 0).map(({ Problem }) => Problem).join();
   assert.match(problems, /none of its logins is valid.*its path is too long/);
 });
+
+Deno.test("trusted proxies are addresses or subnets, and an empty list removes them", () => {
+  const cluster = world();
+  const trust = (...TrustedProxies: string[]) => {
+    cluster.perform("web.update", { settings: { TrustedProxies } });
+    return cluster.store.get("cluster", "c")!.Web?.TrustedProxies;
+  };
+  assert.deepEqual(trust("10.0.0.1", "fd00::/64", "10.0.0.1"), ["10.0.0.1", "fd00::/64"]);
+  for (const bad of ["", "a.lan", "10.0.0.0/33", ":::", "10.0.0.1\n", "::1\n", "0.0.0.0/0"]) {
+    assert.throws(() => trust(bad), { kind: "invalid" }, bad);
+  }
+  assert.equal(trust(), undefined);
+});
+
+Deno.test("trusted proxies and sticky sessions are refused while a manager is older", () => {
+  const cluster = world();
+  cluster.addNode("n2", { Role: "manager", Description: { Levels: { domains: 1 } } });
+  const settings = { TrustedProxies: ["10.0.0.1"] };
+  assert.throws(() => cluster.perform("web.update", { settings }), /not know trusted proxies/);
+  const sticky = spec("a", { "fleet.domain": "a.lan,sticky" });
+  assert.throws(() => cluster.perform("service.create", { spec: sticky }), /not know sticky/);
+});

@@ -1,10 +1,12 @@
 import { compareText } from "../../../base/compare_text.ts";
+import { fnv32 } from "../../../base/fnv.ts";
 import { domainName } from "../../../model/domain.ts";
 import { PROXY_SOCKETS } from "../../../model/proxy_folder.ts";
 import type { WebAssignment, WebSite } from "../../../model/session.ts";
 import { withAdditions } from "./additions.ts";
 import type { WebServer } from "./state.ts";
 import { backendNames, loginListNames } from "./section_names.ts";
+import { CLAIMS_HTTPS, forwardingRules } from "./trusted_proxies.ts";
 
 export interface WebCertificate {
   /** The file's name in the proxy's folder. */
@@ -40,6 +42,7 @@ export interface Backend {
   readonly name: string;
   readonly serviceId: string;
   readonly servers: readonly BackendServer[];
+  readonly isSticky?: true;
 }
 
 export interface BackendServer extends WebServer {
@@ -56,7 +59,7 @@ export const STRUCTURE = "@:STRUCTURE:@";
 
 /** HAProxy's configuration for the cluster's domains. */
 export function proxyFiles(state: ProxyState): ProxyFiles {
-  const { web: { sites, config = "" }, certificates, folder } = state;
+  const { web: { sites, config = "", trusted = [] }, certificates, folder } = state;
   /**
    * Each version of `ProxyFiles.structure` has its own folder, so that validating a new version
    * does not change the files in use.
@@ -84,7 +87,7 @@ export function proxyFiles(state: ProxyState): ProxyFiles {
       ...frontends({ ...state, folder: own }, names),
       ...backends.flatMap(({ site, name }) => [
         ...(lists.get(site) === `logins-${name}` ? loginLines(site, lists.get(site)!) : []),
-        ...backendLines(site, name, lists.get(site)!),
+        ...backendLines(site, name, lists.get(site)!, trusted.length > 0),
       ]),
     ].join("\n") + "\n",
     config,
@@ -99,6 +102,7 @@ export function proxyFiles(state: ProxyState): ProxyFiles {
     backends: backends.map(({ name, site, servers }) => ({
       name,
       serviceId: site.serviceId,
+      ...(site.Sticky ? { isSticky: true } : {}),
       servers,
     })),
   };
@@ -136,7 +140,7 @@ function globals(folder: string): string[] {
 }
 
 function frontends(
-  { web: { thumbprint }, certificates, folder, hasIPv6 }: ProxyState,
+  { web: { thumbprint, trusted = [] }, certificates, folder, hasIPv6 }: ProxyState,
   names: ReadonlyMap<WebSite, string>,
 ): string[] {
   const bind = (port: number, options = "") => [
@@ -155,14 +159,15 @@ function frontends(
     ...(thumbprint === undefined ? [] : [
       `  http-request return status 200 content-type text/plain lf-string "%[path,field(4,/)].${thumbprint}" if ${condition}`,
     ]),
-    ...rules("http", folder, names),
+    `  http-request set-var(txn.fleet_loops) bool(true) if ${CLAIMS_HTTPS}`,
+    ...rules(forwardingRules("http", trusted), folder, names),
     "",
     // HAProxy refuses to start if this frontend has no certificate.
     ...(certificates.length === 0 ? [] : [
       "frontend https",
       ...bind(443, ` ssl strict-sni crt-list ${folder}/certificates alpn h2,http/1.1`),
       host,
-      ...rules("https", folder, names),
+      ...rules(forwardingRules("https", trusted), folder, names),
       "",
     ]),
     "backend nothing",
@@ -203,7 +208,11 @@ function answeredChallenges(
 /** The host without its first label, to look up wildcards: `example.com` for `a.example.com`. */
 const PARENT = "var(txn.host),field(2,.,0)";
 
-function rules(scheme: string, folder: string, names: ReadonlyMap<WebSite, string>): string[] {
+function rules(
+  forwarding: readonly string[],
+  folder: string,
+  names: ReadonlyMap<WebSite, string>,
+): string[] {
   const isWild = ({ Host }: WebSite) => Host.startsWith("*.");
   const withPath = [...names.keys()].filter(({ Path }) => Path !== undefined)
     .sort((a, b) => Number(isWild(a)) - Number(isWild(b)));
@@ -222,9 +231,7 @@ function rules(scheme: string, folder: string, names: ReadonlyMap<WebSite, strin
   };
   return [
     "  http-request del-header Forwarded",
-    "  http-request set-header X-Forwarded-For %[src]",
-    "  http-request set-header X-Real-IP %[src]",
-    `  http-request set-header X-Forwarded-Proto ${scheme}`,
+    ...forwarding,
     "  http-request set-header X-Forwarded-Host %[req.hdr(host)]",
     ...lookUp("var(txn.host)", "hosts"),
     // A site for the exact host takes precedence over a wildcard site with a path, so save the
@@ -251,15 +258,38 @@ function loginLines({ Logins = [] }: WebSite, list: string): string[] {
   ];
 }
 
-function backendLines(site: WebSite, name: string, logins: string): string[] {
+/** The condition for a request that this proxy or a trusted one has received over HTTPS. */
+const WAS_HTTPS = "{ var(txn.fleet_scheme) -m str https }";
+/** Replaces the redirect to HTTPS where the browser would come back in a loop. */
+const UNTRUSTED =
+  "This cluster does not trust the proxy in front of it: fleet domain set --trusted-proxies %[src]";
+
+/**
+ * The cookie's value is a hash of the task's address, so all nodes understand it. Its name differs
+ * between the services and ports of one host.
+ */
+function stickyLines({ serviceId, Port, Plain }: WebSite): string[] {
+  const name = `fleet-${fnv32(`${serviceId}:${Port}`).toString(36)}`;
+  return [
+    `  cookie ${name} insert indirect nocache httponly${Plain ? "" : " secure"} dynamic`,
+    `  dynamic-cookie-key ${quoted(serviceId)}`,
+  ];
+}
+
+function backendLines(site: WebSite, name: string, logins: string, trusts: boolean): string[] {
   const { Plain, Logins = [], Path = "", Strip, To } = site;
+  const isSecure = trusts ? WAS_HTTPS : "{ ssl_fc }";
   // `redirect scheme` would keep the port of the HTTP request, so use `redirect prefix`.
-  const secure = Plain
-    ? []
-    : ["  http-request redirect prefix https://%[var(txn.host)] code 308 unless { ssl_fc }"];
+  const secure = Plain ? [] : [
+    `  http-request return status 403 content-type text/plain lf-string "${UNTRUSTED}" if { var(txn.fleet_loops) -m found } !${isSecure}`,
+    `  http-request redirect prefix https://%[var(txn.host)] code 308 unless ${isSecure}`,
+  ];
   if (To !== undefined) {
     return [
       `backend ${name}`,
+      ...(Plain && trusts
+        ? [`  http-request redirect prefix https://${To} code 308 if ${WAS_HTTPS}`]
+        : []),
       `  http-request redirect prefix ${Plain ? "http" : "https"}://${To} code 308`,
       "",
     ];
@@ -268,17 +298,24 @@ function backendLines(site: WebSite, name: string, logins: string): string[] {
     `backend ${name}`,
     serversMark(name, site),
     "  balance leastconn",
+    ...(site.Sticky ? stickyLines(site) : []),
     ...secure,
     ...(Logins.length === 0 ? [] : [
       `  http-request auth realm ${quoted(site.Host)} unless { http_auth(${logins}) }`,
     ]),
     ...(Strip ? [`  http-request replace-path ${quoted(`${literal(Path)}/?(.*)`)} '/\\1'`] : []),
-    `  http-error status 503 content-type text/plain hdr Retry-After 5 string ${
-      quoted(`No task of service ${site.service} is ready.`)
+    `  http-request return ${
+      unavailable(`No task of service ${site.service} is ready.`)
+    } if { nbsrv eq 0 }`,
+    `  http-error ${
+      unavailable(`Nothing answers on port ${site.Port} of service ${site.service}.`)
     }`,
     "",
   ];
 }
+
+const unavailable = (sentence: string): string =>
+  `status 503 content-type text/plain hdr Retry-After 5 string ${quoted(sentence)}`;
 
 function serversOf(site: WebSite, { servers }: ProxyState): BackendServer[] {
   const options = site.Scheme === "https"

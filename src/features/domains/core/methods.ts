@@ -11,17 +11,24 @@ import {
   retryCertificate,
   updateWeb,
 } from "./certificates.ts";
+import { recordPorts } from "./seen_ports.ts";
+import type { SeenTask } from "./seen_ports.ts";
 
 interface Methods {
   /** Changes the settings for the cluster's domains. */
   "web.update": {
     args: {
       settings: Partial<
-        Pick<WebSettings, "Email" | "Authority" | "AuthorityRoot" | "DnsHook" | "Config">
+        Pick<
+          WebSettings,
+          "Email" | "Authority" | "AuthorityRoot" | "DnsHook" | "Config" | "TrustedProxies"
+        >
       >;
     };
     result: null;
   };
+  /** Records the ports that the leader has seen in the tasks of a service. */
+  "web.ports": { args: { id: string; tasks: readonly SeenTask[] }; result: null };
   "web.keep": {
     args: {
       account?: NonNullable<WebSettings["Accounts"]>[number];
@@ -61,6 +68,7 @@ declare module "../../../core/control/methods.ts" {
 
 export const methods: Handlers<keyof Methods> = {
   "web.update": updateWeb,
+  "web.ports": recordPorts,
   "web.keep": keepWebKeys,
   "certificate.put": putCertificate,
   "certificate.bring": bringCertificate,

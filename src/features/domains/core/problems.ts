@@ -1,5 +1,9 @@
-import { listDomains } from "../model/listed_domain.ts";
+import { listDomains, portProblem } from "../model/listed_domain.ts";
 import { shellWord } from "../../../base/shell_words.ts";
+import { authorityOf } from "../model/certificate.ts";
+import { nodeLevel } from "../../../model/levels.ts";
+import { nodeName } from "../../../model/node.ts";
+import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { action, fine } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
@@ -17,10 +21,20 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
       Actions: [action("Order again…", `#/domains/retry/${Name}`)],
     };
   }
+  yield* unsentEmail(view);
+  yield* olderProxies(view);
   const told = new Set(failed.map((certificate) => certificate.Problem));
   let named = 0;
-  for (const { Name, Problem, To, Service, Port, Until } of listDomains(view, nowMs)) {
-    if (Problem && !told.has(Problem)) yield problemOf(Name, Problem);
+  for (const { Name, Problem, To, Service, ServiceID, Port, Until } of listDomains(view, nowMs)) {
+    if (Problem && Problem === portProblem(view, view.get("service", ServiceID)!, Port)) {
+      yield {
+        ...problemOf(Name, Problem),
+        Kind: "domain-port",
+        Title: "A domain leads to a closed port",
+        WayOut:
+          `give the domain the program's port (${Name}:PORT), or let the program listen on 0.0.0.0:${Port}`,
+      };
+    } else if (Problem && !told.has(Problem)) yield problemOf(Name, Problem);
     if (Problem || named++ >= MAX_NAMED) continue;
     const until = Until === undefined ? "" : `, certificate until ${Until.slice(0, 10)}`;
     yield fine(`domain ${Name}`, `leads to ${To ?? `${Service}:${Port}`}${until}`);
@@ -37,3 +51,43 @@ const problemOf = (name: string, Sentence: string): Problem => ({
   WayOut: `after fixing it: fleet domain retry ${shellWord(name)}`,
   Page: "#/domains",
 });
+
+function* unsentEmail(view: View): Iterable<Problem> {
+  const { Web = {} } = clusterOf(view) ?? {};
+  const account = Web.Accounts?.find(({ Authority }) => Authority === authorityOf(Web));
+  if (!account?.Problem || account.Email === (Web.Email ?? "")) return;
+  yield {
+    Kind: "domain-email",
+    Severity: "warning",
+    Subject: "domains",
+    Title: "The certificate authority lacks the mail address",
+    Sentence: `the authority has not accepted the mail address: ${account.Problem}`,
+    WayOut: "fleet tries again; correct a wrong address with fleet domain set --email",
+    Page: "#/domains",
+  };
+}
+
+/** The proxy of an older node keeps serving, but without the newer settings. */
+function* olderProxies(view: View): Iterable<Problem> {
+  const { ServiceID = "", TrustedProxies } = clusterOf(view)?.Web ?? {};
+  const isSticky = [...view.all("service")].some(({ Domains }) =>
+    Domains?.some(({ Sticky }) => Sticky)
+  );
+  const ignored = [TrustedProxies && "trusted proxies", isSticky && "sticky sessions"].filter(
+    Boolean,
+  );
+  if (ignored.length === 0) return;
+  for (const { NodeID = "", Status } of view.tasksOfService(ServiceID)) {
+    const node = view.get("node", NodeID);
+    if (!node || Status.State !== "running" || nodeLevel(node, "domains") >= 2) continue;
+    yield {
+      Kind: "domain-old-proxy",
+      Severity: "warning",
+      Subject: nodeName(node),
+      Title: "A node's proxy ignores settings",
+      Sentence: `its version of fleet ignores ${ignored.join(" and ")}`,
+      WayOut: "fleet upgrade --all",
+      Page: `#/node/${NodeID}`,
+    };
+  }
+}

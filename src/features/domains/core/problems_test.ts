@@ -1,9 +1,36 @@
 import assert from "node:assert/strict";
 import { checked } from "../../../../tests/support/problem_state.ts";
+import { TestCluster } from "../../../../tests/support/test_cluster.ts";
+import { problems } from "./problems.ts";
 
 Deno.test("the command for a wildcard domain can be pasted into a shell", () => {
   const certificate = [{ ID: "c", Spec: { Name: "*.example.com" }, Problem: "no certificate" }];
   assert.deepEqual(checked({ certificate }).ways, [
     "after fixing it: fleet domain retry '*.example.com'",
+  ]);
+});
+
+Deno.test("an older node whose proxy ignores a setting is named", () => {
+  const cluster = new TestCluster();
+  cluster.addNode("n1", { Description: { Hostname: "n1", Levels: { domains: 1 } } });
+  const RootCA = { CACert: "", JoinTokens: { Worker: "", Manager: "" } };
+  cluster.write((tx) => {
+    tx.create("cluster", {
+      ID: "c",
+      Spec: {},
+      RootCA,
+      Web: { ServiceID: "p", TrustedProxies: ["::1"] },
+    });
+    tx.create("task", {
+      ID: "t",
+      Spec: {},
+      ServiceID: "p",
+      NodeID: "n1",
+      Status: { State: "running" },
+      DesiredState: "running",
+    });
+  });
+  assert.deepEqual([...problems(cluster.store, 0)].map(({ Sentence }) => Sentence), [
+    "its version of fleet ignores trusted proxies",
   ]);
 });

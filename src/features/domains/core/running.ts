@@ -26,7 +26,7 @@ export function serverCommands(backends: readonly Backend[], shown: string): str
     runningServers(shown).map((server) => [`${server.backend}/${server.name}`, server]),
   );
   const commands: string[] = [];
-  for (const { name: backend, servers } of backends) {
+  for (const { name: backend, servers, isSticky } of backends) {
     for (const { name, line, drains } of servers) {
       const key = `${backend}/${name}`;
       const now = running.get(key);
@@ -38,7 +38,10 @@ export function serverCommands(backends: readonly Backend[], shown: string): str
           commands.push(`set server ${key} state ${drains ? "maint" : "ready"}`);
         }
       } else if (!drains) {
-        commands.push(`add server ${key} ${line} ${POOL}`, `enable server ${key}`);
+        commands.push(`add server ${key} ${line} ${POOL}`);
+        // A server that is added at run time has no cookie until this command computes it.
+        if (isSticky) commands.push(`enable dynamic-cookie backend ${backend}`);
+        commands.push(`enable server ${key}`);
       }
     }
   }

@@ -49,6 +49,7 @@ function webAssignments(view: View, proxy: string): Assignment[] {
     sites: sitesOf(view),
     ...(account ? { thumbprint: account.Thumbprint } : {}),
     ...(Web.Config === undefined ? {} : { config: Web.Config }),
+    ...(Web.TrustedProxies ? { trusted: Web.TrustedProxies } : {}),
   };
   const certificates = [...view.all("certificate")].flatMap((one): Assignment[] => {
     const { ID: id, Chain, Key } = one;

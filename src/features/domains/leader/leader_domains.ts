@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../../base/errors.ts";
+import { messageOf } from "../../../base/errors.ts";
 import type { Group } from "../../../base/group.ts";
 import { planCertificates, renewalMs, retryDelayMs } from "../core/certificate_plan.ts";
 import { authorityOf } from "../model/certificate.ts";
@@ -6,6 +6,7 @@ import type { Certificate } from "../model/certificate.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { Account, Authority, NameLook, Order } from "../model/certificate_order.ts";
+import { AuthorityAccount, awaitsAccount, reasonOf, retryMsOf } from "./authority_account.ts";
 import type { LeaderDomainsOptions } from "./tools.ts";
 
 /** Interval between checks of a host name that is waiting for its certificate. */
@@ -37,14 +38,10 @@ interface Known {
   nextMs: number;
   /** Whether the proxies were reachable at this host name during the last check. */
   answered?: boolean;
-}
-
-/** An e-mail address that could not be set on the certificate authority account at `url`. */
-interface UnsentEmail {
-  readonly url: string;
-  readonly email: string;
-  readonly failures: number;
-  readonly retryMs: number;
+  /** Whether the last check ended because the cluster had no account at the authority. */
+  lacksAccount?: boolean;
+  /** Whether the authority has set the time of the next order, which then cannot be early. */
+  mustWait?: boolean;
 }
 
 /** Starts to order certificates for the cluster's domains. */
@@ -62,11 +59,12 @@ class LeaderDomains {
   readonly #known = new Map<string, Known>();
   /** When the certificate authority was last asked for each certificate's renewal time, by id. */
   readonly #planned = new Map<string, number>();
-  #unsent: UnsentEmail | undefined;
+  readonly #account: AuthorityAccount;
   #wake: () => void = () => {};
 
   constructor(options: LeaderDomainsOptions) {
     this.#options = options;
+    this.#account = new AuthorityAccount(options);
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -115,7 +113,7 @@ class LeaderDomains {
       signal.throwIfAborted();
     }
     await this.#replan(signal);
-    const emailMs = await this.#sendEmail(signal);
+    const emailMs = await this.#account.sendEmail((sent) => this.#signDuring(sent), signal);
     const soonest = Math.min(
       plan.nextMs,
       emailMs,
@@ -188,8 +186,11 @@ class LeaderDomains {
         );
       }
       const authority = { directory: authorityOf(Web), root: Web.AuthorityRoot };
-      const account = await this.#account(authority, limited);
-      const retryMs = timeMs(record?.RetryAt);
+      const isAsked = known.lacksAccount === true && record?.Problem === undefined;
+      const account = await this.#account.ensure(authority, { host, isAsked }, limited);
+      known.lacksAccount = !account;
+      if (!account) return LOOK_EVERY_MS;
+      const retryMs = awaitsAccount(record) ? 0 : timeMs(record?.RetryAt);
       if (Web.DnsHook === undefined) {
         look = await tools.look(host, account.Thumbprint, limited);
         if (look.addresses.length === 0) {
@@ -203,7 +204,7 @@ class LeaderDomains {
           if (elsewhere) await this.#wait(host, elsewhere);
           return START_LOOK_MS;
         }
-        const isEarly = look.answers && known.answered === false &&
+        const isEarly = look.answers && known.answered === false && !known.mustWait &&
           clock.now() - timeMs(record?.UpdatedAt) > EARLY_MS;
         known.answered = look.answers;
         if (retryMs > clock.now() && !isEarly) return LOOK_EVERY_MS;
@@ -213,6 +214,7 @@ class LeaderDomains {
       return 0;
     } catch (error) {
       signal.throwIfAborted();
+      known.mustWait = retryMsOf(error) > 0;
       return await this.#fail(host, record, error, look);
     }
   }
@@ -249,49 +251,6 @@ class LeaderDomains {
         ),
       ),
     });
-  }
-
-  async #account(authority: Authority, signal: AbortSignal): Promise<Account> {
-    const { store, tools, perform } = this.#options;
-    const { Web } = clusterOf(store) ?? {};
-    const known = Web?.Accounts?.find(({ Authority }) => Authority === authority.directory);
-    if (known) return known;
-    const Email = Web?.Email ?? "";
-    const account = { ...await tools.register(authority, Web?.Email, signal), Email };
-    await perform("web.keep", { account });
-    return account;
-  }
-
-  /**
-   * If the configured e-mail address has changed, sends it to the certificate authority. After a
-   * failure, returns the time of the next attempt. Otherwise returns `Infinity`.
-   */
-  async #sendEmail(signal: AbortSignal): Promise<number> {
-    const { store, clock, tools, perform, logger } = this.#options;
-    const { Web = {} } = clusterOf(store) ?? {};
-    const authority = { directory: authorityOf(Web), root: Web.AuthorityRoot };
-    const account = Web.Accounts?.find(({ Authority }) => Authority === authority.directory);
-    const { Email = "" } = Web;
-    if (this.#unsent?.email !== Email || this.#unsent.url !== account?.URL) {
-      this.#unsent = undefined;
-    }
-    if (!account || account.Email === Email) return Infinity;
-    if (this.#unsent && this.#unsent.retryMs > clock.now()) return this.#unsent.retryMs;
-    try {
-      await this.#signDuring(tools.setContact(authority, account, Web.Email, signal));
-    } catch (error) {
-      signal.throwIfAborted();
-      logger.log("warn", "the authority does not have the mail address yet", {
-        error: messageOf(error),
-      });
-      const failures = this.#unsent?.failures ?? 0;
-      const retryMs = clock.now() +
-        Math.max(retryDelayMs({ Failures: failures }), retryMsOf(error));
-      this.#unsent = { url: account.URL, email: Email, failures: failures + 1, retryMs };
-      return retryMs;
-    }
-    await perform("web.keep", { account: { ...account, Email } });
-    return Infinity;
   }
 
   /**
@@ -385,16 +344,4 @@ class LeaderDomains {
       this.#wake = done;
     });
   }
-}
-
-/** The last segment of the ACME error type, such as `accountDoesNotExist`. */
-const reasonOf = (error: unknown): unknown => (error as { readonly reason?: unknown }).reason;
-
-/**
- * Returns the delay in milliseconds that the certificate authority demands before the next request,
- * or 0 if the error specifies no delay.
- */
-function retryMsOf(error: unknown): number {
-  const { retryMs } = error as { readonly retryMs?: number };
-  return error instanceof FleetError && typeof retryMs === "number" ? retryMs : 0;
 }

@@ -6,6 +6,8 @@ import { silentLogger } from "../../../base/log.ts";
 import { SeededRandom } from "../../../base/random.ts";
 import { authorityOf } from "../model/certificate.ts";
 import type { Ordered } from "../model/certificate_order.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { problems } from "../core/problems.ts";
 import { startDomains } from "./leader_domains.ts";
 import type { DomainTools } from "./tools.ts";
 
@@ -45,14 +47,16 @@ function world(order: DomainTools["order"]) {
     signHost: (_root, _host, nowMs) => ({ chain: "C", key: "K", untilMs: nowMs + 90 * DAY_MS }),
   };
   const group = new Group();
-  startDomains(group, {
-    store: cluster.store,
-    clock,
-    random: new SeededRandom(1),
-    logger: silentLogger,
-    tools,
-    perform: (method, args) => Promise.resolve(cluster.perform(method, args)),
-  });
+  const lead = (term: Group) =>
+    startDomains(term, {
+      store: cluster.store,
+      clock,
+      random: new SeededRandom(1),
+      logger: silentLogger,
+      tools,
+      perform: (method, args) => Promise.resolve(cluster.perform(method, args)),
+    });
+  lead(group);
   const serve = (name: string) =>
     cluster.perform("service.create", {
       spec: {
@@ -63,7 +67,7 @@ function world(order: DomainTools["order"]) {
     });
   const signer = (name: string) => cluster.store.byName("certificate", name)?.Signer;
   const setEmail = (Email: string) => cluster.perform("web.update", { settings: { Email } });
-  return { cluster, clock, group, serve, signer, authority, setEmail };
+  return { cluster, clock, group, serve, signer, authority, setEmail, tools, lead };
 }
 
 const signAtOnce: DomainTools["order"] = () => {
@@ -140,5 +144,60 @@ Deno.test("a mail address that was not accepted is sent again later, and delays 
   authority.isDown = false;
   await clock.advance(16 * 60_000);
   assert.equal(authority.email, "bob@example.com");
+  await group.stop();
+});
+
+const HOUR_MS = 3_600_000;
+const refusal = (retryMs?: number) =>
+  Promise.reject(Object.assign(new FleetError("unavailable", "too busy"), { retryMs }));
+
+Deno.test("all names and the next leader obey the Retry-After of a registration", async () => {
+  const { cluster, clock, group, serve, signer, tools, lead } = world(signAtOnce);
+  const { register } = tools;
+  let tries = 0;
+  tools.register = (...args) => ++tries === 1 ? refusal(HOUR_MS) : register(...args);
+  serve("shop.example.com");
+  await clock.advance(HOUR_MS / 2);
+  await group.stop();
+  const next = new Group();
+  lead(next);
+  serve("blog.example.com");
+  await clock.advance(HOUR_MS / 2 - 60_000);
+  assert.equal(tries, 1);
+  assert.match(cluster.store.byName("certificate", "blog.example.com")!.Problem!, /too busy/);
+  await clock.advance(3 * 60_000);
+  assert.deepEqual([signer("shop.example.com"), signer("blog.example.com")], ["public", "public"]);
+  await next.stop();
+});
+
+Deno.test("failed registrations delay no order, and a person can retry at once", async () => {
+  const { cluster, clock, group, serve, signer, tools } = world(signAtOnce);
+  const { register } = tools;
+  let tries = 0;
+  tools.register = () => (tries++, refusal());
+  serve("shop.example.com");
+  serve("blog.example.com");
+  await clock.advance(HOUR_MS + 5 * 60_000);
+  assert(tries <= 8, `${tries} registrations`);
+  tools.register = register;
+  cluster.perform("certificate.retry", { name: "shop.example.com" });
+  await clock.advance(2 * 60_000);
+  assert.deepEqual([signer("shop.example.com"), signer("blog.example.com")], ["public", "public"]);
+  await group.stop();
+});
+
+Deno.test("a mail address that the authority refuses is in the list of problems", async () => {
+  const { cluster, clock, group, serve, authority, setEmail } = world(signAtOnce);
+  const isListed = () =>
+    [...problems(cluster.store, clock.now())].some(({ Sentence }) => /is down/.test(Sentence));
+  serve("shop.example.com");
+  await clock.advance(5_000);
+  authority.isDown = true;
+  setEmail("ann@example.com");
+  await clock.settle();
+  assert(isListed());
+  authority.isDown = false;
+  await clock.advance(16 * 60_000);
+  assert(!isListed());
   await group.stop();
 });

@@ -6,6 +6,8 @@ export interface Authority {
   readonly directory: string;
   /** Root certificate (PEM) of a private authority. */
   readonly root?: string | undefined;
+  /** The name and version that fleet gives to the authority (RFC 8555, 6.1). */
+  readonly userAgent?: string | undefined;
 }
 
 export type Account = NonNullable<WebSettings["Accounts"]>[number];

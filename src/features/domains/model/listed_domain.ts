@@ -34,6 +34,7 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
     return (service.Domains ?? []).map((domain): ListedDomain => {
       const certificate = domain.Plain ? undefined : certificateFor(view, domain.Host);
       const problem = invalid.get(domain.Host) ?? silence ??
+        (domain.To === undefined ? portProblem(view, service, domain.Port) : undefined) ??
         certificateProblem(view, domain.Host, { certificate, isPlain: domain.Plain, nowMs }) ??
         (domain.To === undefined ? taskProblem(view, service) : undefined);
       return {
@@ -65,6 +66,17 @@ function taskProblem(view: View, { ID, Spec }: Service): string | undefined {
     if (Status.State === "running") return undefined;
   }
   return `no task of service ${Spec.Name} runs: fleet service ps ${Spec.Name}`;
+}
+
+/** Says that the running tasks of a service do not listen on `port`, and where they do listen. */
+export function portProblem(view: View, service: Service, port: number): string | undefined {
+  const { Closed = [], Listening = [] } = service.SeenPorts ?? {};
+  if (!Closed.includes(port) || taskProblem(view, service)) return undefined;
+  const { Name } = service.Spec;
+  const bound = Listening.find((socket) => socket.endsWith(`:${port}`));
+  if (bound) return `service ${Name} listens on ${bound}, which the proxy cannot reach`;
+  const others = Listening.length > 0 ? `only on ${Listening.join(", ")}` : "or on any other";
+  return `nothing in service ${Name} listens on port ${port}, ${others}`;
 }
 
 function certificateProblem(

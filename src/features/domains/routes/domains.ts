@@ -3,7 +3,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { textOf } from "../../../base/http/answer.ts";
 import { authorityOf } from "../model/certificate.ts";
 import { hostName } from "../../../model/domain.ts";
-import { obj, opt, str } from "../../../model/json.ts";
+import { list, obj, opt, str } from "../../../model/json.ts";
 import { listDomains } from "../model/listed_domain.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
@@ -19,6 +19,7 @@ const SettingsBody = obj({
   AuthorityRoot: opt(str),
   DnsHook: opt(str),
   Config: opt(str),
+  TrustedProxies: opt(list(str)),
 });
 const MAX_ANSWER_BYTES = 16 * 1024;
 const CertificateBody = obj({ Chain: str, Key: str });
@@ -80,8 +81,14 @@ export const domainRoutes: readonly Route[] = [
 
 function settings(view: View) {
   const { Web = {} } = clusterOf(view) ?? {};
-  const { Email = "", DnsHook = "", Config = "" } = Web;
-  return { Email, Authority: authorityOf(Web), DnsHook, Config };
+  const { Email = "", DnsHook = "", Config = "", TrustedProxies } = Web;
+  return {
+    Email,
+    Authority: authorityOf(Web),
+    DnsHook,
+    Config,
+    ...(TrustedProxies ? { TrustedProxies } : {}),
+  };
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { Engine } from "../../../adapters/docker/engine.ts";
 import type { TaskFolders } from "../../../adapters/docker/task_files.ts";
 import { Haproxy } from "../adapters/haproxy.ts";
+import { readTaskPorts } from "../adapters/task_ports.ts";
 import { PROXY_FOLDER, readsProxyFolder } from "../../../model/proxy_folder.ts";
 import { WebProxy } from "../node/web_proxy.ts";
 import type { Host } from "../../node_part.ts";
@@ -65,6 +66,12 @@ export class OwnProxy {
   calls(): NodeCalls {
     return {
       "proxy-requests": jsonCall(async () => await this.#proxy?.requests() ?? {}),
+      "task-ports": jsonCall((query, signal) => {
+        const { containerId } = this.#host.tasks()?.worker.localTasks()
+          .find(({ taskId }) => taskId === query.get("task")) ?? {};
+        if (!containerId) throw new FleetError("not-found", "the task does not run on this node");
+        return readTaskPorts(this.#host.engine, containerId, signal);
+      }),
       "proxy-check": jsonCall(async (query, signal) => {
         if (!this.#proxy) throw new FleetError("not-found", "no proxy runs on this node");
         return { Problem: await this.#proxy.check(query.get("config") ?? "", signal) ?? "" };

@@ -1,11 +1,13 @@
 import { fnv32 } from "../../../base/fnv.ts";
+import { mayStandIn, pushedAs } from "./stand_in.ts";
 import type { EarlyUpload, Image } from "../model/image.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { Node } from "../../../model/node.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
-import { storedAs } from "../../../model/cluster_image.ts";
+import { clusterImage, storedAs } from "../../../model/cluster_image.ts";
+import { stackParts } from "../../../model/stack_parts.ts";
 
 /** The image with this tag or digest. */
 export function findImage(view: View, name: string, reference: string): Image | undefined {
@@ -53,15 +55,21 @@ export function isReachable(view: View, { Nodes }: Image, exceptId?: string): bo
  */
 export function usedImages(view: View): Map<string, string[]> {
   const users = new Map<string, string[]>();
-  const use = (spec: ServiceSpec | undefined, user: string) => {
-    for (const { ID } of imagesIn(view, spec?.TaskTemplate?.ContainerSpec?.Image)) {
+  const use = (image: string | undefined, user: string) => {
+    for (const { ID } of imagesIn(view, image, view.byName("service", user)?.Spec.Labels)) {
       const known = users.get(ID) ?? [];
       if (!known.includes(user)) users.set(ID, [...known, user]);
     }
   };
   for (const { ID, Spec, PreviousSpec } of view.all("service")) {
-    use(Spec, Spec.Name ?? ID);
-    use(PreviousSpec, Spec.Name ?? ID);
+    use(Spec.TaskTemplate?.ContainerSpec?.Image, Spec.Name ?? ID);
+    use(PreviousSpec?.TaskTemplate?.ContainerSpec?.Image, Spec.Name ?? ID);
+  }
+  for (const { Spec } of view.all("config")) {
+    // Versions of stacks keep no copies of public images: their registries have the digests.
+    for (const { name, value } of stackParts(Spec.Labels, "image")) {
+      if (clusterImage(value)) use(value, name);
+    }
   }
   return users;
 }
@@ -91,10 +99,19 @@ export function imagesOfServices(view: View): string[] {
   return [...images].filter((image) => image !== "").sort();
 }
 
-function imagesIn(view: View, reference: string | undefined): Image[] {
-  const named = storedAs(reference ?? "");
+/** Whether the node's tasks with this image, which has no digest, may run a pushed image. */
+export function offersPushed(view: View, nodeId: string, image: string): boolean {
+  const tasks = [...view.tasksOfNode(nodeId)]
+    .filter(({ Spec, Status }) => Spec.ContainerSpec?.Image === image && !isTerminal(Status.State));
+  return tasks.length > 0 &&
+    tasks.every((task) => imagesIn(view, image, task.ServiceAnnotations?.Labels).length > 0);
+}
+
+function imagesIn(view: View, reference = "", labels?: ServiceSpec["Labels"]): Image[] {
+  const stored = storedAs(reference);
+  const named = stored ?? pushedAs(reference);
   const image = named && findImage(view, named.name, named.reference);
-  return image ? partsOf(view, image) : [];
+  return image && (stored || mayStandIn(view, reference, labels)) ? partsOf(view, image) : [];
 }
 
 /**
@@ -105,7 +122,7 @@ function imagesIn(view: View, reference: string | undefined): Image[] {
 export function mayHave(view: View, nodeId: string, digest: string): boolean {
   for (const task of view.tasksOfNode(nodeId)) {
     if (isTerminal(task.Status.State)) continue;
-    const images = imagesIn(view, task.Spec.ContainerSpec?.Image);
+    const images = imagesIn(view, task.Spec.ContainerSpec?.Image, task.ServiceAnnotations?.Labels);
     if (images.some((image) => filesOf(view, image).has(digest))) return true;
   }
   return false;

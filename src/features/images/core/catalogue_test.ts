@@ -1,4 +1,5 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
+import { mayStandIn } from "./stand_in.ts";
 import { CONTROL_NOW, controlContext } from "../../../../tests/support/control_context.ts";
 import type { PushedImage } from "../model/image.ts";
 import { timeText } from "../../../model/meta.ts";
@@ -9,6 +10,7 @@ import { createService } from "../../../core/control/services.ts";
 import { earlyPlaces, mayHave, nextCopy } from "./catalogue.ts";
 import { listImages, lookUpImage, supersededImages, unneededImages } from "./listing.ts";
 import { clusterReference, IMAGE_REGISTRY } from "../../../model/cluster_image.ts";
+import { PARTS_LABEL, partsText } from "../../../model/stack_parts.ts";
 
 const digest = (letter: string) => `sha256:${letter.repeat(64)}`;
 
@@ -250,4 +252,31 @@ Deno.test("every image name has a valid counterpart in the cluster's registry", 
     "/localhost-5000/a:1",
     "/ghcr.io/a/web:2",
   ]);
+});
+
+Deno.test("a built image is not pruned while a version of a stack needs it", () => {
+  const { context, tx, push } = world();
+  const id = push("a");
+  push("b");
+  const Image = `${IMAGE_REGISTRY}/shop/web:latest@${digest("a")}`;
+  const parts = partsText([{ Name: "shop_web", TaskTemplate: { ContainerSpec: { Image } } }], []);
+  tx.create("config", { ID: "v1", Spec: { Name: "v1", Labels: { [PARTS_LABEL]: parts } } });
+  deepStrictEqual(unneededImages(tx, false, Infinity), []);
+  throws(() => removeImage(context, { id, force: false }), /is needed by shop_web/);
+  tx.remove("config", "v1");
+  deepStrictEqual(unneededImages(tx, false, Infinity).map(({ ID }) => ID), [id]);
+});
+
+Deno.test("a pushed image stands in for its name, but not for a public image or in another stack", () => {
+  const { context, tx, use } = world();
+  const stack = (name: string) => ({ "com.docker.stack.namespace": name });
+  const TaskTemplate = { ContainerSpec: { Image: clusterReference("nginx:1") } };
+  createService(context, { spec: { Name: "shop_web", Labels: stack("shop"), TaskTemplate } });
+  use("cache", `redis:7@${digest("a")}`);
+  const allowed = (name: string) =>
+    ["solo:1", "nginx:1", "shop/api:1", "redis:7"].filter((one) =>
+      mayStandIn(tx, one, stack(name))
+    );
+  deepStrictEqual(allowed("blog"), ["solo:1"]);
+  deepStrictEqual(allowed("shop"), ["solo:1", "nginx:1", "shop/api:1"]);
 });

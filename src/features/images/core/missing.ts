@@ -6,9 +6,10 @@ import { clusterImage, storedAs } from "../../../model/cluster_image.ts";
  * Finds the images from external registries that services run or can roll back to, but that no
  * running node stores. Maps each image to the pull credentials of its service. Images without a
  * digest are ignored. The result is empty while the cluster cannot keep copies, that is, while only
- * one node is running or a manager is too old to support images.
+ * one node is running or a manager is too old to support images. With `withIndexes`, the result
+ * also has the stored multi-platform images, which may lack parts.
  */
-export function missingImages(view: View): Map<string, string | undefined> {
+export function missingImages(view: View, withIndexes = false): Map<string, string | undefined> {
   const missing = new Map<string, string | undefined>();
   const nodes = [...view.all("node")];
   if (nodes.filter(({ Status }) => Status.State === "ready").length < 2) return missing;
@@ -17,6 +18,7 @@ export function missingImages(view: View): Map<string, string | undefined> {
   }
   const stored = new Set<string>();
   for (const image of view.all("image")) {
+    if (withIndexes && image.Manifests.length > 0) continue;
     if (isReachable(view, image)) stored.add(`${image.Name}@${image.Digest}`);
   }
   for (const { Spec, PreviousSpec } of view.all("service")) {

@@ -9,6 +9,7 @@ import {
   imagesOfServices,
   isReachable,
   mayHave,
+  offersPushed,
 } from "../core/catalogue.ts";
 import type { Copy } from "../core/catalogue.ts";
 import type { ControlArgs, ControlResult } from "../../../core/control/methods.ts";
@@ -95,6 +96,7 @@ export class LeaderImages {
           auth === undefined ? await this.#credentials(registryOf(image)) : loginInHeader(auth),
           signal,
         ),
+      read: (digest, signal) => this.read(options.nodeId, digest, 0, signal),
       put: async (image) => {
         await options.perform("image.put", { image, nodeId: options.nodeId });
       },
@@ -172,6 +174,7 @@ export class LeaderImages {
       case "login":
         return await this.#login(nodeId, call.name ?? "");
       case "share":
+        if (!call.name?.includes("@")) return offersPushed(store, nodeId, call.name ?? "");
         return this.#uses(nodeId, ({ ContainerSpec }) => ContainerSpec?.Image === call.name) &&
           await this.#public.ensure(call.name ?? "", call.auth);
       case "full":

@@ -41,10 +41,16 @@ export class MissingImages {
     const { store, clock, fetch } = this.#options;
     try {
       const missing = missingImages(store);
-      for (const image of this.#dueMs.keys()) if (!missing.has(image)) this.#dueMs.delete(image);
-      for (const [image, auth] of missing) {
-        if (signal.aborted || (this.#dueMs.get(image) ?? 0) > clock.now()) continue;
-        this.#dueMs.set(image, clock.now() + RETRY_MS);
+      // A check of a stored index has its own key, so that it does not delay the fetch after a loss.
+      const work = new Map(
+        [...missingImages(store, true)].map((
+          [image, auth],
+        ) => [missing.has(image) ? image : `parts of ${image}`, { image, auth }]),
+      );
+      for (const key of this.#dueMs.keys()) if (!work.has(key)) this.#dueMs.delete(key);
+      for (const [key, { image, auth }] of work) {
+        if (signal.aborted || (this.#dueMs.get(key) ?? 0) > clock.now()) continue;
+        this.#dueMs.set(key, clock.now() + RETRY_MS);
         await fetch(image, auth);
       }
     } finally {

@@ -3,9 +3,9 @@ import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
 import { inOnePiece } from "../../../base/one_piece.ts";
 import { findImage, isReachable } from "../core/catalogue.ts";
-import { readManifest } from "../core/manifest.ts";
-import { usualArchitecture } from "../../../model/architecture.ts";
-import type { PushedImage } from "../model/image.ts";
+import { MAX_MANIFEST_BYTES, readManifest } from "../core/manifest.ts";
+import { neededParts } from "../core/needed_parts.ts";
+import type { Image, PushedImage } from "../model/image.ts";
 import type { View } from "../../../model/view.ts";
 import type { StoredFiles } from "../model/calls.ts";
 import { storedAs } from "../../../model/cluster_image.ts";
@@ -23,6 +23,9 @@ const REFUSALS: ReadonlySet<string> = new Set(["unauthorized", "not-found"]);
  * long.
  */
 const REST_MS = 60_000;
+/** Attempts to complete a copy are this far apart, because registries count them. */
+const COMPLETE_EVERY_MS = 3_600_000;
+const MAX_COMPLETED = 1_000;
 
 /** An image in a registry outside the cluster. */
 export interface OpenedImage {
@@ -46,6 +49,8 @@ export interface PublicImagesOptions {
     auth: string | undefined,
     signal: AbortSignal,
   ) => Promise<OpenedImage>;
+  /** Reads a file from any node. The default reads `files`. */
+  readonly read?: (digest: string, signal: AbortSignal) => AsyncIterable<Uint8Array>;
   readonly put: (image: PushedImage) => Promise<void>;
 }
 
@@ -67,6 +72,8 @@ export class PublicImages {
   readonly #opening = new Map<string, Promise<boolean>>();
   readonly #coming = new Map<string, Coming>();
   readonly #resting = new Map<string, number>();
+  /** The earliest time of the next attempt to complete each image. */
+  readonly #completed = new Map<string, number>();
   /** Aborts when this manager does not lead any more. */
   #signal = new AbortController().signal;
 
@@ -86,9 +93,57 @@ export class PublicImages {
     const stored = storedAs(image);
     if (!stored || !this.#isWorthIt()) return false;
     if (this.find(stored.name, stored.reference)) return true;
-    const { store, clock, logger } = this.#options;
+    const { store } = this.#options;
     const known = findImage(store, stored.name, stored.reference);
-    if (known && isReachable(store, known)) return true;
+    if (!known || !isReachable(store, known)) return await this.#begin(image, stored, auth);
+    // An incomplete copy still serves most nodes, so it stays in use if the registry fails.
+    if (await this.#lacksParts(known) && this.#mayComplete(image)) {
+      await this.#begin(image, stored, auth);
+    } else await this.#opening.get(image);
+    return true;
+  }
+
+  /**
+   * Whether a stored index lacks the platform of a node that joined later, or the attestations that
+   * older versions left out.
+   */
+  async #lacksParts({ Name, Digest, Size, Manifests }: Image): Promise<boolean> {
+    const { store, files, read = (digest) => files.read(digest) } = this.#options;
+    const lacks = (digest: string) => {
+      const part = findImage(store, Name, digest);
+      return !part || !isReachable(store, part);
+    };
+    if (!Manifests.some(lacks)) return false;
+    try {
+      const index = new Uint8Array(Math.min(Size, MAX_MANIFEST_BYTES));
+      let at = 0;
+      for await (const piece of read(Digest, this.#signal)) {
+        index.set(piece, at);
+        at += piece.length;
+      }
+      const { platforms, attestations } = neededParts(store, index);
+      return [...platforms, ...attestations].some(lacks);
+    } catch {
+      // The index is itself a missing part.
+      return true;
+    }
+  }
+
+  #mayComplete(image: string): boolean {
+    const nowMs = this.#options.clock.now();
+    for (const [key, untilMs] of this.#completed) if (untilMs <= nowMs) this.#completed.delete(key);
+    if (this.#completed.has(image) || this.#completed.size >= MAX_COMPLETED) return false;
+    this.#completed.set(image, nowMs + COMPLETE_EVERY_MS);
+    return true;
+  }
+
+  /** Starts to fetch an image. Returns whether its manifests have arrived. */
+  async #begin(
+    image: string,
+    stored: { readonly name: string; readonly reference: string },
+    auth: string | undefined,
+  ): Promise<boolean> {
+    const { clock, logger } = this.#options;
     const registry = stored.name.split("/", 1)[0]!;
     if ((this.#resting.get(registry) ?? 0) > clock.now()) return false;
     const running = this.#opening.get(image);
@@ -194,10 +249,7 @@ export class PublicImages {
     const { bytes, mediaType } = await opened.manifest(digest);
     const manifest = readManifest(bytes, mediaType);
     await this.#options.files.put(digest, inOnePiece(bytes));
-    const parts: PushedImage[] = [];
-    for (const part of manifest.manifests.length > 0 ? this.#platformsIn(bytes) : []) {
-      parts.push(...await this.#read(opened, name, part));
-    }
+    const parts = manifest.manifests.length > 0 ? await this.#readParts(opened, name, bytes) : [];
     const { blobs, manifests, mediaType: MediaType } = manifest;
     const Blobs = [...blobs];
     return [...parts, {
@@ -206,23 +258,21 @@ export class PublicImages {
     }];
   }
 
-  #platformsIn(index: Uint8Array): string[] {
-    const { manifests } = JSON.parse(new TextDecoder().decode(index)) as {
-      manifests: readonly {
-        digest: string;
-        platform?: { architecture?: string; os?: string };
-      }[];
-    };
-    const wanted = new Set<string>();
-    for (const { Description } of this.#options.store.all("node")) {
-      const { Architecture = "", OS = "linux" } = Description?.Platform ?? {};
-      wanted.add(`${OS}/${usualArchitecture(Architecture)}`);
+  async #readParts(opened: OpenedImage, name: string, index: Uint8Array): Promise<PushedImage[]> {
+    const { platforms, attestations } = neededParts(this.#options.store, index);
+    if (platforms.length === 0) {
+      throw new FleetError("unavailable", "it has no variant for the nodes");
     }
-    const fits = manifests.filter(({ platform }) =>
-      platform === undefined || wanted.has(`${platform.os}/${platform.architecture}`)
-    );
-    if (fits.length === 0) throw new FleetError("unavailable", "it has no variant for the nodes");
-    return fits.map(({ digest }) => digest);
+    const parts: PushedImage[] = [];
+    for (const part of [...platforms, ...attestations]) {
+      try {
+        parts.push(...await this.#read(opened, name, part));
+      } catch (error) {
+        // Some mirrors drop attestations. Engines before 29 can still use the copy.
+        if (platforms.includes(part) || kindOf(error) !== "not-found") throw error;
+      }
+    }
+    return parts;
   }
 
   async #fetch(

@@ -2,6 +2,7 @@ import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
 import { controlContext } from "../../../../tests/support/control_context.ts";
 import { FleetError } from "../../../base/errors.ts";
+import { inOnePiece } from "../../../base/one_piece.ts";
 import { silentLogger } from "../../../base/log.ts";
 import type { PushedImage } from "../model/image.ts";
 import type { Node } from "../../../model/node.ts";
@@ -15,7 +16,7 @@ const IMAGE = `nginx:1@${digest("f")}`;
 const NAME = "docker.io/library/nginx";
 
 /** A registry with an image for three platforms, and a cluster of x86-64 nodes. */
-function world(nodes = 2) {
+function world(nodes = 2, more: readonly object[] = []) {
   const { tx } = controlContext();
   for (let i = 0; i < nodes; i++) {
     tx.create("node", {
@@ -31,7 +32,7 @@ function world(nodes = 2) {
     size: 1,
     platform: { os: "linux", architecture },
   });
-  const manifests = [variant("a", "amd64"), variant("b", "arm64"), variant("c", "s390x")];
+  const manifests = [variant("a", "amd64"), variant("b", "arm64"), variant("c", "s390x"), ...more];
   const layers = [{ digest: digest("e"), size: 5 }];
   const asked: string[] = [];
   const arrival = Promise.withResolvers<void>();
@@ -45,7 +46,7 @@ function world(nodes = 2) {
     logger: silentLogger,
     files: {
       size: (file) => Promise.resolve(stored.has(file) ? 1 : undefined),
-      read: () => (async function* () {})(),
+      read: () => inOnePiece(bytes({ manifests })),
       put: async (file, content) => {
         for await (const _ of content);
         stored.set(file, true);
@@ -60,6 +61,7 @@ function world(nodes = 2) {
       return Promise.resolve({
         manifest: (wanted) => {
           asked.push(wanted[7]!);
+          if (wanted === digest("0")) return Promise.reject(new FleetError("not-found", "404"));
           const isIndex = wanted === digest("f");
           const content = isIndex
             ? { manifests }
@@ -75,7 +77,17 @@ function world(nodes = 2) {
     },
     put: (image) => Promise.resolve(void put.push(image)),
   });
-  return { images, asked, arrival, stored, put, clock, registry, tx };
+  return {
+    images,
+    asked,
+    arrival,
+    stored,
+    put,
+    clock,
+    registry,
+    tx,
+    Size: bytes({ manifests }).length,
+  };
 }
 
 Deno.test("an image is fetched once, for the cluster's platforms, and can be pulled meanwhile", async () => {
@@ -137,4 +149,50 @@ Deno.test("a reader that waits for a layer gets an error if it does not arrive",
 
 Deno.test("an image is fetched with the cluster's login if the service's login has expired", async () => {
   strictEqual(await world().images.ensure(IMAGE, "expired"), true);
+});
+
+const attestation = (letter: string, subject: string) => ({
+  digest: digest(letter),
+  size: 1,
+  platform: { os: "unknown", architecture: "unknown" },
+  annotations: { "vnd.docker.reference.digest": digest(subject) },
+});
+
+Deno.test("a copy has the attestations of its platforms, if the registry has them", async () => {
+  const { images } = world(2, [
+    attestation("0", "a"),
+    attestation("1", "a"),
+    attestation("2", "b"),
+  ]);
+  strictEqual(await images.ensure(IMAGE, undefined), true);
+  deepStrictEqual([..."012"].filter((letter) => images.find(NAME, digest(letter))), ["1"]);
+});
+
+Deno.test("an incomplete copy is completed, and stays in use while its registry is away", async () => {
+  const { images, tx, registry, clock, asked, Size } = world(2, [attestation("1", "a")]);
+  const image = { Name: NAME, MediaType: INDEX, Size, Tags: [], Blobs: [], Nodes: ["n0"] };
+  tx.create("image", {
+    ...image,
+    ID: "f",
+    Digest: digest("f"),
+    Manifests: [..."abc1"].map(digest),
+  });
+  tx.create("image", { ...image, ID: "a", Digest: digest("a"), Manifests: [] });
+  registry.isAway = true;
+  strictEqual(await images.ensure(IMAGE, undefined), true);
+  await clock.advance(120_000);
+  strictEqual(await images.ensure(IMAGE, undefined), true);
+  deepStrictEqual(asked, ["open"]);
+  registry.isAway = false;
+  await clock.advance(3_600_000);
+  await images.ensure(IMAGE, undefined);
+  strictEqual(images.find(NAME, digest("1"))?.Digest, digest("1"));
+});
+
+Deno.test("a copy that lacks only other platforms needs no registry", async () => {
+  const { images, tx, asked, Size } = world();
+  const image = { Name: NAME, MediaType: INDEX, Size, Tags: [], Blobs: [], Nodes: ["n0"] };
+  tx.create("image", { ...image, ID: "f", Digest: digest("f"), Manifests: [..."abc"].map(digest) });
+  tx.create("image", { ...image, ID: "a", Digest: digest("a"), Manifests: [] });
+  deepStrictEqual([await images.ensure(IMAGE, undefined), asked], [true, []]);
 });

@@ -51,4 +51,6 @@ export const unreadableImage = (reason: string): FleetError =>
 export interface ImportedLayers {
   readonly Sent: number;
   readonly Known: number;
+  /** The digest of the stored image. */
+  readonly Digest?: string | undefined;
 }

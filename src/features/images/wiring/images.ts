@@ -113,6 +113,11 @@ export class OwnImages {
     this.#cleanup.pulled(name);
   }
 
+  copyFailed(image: string, reason: string): void {
+    const message = "the cluster's copy of an image failed, so this node asks the image's registry";
+    this.#host.logger.log("warn", message, { image, reason });
+  }
+
   noSpace(): void {
     this.#cleanup.noSpace();
   }
@@ -191,6 +196,7 @@ export class OwnImages {
    */
   async #replace(digest: string): Promise<void> {
     const message = "a file of an image was damaged on this disk, and is deleted";
+    this.#host.logger.faults?.note("disk-damage");
     this.#host.logger.log("warn", message, { digest });
     const cluster = this.cluster;
     const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(REPLACE_MS)]);

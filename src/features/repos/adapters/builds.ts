@@ -1,5 +1,6 @@
 import { isAbsolute } from "node:path";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import { BuildLog } from "../../../core/stack/build_log.ts";
 
 const MAX_BUILD_MS = 60 * 60_000;
 const MAX_OUTPUT = 4_000;
@@ -7,14 +8,10 @@ const LAST_LINES = 3;
 const SEE_ABOVE = ", see above";
 /** The agent's variables that docker gets: its own settings and logins, proxies, CA certificates. */
 const PASSED = /^((https?|no|all)_proxy|SSL_CERT_(FILE|DIR)|PATH|HOME|TMPDIR|DOCKER_CONFIG)$/i;
-/** Shorter texts are not hidden, because they also occur by chance. */
-const MIN_HIDDEN = 4;
-const MAX_HIDDEN = 10_000;
 
 /** Runs builds, and keeps the last lines of their output to explain a failure. */
 export class BuildOutput {
-  #last = "";
-  readonly #hidden = new Set<string>();
+  readonly #errors = new BuildLog();
   readonly #inherited: Readonly<Record<string, string>>;
 
   constructor(agentVariables = Deno.env.toObject()) {
@@ -24,15 +21,15 @@ export class BuildOutput {
 
   /** Keeps the lines of a secret or an argument out of explanations. */
   hide(text: string): void {
-    for (const line of text.split("\n", MAX_HIDDEN - this.#hidden.size)) {
-      if (line.trim().length >= MIN_HIDDEN) this.#hidden.add(line.trim());
-    }
+    this.#errors.hide(text);
   }
 
   async run(
     command: string,
     args: readonly string[],
-    { variables, input, signal, cwd = "/" }: {
+    { variables, input, signal, cwd = "/", log }: {
+      /** Receives the whole output. */
+      readonly log?: BuildLog | undefined;
       readonly cwd?: string;
       readonly variables: Readonly<Record<string, string>>;
       readonly input?: string;
@@ -48,7 +45,7 @@ export class BuildOutput {
         clearEnv: true,
         env: { ...variables, ...this.#inherited },
         stdin: "piped",
-        stdout: "null",
+        stdout: "piped",
         stderr: "piped",
         signal: limit,
       }).spawn();
@@ -59,9 +56,12 @@ export class BuildOutput {
     const writer = child.stdin.getWriter();
     if (input !== undefined) await writer.write(new TextEncoder().encode(input)).catch(() => {});
     await writer.close().catch(() => {});
-    for await (const text of child.stderr.pipeThrough(new TextDecoderStream())) {
-      this.#last = (this.#last + text).slice(-MAX_OUTPUT);
-    }
+    await Promise.all([child.stdout, child.stderr].map(async (stream) => {
+      for await (const text of stream.pipeThrough(new TextDecoderStream())) {
+        log?.add(text);
+        if (stream === child.stderr) this.#errors.add(text);
+      }
+    }));
     const { code } = await child.status;
     limit.throwIfAborted();
     return code;
@@ -69,14 +69,11 @@ export class BuildOutput {
 
   /**
    * Replaces "see above" at the end of the error's message with the last lines of the build's
-   * output, because that output is not shown anywhere else.
+   * output. The deployment's record has the whole output.
    */
   explained(error: unknown): unknown {
     const message = messageOf(error);
-    const shown = [...this.#hidden].sort((a, b) => b.length - a.length).reduce(
-      (text, secret) => text.replaceAll(secret, "…"),
-      this.#last,
-    );
+    const shown = this.#errors.text().slice(-MAX_OUTPUT);
     const lines = shown.trim().split("\n").slice(-LAST_LINES).join("; ");
     if (!message.endsWith(SEE_ABOVE) || lines === "") return error;
     return new FleetError(kindOf(error), `${message.slice(0, -SEE_ABOVE.length)}: ${lines}`);

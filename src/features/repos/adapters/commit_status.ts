@@ -1,4 +1,5 @@
 import { FleetError, messageOf } from "../../../base/errors.ts";
+import { webAddressOf } from "../core/addresses.ts";
 import { isOverSsh } from "../model/repo.ts";
 import type { RepoSpec } from "../model/repo.ts";
 
@@ -16,34 +17,38 @@ export interface CommitStatus {
  * @throws FleetError unavailable when the server answers with an error
  */
 export async function reportCommit(
-  { Name, URL: url, Report }: RepoSpec,
+  spec: RepoSpec,
   token: string,
   commit: string,
   { state, text }: CommitStatus,
+  authorities: readonly string[] = [],
 ): Promise<void> {
-  const { origin, path } = addressOf(url);
+  const { Name, Report } = spec;
+  const { server, path } = addressOf(spec);
   const context = `fleet/${Name}`;
   const description = text.slice(0, MAX_TEXT);
   const [target, headers, body] = Report === "gitlab"
     ? [
-      `${origin}/api/v4/projects/${encodeURIComponent(path)}/statuses/${commit}`,
+      `${server}/api/v4/projects/${encodeURIComponent(path)}/statuses/${commit}`,
       { "private-token": token },
       { state: state === "failure" ? "failed" : state, name: context, description },
     ] as const
     : [
-      `${apiOf(origin, Report)}/repos/${path}/statuses/${commit}`,
+      `${apiOf(server, Report)}/repos/${path}/statuses/${commit}`,
       { authorization: `token ${token}` },
       { state, context, description },
     ] as const;
+  const { host } = new URL(target);
+  using client = Deno.createHttpClient({ caCerts: [...authorities] });
   const response = await fetch(target, {
+    client,
     method: "POST",
     headers: { ...headers, "content-type": "application/json" },
     body: JSON.stringify(body),
     // A redirect could send the token to another server.
-    redirect: "error",
+    redirect: "manual",
     signal: AbortSignal.timeout(TIMEOUT_MS),
   }).catch((error: unknown) => {
-    const { host } = new URL(target);
     throw new FleetError("unavailable", `${host} cannot be reached: ${messageOf(error)}`);
   });
   await response.body?.cancel();
@@ -51,22 +56,37 @@ export async function reportCommit(
   // GitLab rejects "pending" if the commit is already pending, which can happen after a leader
   // change.
   if (Report === "gitlab" && state === "pending" && response.status === 400) return;
-  throw new FleetError("unavailable", `${new URL(target).host} answers ${response.status}`);
+  throw new FleetError(
+    "unavailable",
+    `${host} answers ${response.status}${meaningOf(response.status, server)}`,
+  );
 }
 
-function apiOf(origin: string, forge: RepoSpec["Report"]): string {
-  if (forge !== "github") return `${origin}/api/v1`;
-  return origin === GITHUB ? "https://api.github.com" : `${origin}/api/v3`;
+function meaningOf(status: number, server: string): string {
+  if (status === 401 || status === 403) {
+    return ": it needs a token that may write the status of commits (--token-file)";
+  }
+  if (status > 405 || status === 400) return "";
+  return `: the server's address is not ${server} (--report-url), or the token may not write there (--token-file)`;
+}
+
+function apiOf(server: string, forge: RepoSpec["Report"]): string {
+  if (forge !== "github") return `${server}/api/v1`;
+  return server === GITHUB ? "https://api.github.com" : `${server}/api/v3`;
 }
 
 /** The web address of the repository's server, and the repository's path on it. */
-function addressOf(url: string): { origin: string; path: string } {
-  const plain = (path: string) => path.replace(/^\/+/, "").replace(/(\.git)?\/*$/, "");
-  if (!isOverSsh(url)) {
-    const { origin, pathname } = new URL(url);
-    return { origin, path: plain(pathname) };
-  }
-  const [, host, path] = /^(?:ssh:\/\/)?(?:[^@/]*@)?([^:/]+)(?::\d+(?=\/))?[:/](.*)$/.exec(url) ??
-    [];
-  return { origin: `https://${host}`, path: plain(path ?? "") };
+function addressOf({ URL: url, Report, ReportURL }: RepoSpec): { server: string; path: string } {
+  const { origin, pathname } = webAddressOf(url);
+  const parts = pathname.replace(/(\.git)?\/*$/, "").split("/").filter(Boolean);
+  const given = ReportURL?.replace(/\/+$/, "");
+  // Only GitLab nests groups. Elsewhere, all before OWNER/NAME belongs to the server's address.
+  const ofGitLab = given === undefined || isOverSsh(url)
+    ? 0
+    : new URL(given).pathname.split("/").filter(Boolean).length;
+  const prefix = Report === "gitlab" ? ofGitLab : -2;
+  return {
+    server: given ?? [origin, ...parts.slice(0, prefix)].join("/"),
+    path: parts.slice(prefix).join("/"),
+  };
 }

@@ -53,6 +53,12 @@ export async function confinedBuild(
   if (build.cache_from?.some((text) => !IMAGE_CACHE.test(text))) {
     refuse("cache_from", "a build from Git takes its cache only from images: name an image");
   }
+  // These write files, push with the manager's logins, replace its images or leave the sandbox.
+  for (const key of ["cache_to", "entitlements", "privileged", "tags"] as const) {
+    if (key === "privileged" ? build[key] : build[key]?.length) {
+      refuse(key, "a build from Git must not change the manager: take the key out of the file");
+    }
+  }
   for (const { source, target = source } of build.secrets ?? []) checkName("secrets", target);
   for (const { id, paths } of sshKeys(build)) {
     checkName("ssh", id);

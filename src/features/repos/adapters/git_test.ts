@@ -90,3 +90,96 @@ test("a server cannot make git print more than 32 MiB", async () => {
   mib = 33;
   await assert.rejects(ask(), { kind: "invalid", message: /more than 32 MiB/ });
 });
+
+const { test: testLfs } = needing("root", "git", "git-lfs", "sshd");
+const LFS = { ".gitattributes": "*.bin filter=lfs -text\n" };
+const modules = (url: string, more = "") => ({
+  ".gitmodules": `[submodule "a.b"]\npath = lib\nurl = ${url}\n${more}`,
+});
+
+test("nested submodules arrive over HTTP and SSH, are no stacks, and leave again", async () => {
+  await withServer(async (server, folder) => {
+    await server.link("lib", await server.push({ "compose.yaml": "inner" }));
+    await server.link(
+      "lib",
+      await server.push({ "compose.yaml": "middle", ...modules("../home.git") }),
+    );
+    const commit = await server.push({ "compose.yaml": "" });
+    const Key = await Deno.readTextFile(`${server.folder}/key`);
+    const http = { id: "http", url: server.http, secrets: { Token: server.token } };
+    for (const access of [http, { id: "ssh", url: server.ssh, secrets: { Key } }]) {
+      const files = `${folder}/${access.id}`;
+      assert.deepEqual(await checkOut(access, commit, files, signal), [".gitmodules", "lib"]);
+      assert.equal(await Deno.readTextFile(`${files}/lib/compose.yaml`), "middle");
+      assert.equal(await Deno.readTextFile(`${files}/lib/lib/compose.yaml`), "inner");
+    }
+    const get = async (files: Record<string, string>) =>
+      await checkOut(http, await server.push(files), `${folder}/http`, signal);
+    await get(modules("../home.git", "update = none\n"));
+    for (const path of ["http/lib", "http.git/submodules"]) {
+      assert.deepEqual([...Deno.readDirSync(`${folder}/${path}`)], []);
+    }
+    await server.link("lib", "1".repeat(40));
+    await assert.rejects(get(modules("../home.git")), /submodule lib: its server lacks the commit/);
+    await assert.rejects(get({ ".gitmodules": "" }), /submodule lib has no address/);
+  });
+});
+
+testLfs("files of Git LFS arrive whole, and their old versions leave the disk", async () => {
+  await withServer(async (server, folder) => {
+    const access = { id: "r", url: server.http, secrets: { Token: server.token } };
+    for (const text of ["one", "two", "two"]) {
+      const commit = await server.push({
+        ...LFS,
+        ".lfsconfig": "[lfs]\nfetchexclude = *\n",
+        "web/a.bin": await server.storeLarge(text),
+      });
+      await checkOut(access, commit, `${folder}/files`, signal);
+      assert.equal(await Deno.readTextFile(`${folder}/files/web/a.bin`), text);
+    }
+    const kept = await must(["find", `${folder}/files.git/lfs/objects`, "-type", "f"]);
+    assert.equal(kept.trim().split("\n").length, 1);
+  });
+});
+
+testLfs("a token goes to no other server of a submodule or of Git LFS", async () => {
+  const logins: (string | null)[] = [];
+  await using other = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen() {} },
+    ({ headers }) => {
+      logins.push(headers.get("authorization"));
+      return new Response("", { status: 401, headers: { "www-authenticate": "Basic" } });
+    },
+  );
+  const url = `http://127.0.0.1:${other.addr.port}/lib.git`;
+  await withServer(async (server, folder) => {
+    const access = { id: "r", url: server.http, secrets: { Token: server.token } };
+    const refuses = async (files: Record<string, string>, reason: RegExp) => {
+      await assert.rejects(
+        checkOut(access, await server.push(files), `${folder}/files`, signal),
+        reason,
+      );
+      assert.deepEqual(new Set(logins.splice(0)), new Set([null]));
+    };
+    await server.link("lib", "1".repeat(40));
+    await refuses(modules(url), /submodule lib: .*login only to/);
+    await refuses({
+      ...LFS,
+      ".lfsconfig": `[lfs]\nurl = ${url}\n`,
+      "a.bin": await server.storeLarge("one"),
+    }, /Git LFS were not fetched/);
+  });
+});
+
+test("the highest tag is followed, and commits after it are not", async () => {
+  await withServer(async (server, folder) => {
+    const access = { id: "r", url: server.http, tag: "v*.0", secrets: { Token: server.token } };
+    await assert.rejects(newestCommit(access, signal), /no release has a tag like/);
+    for (const name of ["v1.10.0", "v1.9.0", "v2-rc.0", "w3.0"]) {
+      await server.push({ name });
+      await server.tag(name);
+    }
+    await checkOut(access, (await newestCommit(access, signal)).commit, `${folder}/files`, signal);
+    assert.equal(await Deno.readTextFile(`${folder}/files/name`), "v1.10.0");
+  });
+});

@@ -11,6 +11,8 @@ import { find } from "../../../core/control/lookup.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { REPO_SECRETS } from "../../../model/repo_names.ts";
+import { rotateFileObject } from "../../../core/control/file_versions.ts";
+import type { View } from "../../../model/view.ts";
 
 const MAX_REPOS = 100;
 const MIN_EVERY_MS = 10_000;
@@ -26,6 +28,7 @@ const MAX_LINE = 200;
 /** Names that `git check-ref-format` accepts, except those that git would read as options. */
 const BRANCH = /^(?![-/.])(?!.*(\.\.|\/\/|@\{|[\s~^:?*[\\]|\.lock$|[/.]$))[^\p{Cc}]{1,200}$/u;
 const PATH = /^(?![-/])(?!(.*\/)?\.\.(\/|$))[^\p{Cc}]{1,500}$/u;
+const SERVER = /^https?:\/\/[\w[][^\s@?#\p{Cc}]{0,500}$/u;
 const KINDS = Object.keys(REPO_SECRETS) as RepoSecret[];
 
 /** @throws FleetError conflict, invalid, unavailable */
@@ -34,6 +37,7 @@ export function createRepo(
   { spec, secrets }: ControlArgs<"repo.create">,
 ): { id: string } {
   checkManagersKnow(tx, "repos", "Git repositories");
+  checkSettingsKnown(tx, spec);
   check(spec, secrets);
   const { Name } = spec;
   if (tx.byName("repo", Name)) throw new FleetError("conflict", `repo ${Name} already exists`);
@@ -55,8 +59,55 @@ export function createRepo(
   return { id };
 }
 
+/** @throws FleetError unavailable if a manager would drop a setting */
+export function checkSettingsKnown(
+  view: View,
+  { Tag, ReportURL, Paused, Rules }: Pick<RepoSpec, "Tag" | "ReportURL" | "Paused" | "Rules">,
+): void {
+  if (Rules) checkManagersKnow(view, "repos", "repositories with --rules", 2);
+  if (Tag || ReportURL || Paused) {
+    checkManagersKnow(view, "repos", "--tag, --report-url and paused repositories", 2);
+  }
+}
+
+/** @throws FleetError not-found, invalid, unavailable */
+export function updateRepo(
+  context: ControlContext,
+  { id, change, secrets }: ControlArgs<"repo.update">,
+): null {
+  const { tx, newId } = context;
+  const repo = find(tx, "repo", id);
+  const replaced = change.Branch === undefined && !change.Tag ? {} : { Branch: "", Tag: "" };
+  const Spec = Object.fromEntries(
+    Object.entries({ ...repo.Spec, ...replaced, ...change }).filter(([, value]) =>
+      value !== "" && value !== false
+    ),
+  ) as RepoSpec;
+  checkSettingsKnown(tx, Spec);
+  const all: { [S in RepoSecret]?: string } = {};
+  for (const kind of KINDS) {
+    const Name = repoSecretName(Spec.Name, kind);
+    const [old, data] = [tx.byName("secret", Name), secrets[kind]];
+    if (old) all[kind] = old.Spec.Data ?? "";
+    if (data === undefined) continue;
+    checkData("secret", data);
+    all[kind] = data;
+    if (old) {
+      rotateFileObject(context, "secret", {
+        id: old.ID,
+        version: old.Version.Index,
+        data,
+        except: [],
+      });
+    } else tx.create("secret", { ID: newId(), Spec: { Name, Labels: {}, Data: data } });
+  }
+  check(Spec, all);
+  tx.update("repo", { ...repo, Spec, Wish: { ...repo.Wish, ID: newId() } });
+  return null;
+}
+
 function check(spec: RepoSpec, secrets: ControlArgs<"repo.create">["secrets"]): void {
-  const { Name, URL, Branch, Path, EveryMs, Report } = spec;
+  const { Name, URL, Branch, Tag, Path, EveryMs, Report, ReportURL } = spec;
   checkName("repo", Name);
   const refuse = (sentence: string) => {
     throw new FleetError("invalid", sentence);
@@ -64,6 +115,15 @@ function check(spec: RepoSpec, secrets: ControlArgs<"repo.create">["secrets"]): 
   if (Name.length > MAX_NAME) refuse(`repo name "${Name}" is longer than ${MAX_NAME} characters`);
   checkRepoUrl(URL);
   if (Branch !== undefined && !BRANCH.test(Branch)) refuse(`"${Branch}" is not a branch name`);
+  if (Tag !== undefined && !BRANCH.test(Tag.replace(/[*?]/g, "0"))) {
+    refuse(`"${Tag}" is not a pattern of tags: write it like v*`);
+  }
+  if (Tag !== undefined && Branch !== undefined) {
+    refuse("a repo follows a branch or tags: give --branch or --tag");
+  }
+  if (ReportURL !== undefined && !SERVER.test(ReportURL)) {
+    refuse("--report-url must be like https://example.com/gitea, without a login");
+  }
   if (Path !== undefined && !PATH.test(Path)) {
     refuse(`"${Path}" is not a folder in the repository: write it like stacks/production`);
   }
@@ -100,6 +160,10 @@ export function lookAtRepo(
   { id, all = false, approved, stacks }: ControlArgs<"repo.look">,
 ): { wish: string } {
   const repo = find(tx, "repo", id);
+  if (repo.Spec.Paused && (all || approved !== undefined)) {
+    const { Name } = repo.Spec;
+    throw new FleetError("conflict", `repo ${Name} is paused: fleet repo resume ${Name}`);
+  }
   // If a request is already pending, keep its `All` flag. Otherwise a request from a webhook, which
   // never sets `All`, would clear the flag.
   const Wish = { ...repo.Wish, ID: newId(), ...(all ? { All: true } : {}) };
@@ -132,7 +196,7 @@ export function recordLook(
 ): null {
   const repo = tx.get("repo", id);
   if (!repo) return null;
-  const { Problem: _, Wish, Tries, ...rest } = { ...repo, ...state };
+  const { Problem: _, Wish, Tries, ReportProblem, ...rest } = { ...repo, ...state };
   const names = new Set([...gone, ...stacks.map(({ Name }) => Name)]);
   const known = [...repo.Stacks.filter(({ Name }) => !names.has(Name)), ...stacks.map(cut)];
   const [here, left] = [true, false].map((isHere) =>
@@ -145,6 +209,7 @@ export function recordLook(
   const next: Repo = {
     ...rest,
     ...(Tries ? { Tries } : {}),
+    ...(ReportProblem ? { ReportProblem: sentence(ReportProblem) } : {}),
     LookedAt: timeText(nowMs),
     ...(problem === undefined ? {} : { Problem: sentence(problem) }),
     Stacks,

@@ -1,6 +1,6 @@
 import type { Handlers } from "../../../core/control/feature.ts";
 import type { Repo, RepoSecret, RepoSpec, RepoStack } from "../model/repo.ts";
-import { createRepo, lookAtRepo, recordLook, removeRepo } from "./control.ts";
+import { createRepo, lookAtRepo, recordLook, removeRepo, updateRepo } from "./control.ts";
 
 interface Methods {
   /** Registers a Git repository and starts deploying its stacks. */
@@ -8,6 +8,17 @@ interface Methods {
     /** The values of `secrets` are Base64. */
     args: { spec: RepoSpec; secrets: { readonly [S in RepoSecret]?: string } };
     result: { id: string };
+  };
+  /** Changes the given settings and secrets, and keeps the others. An empty text removes a setting. */
+  "repo.update": {
+    args: {
+      id: string;
+      change: Partial<Pick<RepoSpec, "Branch" | "Tag" | "EveryMs" | "ReportURL" | "Paused">> & {
+        Report?: NonNullable<RepoSpec["Report"]> | "";
+      };
+      secrets: { readonly [S in RepoSecret]?: string };
+    };
+    result: null;
   };
   /** Unregisters a repository and removes its secrets. Its stacks remain deployed. */
   "repo.remove": { args: { id: string }; result: null };
@@ -26,7 +37,7 @@ interface Methods {
   "repo.looked": {
     args: {
       id: string;
-      state: Partial<Pick<Repo, "HostKeys" | "Commit" | "Tries">>;
+      state: Partial<Pick<Repo, "HostKeys" | "Commit" | "Tries" | "ReportProblem">>;
       problem?: string;
       stacks?: readonly RepoStack[];
       gone?: readonly string[];
@@ -42,6 +53,7 @@ declare module "../../../core/control/methods.ts" {
 
 export const methods: Handlers<keyof Methods> = {
   "repo.create": createRepo,
+  "repo.update": updateRepo,
   "repo.remove": removeRepo,
   "repo.look": lookAtRepo,
   "repo.looked": recordLook,

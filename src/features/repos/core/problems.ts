@@ -12,11 +12,33 @@ export function problems(view: View, nowMs: number): Check[] {
   const found = all.flatMap((repo) =>
     repoTroubles(repo, nowMs).map((trouble) => problemOf(repo.Spec.Name, trouble))
   );
+  found.push(...all.filter(({ Spec }) => Spec.Paused).map(({ Spec }) => paused(Spec.Name)));
   if (found.length > 0 || all.length === 0) return found;
   return [fine("cluster", `stacks from Git are up to date (${all.length} repositories)`)];
 }
 
-function problemOf(name: string, { stack, text, waits }: RepoTrouble): Problem {
+function paused(name: string): Problem {
+  return {
+    Kind: "repo-paused",
+    Severity: "notice",
+    Subject: `repo ${name}`,
+    Sentence: "it is paused: no commit is deployed",
+    WayOut: `fleet repo resume ${shellWord(name)}`,
+  };
+}
+
+function problemOf(name: string, { stack, text, waits, unreported }: RepoTrouble): Problem {
+  if (unreported) {
+    return {
+      Kind: "repo-status",
+      Title: "A Git server does not get the status of commits",
+      Severity: "warning",
+      Subject: `repo ${name}`,
+      Sentence: text,
+      WayOut: `mend the server, or change the setting with fleet repo update ${shellWord(name)}`,
+      Page: "#/stacks",
+    };
+  }
   const [Kind, Title] = waits
     ? ["repo-approval", "Changes in Git wait for approval"]
     : stack

@@ -1,7 +1,7 @@
 import { messageOf } from "../../../base/errors.ts";
 import type { Group } from "../../../base/group.ts";
-import type { Repo, RepoAccess, RepoSecret, RepoStack } from "../model/repo.ts";
-import { repoSecretName } from "../model/repo.ts";
+import type { Repo, RepoStack } from "../model/repo.ts";
+import { accessTo } from "../core/access.ts";
 import { RepoRound } from "./round.ts";
 import { isRunning } from "./tools.ts";
 import type { LeaderReposOptions, RepoTools } from "./tools.ts";
@@ -140,18 +140,25 @@ class Follower {
 
   /** Checks the repository once. Returns false if it cannot be read, or its commit must wait. */
   async #look(repo: Repo, signal: AbortSignal): Promise<boolean> {
-    const { tools, perform, clock } = this.#options;
+    const { store, tools, perform, clock } = this.#options;
     const { ID: id, Wish, Stacks } = repo;
-    const access = this.#accessTo(repo);
     const done = Wish ? { done: Wish.ID } : {};
+    if (repo.Spec.Paused) {
+      await this.#round?.end();
+      this.#round = undefined;
+      await perform("repo.looked", { id, state: { Tries: 0 }, ...done });
+      return true;
+    }
     let head: Awaited<ReturnType<RepoTools["head"]>>;
     try {
-      head = await tools.head(access, signal);
+      head = await tools.head(accessTo(store, repo), signal);
     } catch (error) {
       signal.throwIfAborted();
       await perform("repo.looked", { id, state: {}, problem: messageOf(error), ...done });
       return false;
     }
+    // A person has paused or changed the repository meanwhile, which also asks for the next check.
+    if (JSON.stringify(store.get("repo", id)?.Spec) !== JSON.stringify(repo.Spec)) return true;
     const { commit, hostKeys } = head;
     const round = this.#round;
     const paused = round ? undefined : this.#commitPause.reason(repo, commit, clock.now());
@@ -173,6 +180,7 @@ class Follower {
         return true;
       }
       if (!round.hasToRepeat) {
+        await round.maybeReportAgain();
         await this.#compare(repo, round, done, signal);
         return true;
       }
@@ -191,6 +199,7 @@ class Follower {
     const problem = isSame && repo.Problem !== undefined ? { problem: repo.Problem } : {};
     await perform("repo.looked", { id, state, ...problem });
     this.isTouched = false;
+    const access = accessTo(store, { ...repo, ...state });
     const options = { ...this.#options, access, leading: signal, before: round };
     this.#round = new RepoRound({ ...repo, ...state }, options);
     return true;
@@ -211,12 +220,18 @@ class Follower {
       for (const { Name, Folder } of repo.Stacks) {
         if (Folder === undefined && !isRunning(store, Name)) gone.push(Name);
       }
-      const job = { access: this.#accessTo(repo), repo: repo.Spec.Name, commit, leading };
+      const job = { access: accessTo(store, repo), repo: repo.Spec.Name, commit, leading };
       for (const stack of found) {
         leading.throwIfAborted();
         const known = repo.Stacks.find(({ Name }) => Name === stack.name);
         if (!known || known.Commit !== commit || known.Problem !== undefined) continue;
-        const lines = await tools.plan({ ...job, stack, prune: false, all: false }, false)
+        const lines = await tools.plan({
+          ...job,
+          stack,
+          rules: repo.Spec.Rules,
+          prune: false,
+          all: false,
+        }, false)
           .catch(() => undefined);
         if (lines === undefined) this.isTouched = true;
         if (!lines || lines.join("\n") === (known.Changed ?? []).join("\n")) continue;
@@ -226,22 +241,5 @@ class Follower {
     }
     const told = problem === undefined ? {} : { problem };
     await perform("repo.looked", { id: repo.ID, state: {}, stacks, gone, ...told, ...done });
-  }
-
-  #accessTo({ ID: id, Spec, HostKeys }: Repo): RepoAccess {
-    const { store } = this.#options;
-    const secret = (kind: RepoSecret) => {
-      const data = store.byName("secret", repoSecretName(Spec.Name, kind))?.Spec.Data;
-      if (data === undefined) return {};
-      return { [kind]: new TextDecoder().decode(Uint8Array.fromBase64(data)) };
-    };
-    return {
-      id,
-      url: Spec.URL,
-      branch: Spec.Branch,
-      path: Spec.Path,
-      hostKeys: HostKeys,
-      secrets: { ...secret("Token"), ...secret("Key"), ...secret("AgeKey") },
-    };
   }
 }

@@ -13,6 +13,9 @@ import { startRepos } from "./leader_repos.ts";
 import type { RepoTools } from "./tools.ts";
 import { decodeChanges, encodeChanges } from "../../../../tests/support/codec.ts";
 import { FEATURES } from "../../../wiring/features.ts";
+import { problems } from "../core/problems.ts";
+import { accessTo } from "../core/access.ts";
+import { storeWith } from "../../../../tests/support/problem_state.ts";
 
 const EVERY_MS = 120_000;
 
@@ -94,7 +97,8 @@ async function world(spec: Partial<RepoSpec> = {}) {
       write((tx) => tx.remove("service", `of-${stack}`));
       return Promise.resolve();
     },
-    report: (_repo, _access, commit, { state: how, text }) => {
+    report: (_repo, { secrets }, commit, { state: how, text }) => {
+      if (secrets.Token === "read-only") return Promise.reject(new Error("403"));
       reports.push(`${commit} ${how}: ${text}`);
       return Promise.resolve();
     },
@@ -428,4 +432,63 @@ Deno.test("a commit that three leaders did not survive is paused, and is not los
     assert.deepEqual([Problem, Tries], [undefined, undefined]);
     await stop();
   }
+});
+
+Deno.test("a paused repository deploys nothing, also if the pause comes during a check", async () => {
+  const { clock, store, server, call, id, lead, taken } = await world();
+  const stop = lead();
+  await clock.settle();
+  taken();
+  const answer = Promise.withResolvers<void>();
+  [server.commit, server.slow] = ["c2", answer.promise];
+  await clock.advance(EVERY_MS);
+  await call("repo.update", { id, change: { Paused: true }, secrets: {} });
+  answer.resolve();
+  await call("repo.look", { id });
+  await clock.advance(30 * EVERY_MS);
+  await assert.rejects(call("repo.look", { id, all: true }), /fleet repo resume home/);
+  assert.deepEqual(taken(), []);
+  assert.equal(store.get("repo", id)!.Wish, undefined);
+  assert.deepEqual(problems(store, clock.now()).map(({ Sentence }) => Sentence), [
+    "it is paused: no commit is deployed",
+  ]);
+  await call("repo.update", { id, change: { Paused: false }, secrets: {} });
+  await clock.settle();
+  assert.deepEqual(taken(), ["a c2", "b c2"]);
+  await stop();
+});
+
+Deno.test("a refused status is a problem until a new token delivers it, also under a new leader", async () => {
+  for (const isNewLeader of [false, true]) {
+    const { clock, store, call, id, lead, reports } = await world({ Report: "gitea" });
+    const use = (token: string) =>
+      call("repo.update", { id, change: {}, secrets: { Token: btoa(token) } });
+    const said = () => problems(store, clock.now()).map(({ Sentence }) => Sentence).join();
+    await use("read-only");
+    let stop = lead();
+    await clock.advance(2 * EVERY_MS);
+    assert.equal(said(), "the status of commits is not reported: 403");
+    if (isNewLeader) await stop();
+    await use("writes");
+    if (isNewLeader) stop = lead();
+    await clock.advance(2 * EVERY_MS);
+    assert.match(said(), /up to date/);
+    assert.deepEqual(reports, ["c1 success: deployed: a, b"]);
+    await stop();
+  }
+});
+
+Deno.test("tags replace a branch, and the cluster's root counts only for private names", async () => {
+  const { store, call, id } = await world({ Branch: "main" });
+  const update = (change: ControlArgs<"repo.update">["change"]) =>
+    call("repo.update", { id, change, secrets: {} });
+  await assert.rejects(update({ Tag: "v*", Branch: "main" }), /a branch or tags/);
+  await assert.rejects(update({ Tag: "--all" }), /not a pattern/);
+  await update({ Tag: "v*" });
+  storeWith({ cluster: [{ ID: "c", Spec: {}, Web: { RootCert: "root" } }] }, store);
+  const repo = store.get("repo", id)!;
+  const { tag, branch, authorities } = accessTo(store, repo);
+  assert.deepEqual([tag, branch, authorities], ["v*", undefined, []]);
+  const Spec = { ...repo.Spec, URL: "https://git.home.arpa/ann/home" };
+  assert.deepEqual(accessTo(store, { ...repo, Spec }).authorities, ["root"]);
 });

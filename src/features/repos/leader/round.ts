@@ -1,6 +1,6 @@
 import { messageOf } from "../../../base/errors.ts";
 import { timeText } from "../../../model/meta.ts";
-import { shortCommit } from "../model/repo_state.ts";
+import { accessTo } from "../core/access.ts";
 import { MAX_STACKS } from "../model/repo.ts";
 import type { FoundStack, Repo, RepoAccess, RepoStack } from "../model/repo.ts";
 import { foreignService, isRunning, passes } from "./tools.ts";
@@ -78,6 +78,13 @@ export class RepoRound {
     await this.over;
   }
 
+  /** Repeats a report that has failed, also under an earlier leader. */
+  async maybeReportAgain(): Promise<void> {
+    if (this.#options.store.get("repo", this.#repo.ID)?.ReportProblem !== undefined) {
+      await this.#conclude();
+    }
+  }
+
   async #run(signal: AbortSignal): Promise<void> {
     const { tools, access } = this.#options;
     try {
@@ -89,12 +96,14 @@ export class RepoRound {
       if (signal.aborted) return;
       this.hasToRepeat = passes(error);
       this.problem = messageOf(error);
+      await this.#conclude();
       return await this.#record({ done: true });
     }
     const count = this.found.length;
     if (count > MAX_STACKS) {
       this.problem =
         `the repository has ${count} stacks, and fleet follows at most ${MAX_STACKS}: add it again with the folder of some of them, --path`;
+      await this.#conclude();
       return await this.#record({ done: true });
     }
     // Remove old stacks first: a renamed stack needs the ports that are still published under its
@@ -110,7 +119,9 @@ export class RepoRound {
     await this.#deployAll(due, signal);
     if (signal.aborted) return;
     await this.#record({ done: true });
-    if (hasWork) await this.#conclude();
+    // A problem of the whole repository changes the status, both when it begins and when it ends.
+    const isNews = hasWork || (this.problem ?? this.#repo.Problem) !== undefined;
+    await (isNews ? this.#conclude() : this.maybeReportAgain());
   }
 
   /**
@@ -148,6 +159,7 @@ export class RepoRound {
       readonly stacks?: readonly RepoStack[];
       readonly gone?: readonly string[];
       readonly done?: boolean;
+      readonly state?: Pick<Repo, "ReportProblem">;
     },
   ): Promise<void> {
     // Record nothing if this manager no longer leads: the new leader may already have recorded a
@@ -215,6 +227,7 @@ export class RepoRound {
       commit: this.commit,
       stack,
       prune: Spec.Prune === true,
+      rules: Spec.Rules,
       all: Wish?.All === true,
     };
     try {
@@ -317,7 +330,12 @@ export class RepoRound {
     const names = (some: readonly RepoStack[]) => some.map(({ Name }) => Name).sort().join(", ");
     const failed = results.filter(({ Problem }) => Problem !== undefined);
     const waiting = results.filter(({ Waiting }) => Waiting);
-    if (failed.length > 0) {
+    if (this.problem !== undefined) {
+      await this.#report({
+        state: "failure",
+        text: "the commit was not deployed: see fleet repo ls",
+      });
+    } else if (failed.length > 0) {
       await this.#report({ state: "failure", text: `failed: ${names(failed)}` });
     } else if (waiting.length > 0) {
       await this.#report({ state: "pending", text: `waits for approval: ${names(waiting)}` });
@@ -325,16 +343,18 @@ export class RepoRound {
   }
 
   async #report(result: CommitResult): Promise<void> {
-    const { tools, logger, access } = this.#options;
+    const { tools, store } = this.#options;
     const said = `${result.state} ${result.text}`;
-    if (!this.#repo.Spec.Report || this.#told === said) return;
+    // The token may have changed since the round began.
+    const repo = store.get("repo", this.#repo.ID);
+    if (!repo?.Spec.Report || (this.#told === said && repo.ReportProblem === undefined)) return;
     this.#told = said;
-    await tools.report(this.#repo, access, this.commit, result).catch((error) =>
-      logger.log("warn", "the status of a commit was not reported", {
-        repo: this.#repo.Spec.Name,
-        commit: shortCommit(this.commit),
-        error: messageOf(error),
-      })
+    const ReportProblem = await tools.report(repo, accessTo(store, repo), this.commit, result).then(
+      () => "",
+      messageOf,
     );
+    if (ReportProblem !== (repo.ReportProblem ?? "")) {
+      await this.#record({ state: { ReportProblem } });
+    }
   }
 }

@@ -4,7 +4,7 @@ import type { Logger } from "../../../base/log.ts";
 import type { ControlArgs, ControlResult } from "../../../core/control/methods.ts";
 import type { MemoryStore } from "../../../core/store/memory_store.ts";
 import { STACK_LABEL } from "../../../core/stack/naming.ts";
-import type { FoundStack, FoundStacks, Repo, RepoAccess } from "../model/repo.ts";
+import type { FoundStack, FoundStacks, Repo, RepoAccess, RepoHead } from "../model/repo.ts";
 import type { Service } from "../../../model/service.ts";
 import { REPO_LABEL } from "../../../model/repo_names.ts";
 
@@ -14,6 +14,7 @@ export interface RepoJob {
   readonly commit: string;
   readonly stack: FoundStack;
   readonly prune: boolean;
+  readonly rules?: Repo["Spec"]["Rules"];
   /**
    * If true, the digests of all images are looked up in their registries. Otherwise, only images
    * that have changed in the compose file are looked up.
@@ -40,7 +41,7 @@ export interface RepoTools {
   head(
     access: RepoAccess,
     signal: AbortSignal,
-  ): Promise<{ readonly commit: string; readonly hostKeys?: string }>;
+  ): Promise<RepoHead>;
   /** Checks out a commit and finds the stacks in it. @throws FleetError */
   checkout(
     access: RepoAccess,

@@ -12,15 +12,23 @@ export const RepoSpec = obj({
   URL: str,
   /** The branch to deploy. If absent, the repository's default branch is used. */
   Branch: opt(str),
+  /** A pattern with `*` and `?`. The highest matching tag is deployed instead of a branch. */
+  Tag: opt(str),
   /** The folder that contains the stacks, relative to the repository's root. */
   Path: opt(str),
   EveryMs: int,
   /** Whether a stack that is deleted from the repository is also removed from the cluster. */
   Prune: opt(bool),
+  /** The rules for files that name none. If absent, a running stack keeps its rules. */
+  Rules: opt(oneOf(["compose", "swarm"])),
   /** Whether a person must approve each change. */
   Approve: opt(bool),
   /** The kind of Git hosting service to which fleet reports the status of each commit. */
   Report: opt(oneOf(FORGES)),
+  /** The web address of that service, if it does not follow from `URL`. */
+  ReportURL: opt(str),
+  /** While true, nothing is fetched or deployed. */
+  Paused: opt(bool),
 });
 export type RepoSpec = Infer<typeof RepoSpec>;
 
@@ -67,6 +75,8 @@ export const Repo = obj({
   HostKeys: opt(str),
   /** The commit that fleet found when it last checked the repository successfully. */
   Commit: opt(str),
+  /** Why the Git server lacks the status of `Commit`. */
+  ReportProblem: opt(str),
   /** The number of leaders that have begun to deploy `Commit`; absent once one has finished. */
   Tries: opt(int),
   LookedAt: opt(str),
@@ -93,9 +103,19 @@ export interface RepoAccess {
   readonly id: string;
   readonly url: string;
   readonly branch?: string | undefined;
+  readonly tag?: string | undefined;
   readonly path?: string | undefined;
+  /** Root certificates (PEM) that are trusted for this server, beside the machine's. */
+  readonly authorities?: readonly string[];
   readonly hostKeys?: string | undefined;
   readonly secrets: { readonly [S in RepoSecret]?: string };
+}
+
+/** The commit that a repository's server offers for deployment. */
+export interface RepoHead {
+  readonly commit: string;
+  readonly tag?: string;
+  readonly hostKeys?: string;
 }
 
 /** A stack's folder in the files of a commit. */
@@ -149,6 +169,8 @@ export interface RepoTrouble {
   readonly text: string;
   /** Set for a change that waits for a person's approval, absent for a problem. */
   readonly waits?: true;
+  /** Set if only the report to the Git server has failed. */
+  readonly unreported?: true;
 }
 
 /**
@@ -157,7 +179,7 @@ export interface RepoTrouble {
  * deployments never stall unnoticed.
  */
 export function repoTroubles(
-  { Spec, Problem, LookedAt, CreatedAt, Stacks, Commit }: Repo,
+  { Spec, Problem, LookedAt, CreatedAt, Stacks, Commit, ReportProblem }: Repo,
   nowMs: number,
 ): RepoTrouble[] {
   const found: RepoTrouble[] = [];
@@ -165,6 +187,12 @@ export function repoTroubles(
   if (Problem !== undefined) found.push({ text: Problem });
   else if (nowMs - sinceMs > Math.max(MISSED_LOOKS * Spec.EveryMs, MIN_SILENCE_MS)) {
     found.push({ text: `no manager has checked it since ${new Date(sinceMs).toISOString()}` });
+  }
+  if (ReportProblem !== undefined && Spec.Report) {
+    found.push({
+      text: `the status of commits is not reported: ${ReportProblem}`,
+      unreported: true,
+    });
   }
   for (const { Name: stack, Problem: text, Waiting, Planned } of Stacks) {
     if (text !== undefined) found.push({ stack, text });

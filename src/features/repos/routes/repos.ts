@@ -7,23 +7,37 @@ import { lookUp } from "../../../api/routes/lookup.ts";
 import { read } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
+import { checkSettingsKnown } from "../core/control.ts";
+import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import { isStopped } from "../../../model/stopped.ts";
+import { REPO_LABEL } from "../../../model/repo_names.ts";
+import { STACK_LABEL } from "../../../core/stack/naming.ts";
+import { versionsOfStack } from "../../../model/relations.ts";
+import { stackVersionOf, WARNINGS_LABEL } from "../../../model/stack_version.ts";
 
 const DEFAULT_EVERY_MS = 2 * 60_000;
 const HOOK_BYTES = 24;
 
-const RepoBody = obj({
-  Name: str,
-  URL: str,
+const changeable = {
   Branch: opt(str),
-  Path: opt(str),
+  Tag: opt(str),
   EveryMs: opt(int),
-  Prune: opt(bool),
-  Approve: opt(bool),
-  Report: opt(oneOf(FORGES)),
+  ReportURL: opt(str),
   /** `Token`, `Key` and `AgeKey` are plain text, not base64. */
   Token: opt(str),
   Key: opt(str),
   AgeKey: opt(str),
+};
+const UpdateBody = obj({ ...changeable, Report: opt(oneOf([...FORGES, ""])), Paused: opt(bool) });
+const RepoBody = obj({
+  Name: str,
+  URL: str,
+  ...changeable,
+  Path: opt(str),
+  Prune: opt(bool),
+  Rules: opt(oneOf(["compose", "swarm"])),
+  Approve: opt(bool),
+  Report: opt(oneOf(FORGES)),
   /** Whether to create a secret that authenticates webhooks from the Git server. */
   Hook: opt(bool),
 });
@@ -42,21 +56,30 @@ export const repoRoutes: readonly Route[] = [
   route("GET /fleet/repos/:name", "Show a Git repository", {
     right: "see",
     serve: (c, { backend }) =>
-      read(c, backend, (view) => shown(lookUp(view, "repo", c.req.param("name")))),
+      read(c, backend, (view) => shown(view, lookUp(view, "repo", c.req.param("name")))),
   }),
   route("POST /fleet/repos", "Add a Git repository", {
     body: [RepoBody, "repo"],
     async serve(c, { backend, body }) {
       const { Token, Key, AgeKey, Hook, EveryMs = DEFAULT_EVERY_MS, ...spec } = body;
       const hook = Hook ? crypto.getRandomValues(new Uint8Array(HOOK_BYTES)).toHex() : undefined;
-      const secrets = Object.fromEntries(
-        Object.entries({ Token, Key, AgeKey, Hook: hook }).flatMap(([kind, text]) =>
-          text === undefined ? [] : [[kind, new TextEncoder().encode(text).toBase64()]]
-        ),
-      );
+      const secrets = encoded({ Token, Key, AgeKey, Hook: hook });
+      // An older leader would not make this check.
+      await backend.read((view) => checkSettingsKnown(view, spec));
       const args = { spec: { ...spec, EveryMs }, secrets };
       const { id } = await backend.call("repo.create", args, c.req.raw.signal);
       return c.json({ ID: id, ...(hook === undefined ? {} : { Hook: hook }) }, 201);
+    },
+  }),
+  route("POST /fleet/repos/:name/update", "Change, pause or resume a Git repository", {
+    body: [UpdateBody, "repo"],
+    async serve(c, { backend, body }) {
+      const { Token, Key, AgeKey, ...change } = body;
+      const id = await idOf(backend, c.req.param("name"));
+      await backend.read((view) => checkManagersKnow(view, "repos", "changes of repositories", 2));
+      const secrets = encoded({ Token, Key, AgeKey });
+      await backend.call("repo.update", { id, change, secrets }, c.req.raw.signal);
+      return c.body(null, 204);
     },
   }),
   route("POST /fleet/repos/:name/look", "Look for commits, or approve one", {
@@ -83,9 +106,33 @@ export const repoRoutes: readonly Route[] = [
   }),
 ];
 
-const listed = (view: View) =>
-  [...view.all("repo")].sort((a, b) => a.Spec.Name < b.Spec.Name ? -1 : 1).map(shown);
+function encoded(secrets: Readonly<Record<string, string | undefined>>): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(secrets).flatMap(([kind, text]) =>
+      text === undefined ? [] : [[kind, new TextEncoder().encode(text).toBase64()]]
+    ),
+  );
+}
 
-function shown({ HostKeys: _, ...repo }: Repo) {
-  return { ...repo, Troubles: repoTroubles({ ...repo }, Date.now()) };
+const listed = (view: View) =>
+  [...view.all("repo")].sort((a, b) => a.Spec.Name < b.Spec.Name ? -1 : 1).map((repo) =>
+    shown(view, repo)
+  );
+
+function shown(view: View, { HostKeys: _, ...repo }: Repo) {
+  const Stopped = [...view.all("service")]
+    .filter(({ Spec }) => isStopped(Spec) && Spec.Labels?.[REPO_LABEL] === repo.Spec.Name)
+    .map(({ Spec }) => ({ Stack: Spec.Labels?.[STACK_LABEL] ?? "", Service: Spec.Name ?? "" }));
+  const Warned = repo.Stacks.flatMap(({ Name: Stack }) => {
+    const labels = versionsOfStack(view, Stack)[0]?.Spec.Labels;
+    return Number(labels?.[WARNINGS_LABEL]) > 0
+      ? [{ Stack, Version: stackVersionOf(labels)! }]
+      : [];
+  });
+  return {
+    ...repo,
+    Troubles: repoTroubles({ ...repo }, Date.now()),
+    ...(Stopped.length > 0 ? { Stopped } : {}),
+    ...(Warned.length > 0 ? { Warned } : {}),
+  };
 }

@@ -60,7 +60,13 @@ export async function runRepoBuild(
       if (!path.split(",").every((part) => own.has(part))) await files.inside(path);
     }
     const input = build.dockerfile_inline ?? "";
-    return await output.run("docker", args, { variables, input, signal, cwd: folder });
+    return await output.run("docker", args, {
+      variables,
+      input,
+      signal,
+      cwd: folder,
+      log: job.log,
+    });
   } finally {
     await Deno.remove(folder, { recursive: true });
   }

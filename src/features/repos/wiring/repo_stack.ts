@@ -1,4 +1,7 @@
 import { isAbsolute } from "node:path";
+import { rulesEntry, rulesOf } from "../../../core/stack/rules.ts";
+import type { ProjectPaths } from "../../../../cli/stack/read_paths.ts";
+import { examinePath } from "../../../adapters/host/project_files.ts";
 import type { FileEnvironment } from "../../../../cli/stack/file_context.ts";
 import { readData } from "../../../../cli/stack/observe.ts";
 import { readStackInput } from "../../../../cli/stack/stack_input.ts";
@@ -9,6 +12,7 @@ import { MAX_ANSWER_CHARS, tooLarge } from "../../../adapters/reader/protocol.ts
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import type { DesiredStack } from "../../../core/stack/desired.ts";
 import type { Lookup } from "../../../core/stack/interpolate.ts";
+import type { Rules } from "../../../core/stack/rules.ts";
 import type { ServiceEntry, StackFile } from "../../../core/stack/stack_file.ts";
 import { withoutValues } from "../../../core/stack/without_values.ts";
 import type { FoundStack } from "../model/repo.ts";
@@ -17,13 +21,15 @@ export interface RepoStackPlace {
   /** The real path of the checkout. */
   readonly root: string;
   readonly stack: FoundStack;
+  readonly rules?: Rules;
   readonly ageKey?: string | undefined;
 }
 
 /** All that a deployment needs of a repository's files, so that the agent opens none of them. */
 export interface ReadRepoStack {
   readonly desired: DesiredStack;
-  /** The services with `build:`, and the secrets. */
+  readonly mounted?: ProjectPaths | undefined;
+  /** The services with `build:`, and the secrets. With `mounted`, the whole file. */
   readonly file: StackFile;
   readonly kept: string;
   /** The decrypted files of secrets, configs and builds. */
@@ -46,7 +52,7 @@ export async function readRepoStack(place: RepoStackPlace): Promise<ReadRepoStac
   }
 }
 
-async function read({ root, stack, ageKey }: RepoStackPlace): Promise<ReadRepoStack> {
+async function read({ root, stack, ageKey, rules }: RepoStackPlace): Promise<ReadRepoStack> {
   const files = new RepoFiles(root, stack.folder);
   const env: FileEnvironment = {
     // A compose file named `-` is an ordinary file here.
@@ -55,10 +61,16 @@ async function read({ root, stack, ageKey }: RepoStackPlace): Promise<ReadRepoSt
     cwd: () => files.here,
     readFile: async (path) => await withoutSops(path, await files.read(path), ageKey),
     exists: async (path) => !isAbsolute(path) || await files.has(path),
+    checkout: root,
+    examinePath: async (path) => await examinePath(await files.inside(path), env.readFile),
   };
   const warnings: string[] = [];
   const warn = (line: string) => void warnings.push(line);
-  const { desired, file, lookup, kept } = await readStackInput({ env, warn }, stack.name, {});
+  const { desired, file, lookup, kept, mounted } = await readStackInput(
+    { env, warn },
+    stack.name,
+    { rules },
+  );
   const used = recorded(env, lookup);
   // Count each use: many configs can have the same file, and the agent copies it for each.
   let chars = 0;
@@ -81,7 +93,14 @@ async function read({ root, stack, ageKey }: RepoStackPlace): Promise<ReadRepoSt
   }
   return {
     desired,
-    file: { ...file, services, configs: {}, extensions: {} },
+    mounted,
+    file: mounted
+      ? {
+        ...file,
+        services: { ...file.services, ...services },
+        extensions: rulesEntry(rulesOf(file)),
+      }
+      : { ...file, services, configs: {}, extensions: {} },
     kept: await kept(),
     contents: [...used.contents],
     variables: [...used.variables],

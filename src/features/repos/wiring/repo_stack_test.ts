@@ -84,6 +84,9 @@ Deno.test("the reader's process reads the stacks of repositories", async (t) => 
       await Deno.symlink(`${outside}/file`, `${root}/with-${name}/${name}`);
       builds.push(`context: with-${name}`);
     }
+    for (const key of ["cache_to: [a]", "entitlements: [a]", "privileged: true", "tags: [a]"]) {
+      await assert.rejects(read(web(`build: {${key}}`)), /must not change the manager/);
+    }
     await assert.rejects(read(web("build: {ssh: [default]}")), /build\.ssh: name a key file/);
     for (const keys of builds) {
       await assert.rejects(read(web(`build: {${keys}}`)), { kind: "forbidden" }, keys);

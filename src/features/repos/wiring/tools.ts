@@ -97,12 +97,12 @@ export class OwnRepos implements RepoTools {
 
   async report(
     { Spec }: Repo,
-    { secrets }: RepoAccess,
+    { secrets, authorities }: RepoAccess,
     commit: string,
     result: Parameters<RepoTools["report"]>[3],
   ): Promise<void> {
     const { reportCommit } = await import("../adapters/commit_status.ts");
-    await reportCommit(Spec, secrets.Token ?? "", commit, result);
+    await reportCommit(Spec, secrets.Token?.trim() ?? "", commit, result, authorities);
   }
 
   async keepOnly(ids: readonly string[]): Promise<void> {
@@ -131,7 +131,8 @@ export class OwnRepos implements RepoTools {
     const { runRepoBuild } = await import("./repo_build.ts");
     const root = await Deno.realPath(this.#filesOf(access));
     const caller = { name: access.id, signal: enough };
-    const place = { root, stack, ageKey: access.secrets.AgeKey };
+    const rules = job.rules ?? await this.#rememberedRules(job);
+    const place = { root, stack, rules, ageKey: access.secrets.AgeKey };
     const read = await fileReader.run(caller, "readRepoStack", place);
     const lines: string[] = [];
     const said = [...read.warnings];
@@ -175,6 +176,12 @@ export class OwnRepos implements RepoTools {
     } finally {
       client.close();
     }
+  }
+
+  async #rememberedRules(job: RepoJob) {
+    const { rememberedRules } = await import("../../../../cli/stack/remembered_rules.ts");
+    const client = await this.#client(job);
+    return await rememberedRules(client, job.stack.name).finally(() => client.close());
   }
 
   async #client(

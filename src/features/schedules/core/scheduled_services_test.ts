@@ -126,3 +126,12 @@ Deno.test("a scheduled run that would start nothing is skipped, not complete", a
   const run = cluster.service("app").Schedule?.Runs.at(-1);
   assert.deepEqual([run?.State, run?.Err], ["skipped", "it has no replicas"]);
 });
+
+Deno.test("a rollback does not end a stop, and keeps the replicas that the load chose", () => {
+  const cluster = created({ Labels: RANGE, Mode: { Replicated: { Replicas: 4 } } });
+  update(cluster, (spec) => stoppedSpec(spec)!);
+  cluster.rollBack("app");
+  assert.equal(replicas(cluster), 0);
+  update(cluster, (spec) => resumedSpec(spec)!);
+  assert.equal(replicas(cluster), 4);
+});

@@ -63,19 +63,28 @@ export class EngineVolumes {
   }
 
   /** Lists the named volumes of all drivers. `volume` is undefined if the data is elsewhere. */
-  async all(signal: AbortSignal): Promise<{ name: string; volume: LocalVolume | undefined }[]> {
-    return (await this.#named({}, signal))
+  async all(
+    signal: AbortSignal,
+    anonymous: readonly string[] = [],
+  ): Promise<{ name: string; volume: LocalVolume | undefined }[]> {
+    return (await this.#named({}, signal, anonymous))
       .map((each) => ({ name: each.Name, volume: isLocal(each) ? localVolume(each) : undefined }));
   }
 
-  async #named(filters: Record<string, string[]>, signal: AbortSignal): Promise<EngineVolume[]> {
+  async #named(
+    filters: Record<string, string[]>,
+    signal: AbortSignal,
+    anonymous: readonly string[] = [],
+  ): Promise<EngineVolume[]> {
     const { Volumes } = await engineJson<{ Volumes: EngineVolume[] | null }>(
       this.#engine,
       "GET",
       `/volumes?${filtersQuery(filters)}`,
       { signal },
     );
-    return (Volumes ?? []).filter(({ Name }) => isVolumeName(Name) && !isAnonymous(Name))
+    return (Volumes ?? []).filter(({ Name }) =>
+      isVolumeName(Name) && (!isAnonymous(Name) || anonymous.includes(Name))
+    )
       .sort((a, b) => a.Name < b.Name ? -1 : 1);
   }
 

@@ -116,6 +116,7 @@ export class FrozenContainers {
           this.#frozen.delete(id);
           return;
         } catch (error) {
+          this.#logger.faults?.note("container-frozen", error);
           this.#logger.log("warn", "a container is still frozen; trying again", {
             container: id,
             error: messageOf(error),

@@ -25,10 +25,10 @@ export class LocalData {
     this.#agentFolder = agentFolder;
   }
 
-  /** Describes all named volumes, and those of the `folders` that exist. */
+  /** Describes all named volumes, and those of the `folders` and anonymous volumes that exist. */
   async describe(folders: readonly string[], signal: AbortSignal): Promise<NodeData[]> {
     const found: NodeData[] = [];
-    for (const { name, volume } of await this.#engine.all(signal)) {
+    for (const { name, volume } of await this.#engine.all(signal, folders)) {
       const state = volume && await stateOf(volume.folder, volume.isBound);
       if (!volume) found.push({ name, ...SHARED });
       else if (state) found.push({ name, ...state });

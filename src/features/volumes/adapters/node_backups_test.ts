@@ -193,7 +193,7 @@ test("a backup succeeds while another cluster tidies the same repository", () =>
     const { snapshot } = await backups.save(of("one"), "freeze", parent, signal);
     await backups.tidy(of("one"), { keep: { Last: 1 }, prune: false, hosts: [] }, signal);
     const left = [...Deno.readDirSync(`${backup.access.url}/snapshots`)];
-    assert.deepEqual(left.map(({ name }) => name.slice(0, 8)), [snapshot]);
+    assert.deepEqual(left.map(({ name }) => name.slice(0, 8)), [snapshot.slice(0, 8)]);
   }));
 
 test("a file that changes during the first pass of a backup is marked to be read again", () =>

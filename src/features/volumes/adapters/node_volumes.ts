@@ -54,7 +54,7 @@ export class NodeVolumes {
   constructor(engine: EngineApi, dataDir: string, logger: Logger) {
     this.engine = new EngineVolumes(engine);
     this.data = new LocalData(this.engine, dataDir);
-    this.received = new ReceivedData(this.engine, this.data);
+    this.received = new ReceivedData(this.engine, this.data, logger.faults);
     this.door = new VolumeDoor(logger);
     this.#frozen = new FrozenContainers(this.engine, `${dataDir}/frozen.json`, logger);
   }

@@ -28,6 +28,7 @@ import type { Fetch, FetchAll, Store } from "./receiving.ts";
 import { receiveFolder } from "./rsync.ts";
 import { checkSpace, failTransfer } from "./space.ts";
 import { checkReplaceable, finishSwaps, stage } from "./swap.ts";
+import type { Faults } from "../../../base/faults.ts";
 
 /**
  * Timeout for measuring volume sizes; slightly shorter than the timeout of `GET /fleet/volumes`.
@@ -50,6 +51,7 @@ export type ListedAside = Pick<Leftover, "id" | "kind" | "until"> & { readonly b
 export class ReceivedData {
   readonly #engine: EngineVolumes;
   readonly #data: LocalData;
+  readonly #faults: Faults | undefined;
   readonly #receiving = new NewestWins();
   /**
    * The source's listing that each tree was last compared with; see `listings.ts`. A restart
@@ -57,7 +59,8 @@ export class ReceivedData {
    */
   readonly #bases = new Map<string, string>();
 
-  constructor(engine: EngineVolumes, data: LocalData) {
+  constructor(engine: EngineVolumes, data: LocalData, faults?: Faults) {
+    this.#faults = faults;
     this.#engine = engine;
     this.#data = data;
   }
@@ -365,7 +368,7 @@ export class ReceivedData {
   async #own(signal: AbortSignal): Promise<string> {
     const own = await this.#engine.ownFolder(signal);
     finishKeeping(own);
-    finishSwaps(own);
+    finishSwaps(own, this.#faults);
     return own;
   }
 

@@ -4,10 +4,10 @@ import type { LineLimit } from "../../../base/lines.ts";
 import { LOCKED_WORDS, shownUrl } from "../../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../../../model/volume_backup.ts";
 import { exposeToOomKiller } from "../../../adapters/host/oom_score.ts";
+import { ResticErrors } from "./restic_errors.ts";
 
 /** restic's exit code when some files could not be read. */
 const INCOMPLETE = 3;
-const MAX_ERROR_CHARS = 4_000;
 /** A long line is cut, not refused, because restic blocks if its output is no longer read. */
 const LINE_LIMIT: LineLimit = { maxChars: 4 * 1024 * 1024, tooLong: "cut" };
 /** Grace period in which restic can remove its lock after being told to exit. */
@@ -19,7 +19,7 @@ const END_MS = 10_000;
 const NO_REPOSITORY = 10;
 const LOCKED = 11;
 const WRONG_PASSWORD = 12;
-const IS_ABSENT = /no such file|does not exist|NoSuchKey|NoSuchBucket|404|not found/i;
+const IS_ABSENT = /no such file|does not exist|NoSuchKey|NoSuchBucket|\b404\b|not found/i;
 
 interface Run {
   readonly cwd?: string;
@@ -80,8 +80,9 @@ export class Restic {
       stderr: "piped",
     }).spawn();
     exposeToOomKiller(child);
-    const ended = stopWith(signal, child);
-    const wrong = lastText(child.stderr);
+    const giveUp = new AbortController();
+    const ended = stopWith(AbortSignal.any([signal, giveUp.signal]), child);
+    const wrong = readErrors(child.stderr, giveUp);
     if (onBytes) {
       for await (const bytes of child.stdout) onBytes(bytes.length);
     } else {
@@ -89,9 +90,15 @@ export class Restic {
     }
     const { code } = await child.status;
     ended();
-    const text = await wrong;
+    const { text, hopeless } = await wrong;
     signal.throwIfAborted();
     if (code === 0) return [];
+    if (hopeless !== undefined) {
+      throw new FleetError(
+        "unavailable",
+        `restic: cannot open ${shownUrl(url)} (${hopeless}): check the address and its server`,
+      );
+    }
     if (code === INCOMPLETE) return unreadable(text);
     throw this.#failure(code, text);
   }
@@ -179,11 +186,15 @@ function unreadable(text: string): string[] {
   });
 }
 
-async function lastText(stream: ReadableStream<Uint8Array>): Promise<string> {
-  let text = "";
-  const decoder = new TextDecoder();
-  for await (const bytes of stream) {
-    text = (text + decoder.decode(bytes, { stream: true })).slice(-MAX_ERROR_CHARS);
+async function readErrors(
+  stream: ReadableStream<Uint8Array>,
+  giveUp: AbortController,
+): Promise<ResticErrors> {
+  const errors = new ResticErrors();
+  const beganMs = performance.now();
+  for await (const line of readLines(stream, LINE_LIMIT)) {
+    errors.add(line, performance.now() - beganMs);
+    if (errors.hopeless !== undefined) giveUp.abort();
   }
-  return text;
+  return errors;
 }

@@ -17,6 +17,7 @@ import {
 } from "./folders.ts";
 import { mountOf, mountsInside, readMounts } from "./mounts.ts";
 import { keyOf, notesIn, readNote, writeNote } from "./own_folder.ts";
+import type { Faults } from "../../../base/faults.ts";
 
 /** Subfolders of a mount point, which exist only during a swap. */
 const [NEW, OLD] = [".fleet-new", ".fleet-old"];
@@ -96,14 +97,16 @@ export function swap(own: string, plan: Swap): void {
 }
 
 /** Finishes the swaps that a kill or a power cut has interrupted. */
-export function finishSwaps(own: string): void {
+export function finishSwaps(own: string, faults?: Faults): void {
+  faults?.end("swap-unfinished");
   for (const file of notesIn(`${own}/swaps`)) {
     const journal = readNote<Journal>(file)!;
     try {
       // The disk may not be mounted yet.
       if (!journal.isMountPoint || isMountPoint(journal.path)) finish(file, journal);
-    } catch {
+    } catch (error) {
       // The journal stays for the next attempt. One broken disk must not block all other data.
+      faults?.note("swap-unfinished", error);
     }
   }
 }

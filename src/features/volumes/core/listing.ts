@@ -42,6 +42,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
         ...(place.GoneAt ? { Missing: true } : {}),
         ...(node ? {} : { Removed: true }),
         Slots,
+        ...(isFolder(Name) ? { UsedBy: slotsAtHome(volume, place.NodeID).sort() } : {}),
         ...prospects(view, Name, Slots, set),
         Tasks: tasks.map(slotName).sort(),
         ...(tasks.some(({ Slot }) => Slot === undefined) ? { Fixed: true } : {}),

@@ -8,7 +8,7 @@ import { dataOf } from "../../../core/data/task_data.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import { list, str } from "../../../model/json.ts";
 import type { Task } from "../../../model/task.ts";
-import { dataNames, isFolder } from "../../../model/task_data.ts";
+import { dataNames, isUnlisted } from "../../../model/task_data.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import { managerBelow } from "../../../model/levels.ts";
 import type { Applied } from "../../../model/view.ts";
@@ -16,6 +16,8 @@ import { NodeData, VOLUME_NEWS_MS, volumesFingerprint } from "../../../model/vol
 import type { Volume } from "../../../model/volume.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
+import { nodeName } from "../../../model/node.ts";
+import { messageOf } from "../../../base/errors.ts";
 
 /**
  * How often the leader polls the nodes that send no fingerprint of their volumes, such as nodes of
@@ -100,7 +102,7 @@ export class VolumeReports {
     this.#toldAt.set(nodeId, clock.monotonic());
     const volumes = this.#storedOn(nodeId).filter((volume) => {
       const { Shared, GoneAt } = placeOn(volume, nodeId)!;
-      return !isFolder(volume.ID) && !Shared && !GoneAt;
+      return !isUnlisted(volume.ID) && !Shared && !GoneAt;
     }).map(({ ID }) => ID);
     try {
       const isSame = fingerprint === volumesFingerprint(volumes);
@@ -139,9 +141,13 @@ export class VolumeReports {
       if (node?.Status.State !== "ready" || !node.Description?.Volumes) continue;
       this.#asked++;
       this.#ask(id, signal)
-        .catch((error: unknown) =>
-          noteFailure(this.#work.options, "a node did not list its volumes", error)
-        )
+        .catch((error: unknown) => {
+          this.#work.options.logger.faults?.note(
+            "volumes-unlisted",
+            `${nodeName(node)}: ${messageOf(error)}`,
+          );
+          noteFailure(this.#work.options, "a node did not list its volumes", error);
+        })
         .finally(() => {
           this.#asked--;
           this.#next(signal);
@@ -216,7 +222,8 @@ export class VolumeReports {
     const tasks = [...store.tasksOfNode(nodeId), ...this.#pending()]
       .filter(({ Slot, Status }) => Slot !== undefined && !isTerminal(Status.State));
     const names = tasks.flatMap((task) => dataOf(store, task)).map(({ name }) => name);
-    const folders = [...new Set([...stored.map(({ ID }) => ID), ...names])].filter(isFolder).sort();
+    const folders = [...new Set([...stored.map(({ ID }) => ID), ...names])].filter(isUnlisted)
+      .sort();
     const data: NodeData[] = [];
     for (const part of inParts(folders)) {
       const query = { folders: JSON.stringify(part) };

@@ -9,6 +9,8 @@ export interface ListedVolume {
   readonly Available: boolean;
   /** Slots of existing services that need this data, also while they are stopped or wait. */
   readonly Slots?: readonly string[];
+  /** For a folder: the slots whose data it is, also those of removed services. */
+  readonly UsedBy?: readonly string[];
   /** The `Slots` that never start without this data. Older managers leave it out. */
   readonly Staying?: readonly string[];
   /** The `Slots` of services without replicas, and those that were scaled away. */

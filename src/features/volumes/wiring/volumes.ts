@@ -28,11 +28,13 @@ const Parts = list(obj({ name: str, continues: bool, isSpare: bool }));
 export class OwnVolumes {
   readonly #volumes: NodeVolumes;
   readonly #tasks: Host["tasks"];
+  readonly #logger: Host["logger"];
   readonly #backups: OwnBackups;
   #expiry: ReturnType<typeof setInterval> | undefined;
 
   constructor({ engine, options: { dataDir }, logger, tasks }: Host) {
     this.#tasks = tasks;
+    this.#logger = logger;
     this.#volumes = new NodeVolumes(engine, dataDir, logger);
     this.#backups = new OwnBackups(engine, this.#volumes, dataDir);
   }
@@ -45,9 +47,12 @@ export class OwnVolumes {
   async start(): Promise<void> {
     await this.#volumes.start();
     await this.#backups.start();
-    // A failure needs no report: the data stays listed, and the next hour tries again.
+    const { faults } = this.#logger;
     const expire = () =>
-      this.#volumes.expire(Date.now(), AbortSignal.timeout(LIST_TIMEOUT_MS)).catch(() => {});
+      this.#volumes.expire(Date.now(), AbortSignal.timeout(LIST_TIMEOUT_MS)).then(
+        () => faults?.end("old-data-stays"),
+        (error) => faults?.note("old-data-stays", error),
+      );
     Deno.unrefTimer(this.#expiry = setInterval(expire, EXPIRE_EVERY_MS));
   }
 

@@ -44,6 +44,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   "changes only the proxy's settings and certificates": [
     "web.update",
     "web.keep",
+    "web.ports",
     "certificate.put",
     "certificate.bring",
     "certificate.failed",
@@ -53,6 +54,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ],
   "changes only the record of a Git repository; its deployments call the methods for services": [
     "repo.create",
+    "repo.update",
     "repo.remove",
     "repo.look",
     "repo.looked",

@@ -28,12 +28,12 @@ type Json = Readonly<Record<string, unknown>>;
 
 /** Creates this cluster's account at an ACME authority. @throws FleetError */
 export async function register(
-  { directory: address, root }: Authority,
+  { directory: address, ...access }: Authority,
   email: string | undefined,
   signal: AbortSignal,
 ): Promise<Account> {
   const { keyPem } = newKey();
-  const requests = new SignedRequests(keyPem, { root, signal });
+  const requests = new SignedRequests(keyPem, { ...access, signal });
   try {
     const directory = await requests.directory(address);
     const { headers } = await requests.post(directory, directory.newAccount, {
@@ -53,12 +53,12 @@ export async function register(
  * @throws AcmeError, FleetError
  */
 export async function setContact(
-  { directory: address, root }: Authority,
+  { directory: address, ...access }: Authority,
   account: Account,
   email: string | undefined,
   signal: AbortSignal,
 ): Promise<void> {
-  const requests = new SignedRequests(account.Key, { root, signal });
+  const requests = new SignedRequests(account.Key, { ...access, signal });
   requests.account = account.URL;
   try {
     const contact = email === undefined ? [] : [`mailto:${email}`];
@@ -78,7 +78,7 @@ export async function order(
   { authority, account, host, replaces, setRecord }: Order,
   signal: AbortSignal,
 ): Promise<Ordered> {
-  const requests = new SignedRequests(account.Key, { root: authority.root, signal });
+  const requests = new SignedRequests(account.Key, { ...authority, signal });
   requests.account = account.URL;
   try {
     const directory = await requests.directory(authority.directory);
@@ -90,7 +90,9 @@ export async function order(
       .catch((error: unknown) => {
         // Retry without `replaces`. The authority rejects that field if the old certificate has
         // already been replaced, or was issued by a different authority.
-        if (error instanceof AcmeError && error.reason !== "rateLimited") return place();
+        const mayRetry = error instanceof AcmeError && error.reason !== "rateLimited" &&
+          !error.retryMs;
+        if (mayRetry) return place();
         throw error;
       });
     const address = placed.headers.get("location") ?? "";
@@ -118,12 +120,12 @@ export async function order(
  * @throws FleetError
  */
 export async function renewalTime(
-  { directory: address, root }: Authority,
+  { directory: address, ...access }: Authority,
   account: Account,
   chain: string,
   signal: AbortSignal,
 ): Promise<number | undefined> {
-  const requests = new SignedRequests(account.Key, { root, signal });
+  const requests = new SignedRequests(account.Key, { ...access, signal });
   try {
     return await plannedRenewal(requests, await requests.directory(address), chain);
   } finally {

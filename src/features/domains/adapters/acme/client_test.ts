@@ -32,3 +32,18 @@ Deno.test("the mail address of an account is replaced and removed", async () => 
     await server.shutdown();
   }
 });
+
+Deno.test("requests name fleet, and a refused nonce gives its Retry-After", async () => {
+  const agents: unknown[] = [];
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, (request) => {
+    const { url, method, headers } = request;
+    agents.push(headers.get("user-agent"));
+    return method === "GET"
+      ? Response.json({ newNonce: url, newAccount: url, newOrder: url })
+      : new Response(null, { status: 503, headers: { "retry-after": "90" } });
+  });
+  const authority = { directory: `http://127.0.0.1:${server.addr.port}/`, userAgent: "fleet/9" };
+  const { signal } = new AbortController();
+  await assert.rejects(register(authority, undefined, signal), { retryMs: 90_000 });
+  assert.deepEqual(agents, ["fleet/9", "fleet/9"]);
+});

@@ -2,6 +2,7 @@ import { Buffer } from "node:buffer";
 import { createHash, createPrivateKey, sign } from "node:crypto";
 import type { JsonWebKey, KeyObject } from "node:crypto";
 import { FleetError, messageOf } from "../../../../base/errors.ts";
+import type { Authority } from "../../model/certificate_order.ts";
 
 const TIMEOUT_MS = 30_000;
 /**
@@ -9,6 +10,7 @@ const TIMEOUT_MS = 30_000;
  * contains a fresh nonce for the next attempt.
  */
 const MAX_ATTEMPTS = 5;
+const MAX_RETRY_MS = 7 * 24 * 3_600_000;
 const MAX_ANSWER_CHARS = 256 * 1024;
 
 /** The URLs of an authority's endpoints (RFC 8555, 7.1.1). */
@@ -44,6 +46,7 @@ export class SignedRequests {
   readonly #key: KeyObject;
   readonly #client: Deno.HttpClient | undefined;
   readonly #signal: AbortSignal;
+  readonly #userAgent: string;
   #nonce: string | undefined;
   /**
    * The account's URL, which identifies the account in each request. The request that creates the
@@ -53,10 +56,13 @@ export class SignedRequests {
 
   constructor(
     keyPem: string,
-    { root, signal }: { readonly root?: string | undefined; readonly signal: AbortSignal },
+    { root, userAgent = "fleet", signal }: Omit<Authority, "directory"> & {
+      readonly signal: AbortSignal;
+    },
   ) {
     this.#key = createPrivateKey(keyPem);
     this.#signal = signal;
+    this.#userAgent = userAgent;
     this.#client = root === undefined ? undefined : Deno.createHttpClient({ caCerts: [root] });
   }
 
@@ -82,8 +88,7 @@ export class SignedRequests {
    */
   async post(directory: Directory, address: string, payload?: unknown): Promise<Answer> {
     for (let attempt = 1;; attempt++) {
-      this.#nonce ??= (await this.#fetch(directory.newNonce, { method: "HEAD" })).headers
-        .get("replay-nonce") ?? "";
+      this.#nonce ??= await this.#newNonce(directory);
       const answer = await this.#fetch(address, {
         method: "POST",
         headers: { "content-type": "application/jose+json" },
@@ -94,6 +99,12 @@ export class SignedRequests {
       const error = refusal(answer);
       if (error.reason !== "badNonce" || attempt === MAX_ATTEMPTS) throw error;
     }
+  }
+
+  async #newNonce({ newNonce }: Directory): Promise<string> {
+    const answer = await this.#fetch(newNonce, { method: "HEAD" });
+    if (!answer.ok) throw refusal(answer);
+    return answer.headers.get("replay-nonce") ?? "";
   }
 
   #signed(url: string, nonce: string, payload: unknown): string {
@@ -114,7 +125,13 @@ export class SignedRequests {
   async #fetch(address: string, init: RequestInit): Promise<Answer & { readonly ok: boolean }> {
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(TIMEOUT_MS)]);
     try {
-      const options = { ...init, signal, ...(this.#client ? { client: this.#client } : {}) };
+      const headers = { ...init.headers, "user-agent": this.#userAgent };
+      const options = {
+        ...init,
+        headers,
+        signal,
+        ...(this.#client ? { client: this.#client } : {}),
+      };
       const response = await fetch(address, options as RequestInit);
       const body = await response.text();
       if (body.length > MAX_ANSWER_CHARS) throw new Error("its answer is too long");
@@ -162,7 +179,7 @@ export function retryMs(headers: Headers): number | undefined {
   const text = headers.get("retry-after");
   if (text === null) return undefined;
   const ms = /^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - Date.now();
-  return ms >= 0 ? ms : undefined;
+  return ms >= 0 ? Math.min(ms, MAX_RETRY_MS) : undefined;
 }
 
 function publicKey(key: KeyObject): JsonWebKey {

@@ -3,6 +3,7 @@ import { importClassic } from "./import_classic.ts";
 import { importPacked } from "./import_packed.ts";
 import type { ImportTarget, RegistryParts } from "./ports.ts";
 import { IMAGE_REGISTRY } from "../../../../model/cluster_image.ts";
+import { withoutBuildTag } from "../../model/build_tag.ts";
 
 /**
  * Answers `POST /v2/NAME/import/TAG`, fleet's addition to the registry protocol. It has the same
@@ -17,9 +18,11 @@ export function importImage(
 ): Response {
   const { body, contentType } = resultLines(async () => {
     const image = await parts.local.open(`${IMAGE_REGISTRY}/${target.name}:${target.tag}`, signal);
-    return "layers" in image
+    const { Digest, ...layers } = "layers" in image
       ? await importClassic(parts, image, target, signal)
       : await importPacked(parts, image, target, signal);
+    // A build cannot look its digest up, because the registry does not keep its private tag.
+    return withoutBuildTag(target.tag) === target.tag ? layers : { ...layers, Digest };
   });
   return new Response(ReadableStream.from(body), { headers: { "content-type": contentType } });
 }

@@ -7,6 +7,7 @@ import { whole } from "./bytes.ts";
 import { storeManifest } from "./manifests.ts";
 import type { ImageFiles, ImportTarget, RegistryParts } from "./ports.ts";
 import { storeFile } from "./uploads.ts";
+import { withoutBuildTag } from "../../model/build_tag.ts";
 
 /**
  * Maximum number of an image's layers to pack concurrently. Each layer needs its own process, which
@@ -50,8 +51,14 @@ export async function importClassic(
   stopped.throwIfAborted();
   await parts.files.put(image.id, inOnePiece(image.config));
   const manifest = manifestOf(image, image.layers.map(({ id }) => blobs.get(id)!));
-  await storeManifest(parts, { name, reference: tag }, manifest, MANIFEST_TYPE, signal);
-  return { Sent: sent, Known: blobs.size - sent };
+  const Digest = await storeManifest(
+    parts,
+    { name, reference: tag },
+    manifest,
+    MANIFEST_TYPE,
+    signal,
+  );
+  return { Sent: sent, Known: blobs.size - sent, Digest };
 }
 
 /**
@@ -68,7 +75,7 @@ async function currentFiles(
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, number>> {
   try {
-    const found = await cluster.find(name, tag, signal);
+    const found = await cluster.find(name, withoutBuildTag(tag), signal);
     if (!found) return new Map();
     const isHere = await files.size(found.Digest) !== undefined;
     const bytes = isHere ? files.read(found.Digest) : cluster.read(found.Digest, 0, signal);

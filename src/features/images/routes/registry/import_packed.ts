@@ -40,7 +40,7 @@ export async function importPacked(
     await storeManifest(parts, { name, reference }, manifest.bytes, manifest.mediaType, signal);
   }
   const Sent = layers.intersection(sent).size;
-  return { Sent, Known: layers.size - Sent };
+  return { Sent, Known: layers.size - Sent, Digest: top.digest };
 }
 
 /**

@@ -8,6 +8,7 @@ import { bodyOf, whole } from "./bytes.ts";
 import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";
 import { isDigest } from "../../../../model/cluster_image.ts";
+import { withoutBuildTag } from "../../model/build_tag.ts";
 
 interface ManifestPath {
   readonly name: string;
@@ -82,7 +83,7 @@ export async function storeManifest(
     Digest: digest,
     MediaType: manifest.mediaType,
     Size: bytes.length,
-    ...(isDigest(reference) ? {} : { Tag: reference }),
+    ...(isDigest(reference) ? {} : { Tag: withoutBuildTag(reference) }),
     ...found,
   }, signal);
   return digest;

@@ -8,6 +8,7 @@ import { dataNames, dataTitle, overlaps } from "../../../../model/task_data.ts";
 import { isTerminal } from "../../../../model/task_state.ts";
 import type { View } from "../../../../model/view.ts";
 import { companions } from "../../../../core/data/companions.ts";
+import { runsAtMostOnce } from "../../../../model/task_endings.ts";
 import { homeOf, placeOn, slotsAtHome, timeOfUse } from "../../../../core/data/home.ts";
 import { forbiddenOn, moveTarget } from "../../../../core/data/obstacles.ts";
 import { nameOfNode, nameOfPlace } from "../../../../core/data/reasons.ts";
@@ -142,8 +143,8 @@ function checkMove(
       }, which runs on every node and cannot follow`,
     );
   }
-  const once = runningUsers(view, from).get(name)?.find(({ Spec }) =>
-    Spec.RestartPolicy?.Condition === "none"
+  const once = runningUsers(view, from).get(name)?.find(({ Spec, ServiceID = "" }) =>
+    runsAtMostOnce(view.get("service", ServiceID)?.Spec ?? { TaskTemplate: Spec })
   );
   if (once) {
     throw new FleetError(

@@ -3,7 +3,7 @@ import { nodeName } from "../../../../model/node.ts";
 import { servicesMounting } from "../../../../model/relations.ts";
 import { slotName } from "../../../../model/task.ts";
 import type { Task } from "../../../../model/task.ts";
-import { dataNames, isDataName, isFolder } from "../../../../model/task_data.ts";
+import { dataNames, isDataName, isFolder, isUnlisted } from "../../../../model/task_data.ts";
 import { isTerminal } from "../../../../model/task_state.ts";
 import { isOnNode } from "../../../../model/task_transitions.ts";
 import type { View } from "../../../../model/view.ts";
@@ -61,7 +61,7 @@ export function reportVolumes(
     ({ name }) => name,
   );
   for (const name of [...new Set([...known, ...found.keys()])].slice(0, MAX_PER_NODE)) {
-    if (isFolder(name) && !exact?.folders.includes(name)) continue;
+    if (isUnlisted(name) && !exact?.folders.includes(name)) continue;
     if (keepsOthers && !found.has(name)) continue;
     const stored = tx.get("volume", name);
     if (stored ? isOvertaken(stored, nodeId, asked) : tx.count("volume") >= MAX_VOLUMES) continue;

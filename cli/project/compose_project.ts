@@ -1,0 +1,110 @@
+/** Finds what Docker Compose has created for a project on the connected node's engine. */
+import { composeServiceOf, PROJECT_LABEL } from "../../src/model/compose_labels.ts";
+import type { ApiNetwork } from "../api_types.ts";
+import { ApiError } from "../client.ts";
+import type { ApiClient } from "../client.ts";
+import { filtersText } from "../query.ts";
+
+type Labels = Readonly<Record<string, string>>;
+
+interface OldMount {
+  readonly Type: string;
+  readonly Name?: string;
+  readonly Source: string;
+  readonly Destination: string;
+  readonly RW: boolean;
+}
+
+interface Endpoint {
+  readonly Aliases?: unknown;
+  readonly DriverOpts?: unknown;
+  readonly IPAMConfig?: unknown;
+  readonly Links?: unknown;
+}
+
+/** A container of Compose. It has no environment, because viewers can read a takeover's record. */
+export interface OldContainer {
+  readonly id: string;
+  readonly name: string;
+  /** The name that its service has in the cluster. */
+  readonly service: string;
+  readonly folder: string;
+  readonly image: { readonly name: string; readonly id: string };
+  readonly runs: boolean;
+  /** Set for `docker compose run`. */
+  readonly isOneOff: boolean;
+  readonly restart: { readonly Name: string };
+  readonly mounts: readonly OldMount[];
+  readonly networks: Readonly<Record<string, Endpoint>>;
+}
+
+export interface OldNetwork extends ApiNetwork {
+  readonly Containers?: Readonly<Record<string, { readonly Name: string }>> | null;
+}
+
+interface Inspected {
+  readonly Id: string;
+  readonly Name: string;
+  readonly Image: string;
+  readonly Config: { readonly Image: string; readonly Labels: Labels };
+  readonly State: { readonly Running: boolean; readonly StartedAt: string };
+  readonly HostConfig: { readonly RestartPolicy: OldContainer["restart"] };
+  readonly Mounts: readonly OldMount[] | null;
+  readonly NetworkSettings: { readonly Networks: OldContainer["networks"] | null };
+}
+
+/** Lists the engine's objects that have a label. A person who may not use the engine sees none. */
+export async function labelled<T>(
+  client: ApiClient,
+  path: string,
+  label: string,
+  all?: true,
+): Promise<T[]> {
+  try {
+    return await client.get<T[]>(path, {
+      query: { all, filters: filtersText([], { label: [label] }) },
+    });
+  } catch (error) {
+    if (error instanceof ApiError && [403, 404].includes(error.status)) return [];
+    throw error;
+  }
+}
+
+/** The project's containers, running or not, in the order in which they were started. */
+export async function oldContainers(client: ApiClient, stack: string): Promise<OldContainer[]> {
+  const listed = await labelled<{ Id: string; Labels: Labels }>(
+    client,
+    "/containers/json",
+    `${PROJECT_LABEL}=${stack}`,
+    true,
+  );
+  const all = await Promise.all(
+    listed.filter(({ Labels }) => composeServiceOf(Labels) !== undefined)
+      .map(({ Id }) => client.get<Inspected>(`/containers/${Id}/json`)),
+  );
+  return all.sort((a, b) => Date.parse(a.State.StartedAt) - Date.parse(b.State.StartedAt)).map(
+    (found) => {
+      const { Image, Labels } = found.Config;
+      return {
+        id: found.Id,
+        name: found.Name.slice(1),
+        service: `${stack}_${composeServiceOf(Labels)}`,
+        folder: Labels[`${PROJECT_LABEL}.working_dir`] ?? "",
+        image: { name: Image, id: found.Image },
+        runs: found.State.Running,
+        isOneOff: Labels["com.docker.compose.oneoff"] === "True",
+        restart: found.HostConfig.RestartPolicy,
+        mounts: found.Mounts ?? [],
+        networks: found.NetworkSettings.Networks ?? {},
+      };
+    },
+  );
+}
+
+export async function oldNetworks(client: ApiClient, stack: string): Promise<OldNetwork[]> {
+  const listed = await labelled<ApiNetwork>(client, "/networks", `${PROJECT_LABEL}=${stack}`);
+  return await Promise.all(
+    listed.filter(({ Scope, Labels }) => Scope === "local" && Labels?.[PROJECT_LABEL] === stack)
+      .map(({ Id }) => client.get<OldNetwork>(`/networks/${Id}`)),
+  );
+}

@@ -1,0 +1,40 @@
+import type { FleetCommand } from "../fleet_command.ts";
+import type { ComposeFlags } from "../stack/read_compose.ts";
+
+/** The flags with which Docker Compose finds a project. */
+export interface ProjectFlags {
+  readonly envFile?: readonly string[];
+  readonly file?: readonly string[];
+  readonly profile?: readonly string[];
+  readonly projectDirectory?: string;
+  readonly projectName?: string;
+}
+
+export function addProjectFlags(command: FleetCommand): FleetCommand {
+  return command
+    .list(
+      "-f, --file <path>",
+      "Compose file, - for standard input; later files override earlier ones",
+    )
+    .value(
+      "-p, --project-name <name>",
+      "Name of the stack (default name: in the file, or the folder's name)",
+    )
+    .value("--project-directory <path>", "Base of relative paths (default the first file's folder)")
+    .list("--env-file <path>", "File of variables for ${…} (default .env in the project's folder)")
+    .list("--profile <name>", "Include the services of this profile");
+}
+
+/** Tells the reader to find and read the project as Docker Compose does. */
+export function composeFlags(
+  { envFile, file, profile, projectDirectory }: ProjectFlags,
+  services: readonly string[] = [],
+): ComposeFlags {
+  return {
+    ...(envFile ? { envFile } : {}),
+    ...(file ? { composeFile: file } : {}),
+    ...(profile ? { profile } : {}),
+    rules: "compose",
+    project: { directory: projectDirectory, services },
+  };
+}

@@ -1,0 +1,208 @@
+/** Replaces a project's containers by a stack, or brings them back. See DESIGN.md for the order. */
+import { FleetError, messageOf } from "../../src/base/errors.ts";
+import type { StackPlan } from "../../src/core/stack/plan.ts";
+import { hasOneReplica } from "../../src/core/stack/unnamed_volumes.ts";
+import type { ServiceSpec } from "../../src/model/service_spec.ts";
+import { commonMounts } from "../../src/model/task_data.ts";
+import type { ApiService } from "../api_types.ts";
+import { ApiError } from "../client.ts";
+import { EXIT } from "../exit_codes.ts";
+import { ownNodeId } from "../fleet_info.ts";
+import { segment } from "../query.ts";
+import { putService } from "../service/shared.ts";
+import type { VerbContext } from "../verb.ts";
+import { oldContainers, oldNetworks } from "./compose_project.ts";
+import { removeServices } from "./remove_services.ts";
+import { NO_TAKEOVER, writeTakeover } from "./takeover_record.ts";
+import type { Takeover } from "./takeover_record.ts";
+
+/** The node releases a removed stack's ports and networks within this time. */
+const RELEASE_MS = 30_000;
+const RETRY_MS = 250;
+
+/** Deploys the plan and waits for its services. Returns the exit code. */
+type Start = (plan: StackPlan, signal: AbortSignal) => Promise<number | void>;
+
+/** Stops the containers and calls `start`. Undoes both if it fails or the user interrupts. */
+export async function takeOver(
+  context: VerbContext,
+  { stack, takeover, plan }: {
+    readonly stack: string;
+    readonly takeover: Takeover;
+    readonly plan: StackPlan;
+  },
+  start: Start,
+): Promise<number | void> {
+  const { client, env } = context;
+  const here = `node.id==${await ownNodeId(client)}`;
+  const held = plan.services.filter(({ name, step, spec }) =>
+    step === "create" && startsHere(spec) &&
+    takeover.containers.some(({ service }) => service === name)
+  );
+  const services = plan.services.map((each) =>
+    held.includes(each)
+      ? { ...each, spec: constrained(each.spec, [...constraintsOf(each.spec), here]) }
+      : each
+  );
+  const interrupt = new AbortController();
+  const stopListening = env.onInterrupt(
+    () => interrupt.abort(new FleetError("canceled", "the takeover was interrupted")),
+    { hangUp: true },
+  );
+  try {
+    await writeTakeover(client, stack, takeover);
+    let code: number = EXIT.failed;
+    try {
+      await stopProject(context, stack, takeover, interrupt.signal);
+      code = await start({ ...plan, services }, interrupt.signal) ?? EXIT.ok;
+    } finally {
+      if (code !== EXIT.ok) await giveBack(context, stack, takeover);
+    }
+    if (code !== EXIT.ok) return code;
+    await writeTakeover(client, stack, { ...NO_TAKEOVER, volumes: takeover.volumes });
+    for (const { id } of takeover.containers) {
+      await client.remove(`/containers/${id}`, { query: { force: true } }).catch(unless(404));
+    }
+    for (const { name, spec } of held) {
+      const now = await client.get<ApiService>(`/services/${segment(name)}`);
+      await putService(context, now, constrained(now.Spec, constraintsOf(spec)), {
+        query: { registryAuthFrom: "spec" },
+      });
+    }
+  } finally {
+    stopListening();
+  }
+}
+
+const constraintsOf = (spec: ServiceSpec): readonly string[] =>
+  spec.TaskTemplate?.Placement?.Constraints ?? [];
+
+/** Another node can have a volume or folder of the same name, so the first task must start here. */
+function startsHere(spec: ServiceSpec): boolean {
+  if (!spec.Mode?.Replicated) return false;
+  return commonMounts(spec.TaskTemplate).some(({ writes }) => writes) ||
+    hasOneReplica(spec) && constraintsOf(spec).length === 0;
+}
+
+function constrained(spec: ServiceSpec, constraints: readonly string[]): ServiceSpec {
+  const task = spec.TaskTemplate;
+  return {
+    ...spec,
+    TaskTemplate: { ...task, Placement: { ...task?.Placement, Constraints: [...constraints] } },
+  };
+}
+
+/** Rethrows all errors but the answer with this status. */
+const unless = (status: number) => (error: unknown): void => {
+  if (!(error instanceof ApiError && error.status === status)) throw error;
+};
+
+async function stopProject(
+  { client }: VerbContext,
+  stack: string,
+  { containers, networks }: Takeover,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { id } of containers.toReversed()) {
+    // With `restart: always`, the engine would start even a stopped container after a reboot.
+    await client.post(`/containers/${id}/update`, { body: { RestartPolicy: { Name: "no" } } });
+    await client.post(`/containers/${id}/stop`).catch(unless(304));
+    signal.throwIfAborted();
+  }
+  for (const { Id, Name } of await oldNetworks(client, stack)) {
+    if (networks.some((each) => each.Name === Name)) await client.remove(`/networks/${Id}`);
+  }
+}
+
+/** Removes the stack's services, and returns the containers to their recorded state. */
+export async function giveBack(
+  context: VerbContext,
+  stack: string,
+  takeover: Takeover,
+): Promise<void> {
+  const { client } = context;
+  try {
+    // Print nothing before the end, because the terminal may be gone.
+    await removeServices({ ...context, print: () => {} }, stack);
+    await persist(context, () => restoreNetworks(context, stack, takeover));
+    for (const { id, restart } of takeover.containers) {
+      await client.post(`/containers/${id}/update`, { body: { RestartPolicy: restart } });
+    }
+    await persist(context, async () => {
+      // A container that cannot start must not hold up the others.
+      const errors: unknown[] = [];
+      for (const { id } of takeover.containers.filter(({ runs }) => runs)) {
+        await client.post(`/containers/${id}/start`).catch(unless(304)).catch((error) =>
+          errors.push(error)
+        );
+      }
+      if (errors.length === 0) return;
+      await restoreNetworks(context, stack, takeover);
+      throw errors[0];
+    });
+    await writeTakeover(client, stack, { ...NO_TAKEOVER, volumes: takeover.volumes });
+  } catch (error) {
+    throw new FleetError(
+      "unavailable",
+      `the takeover of ${stack} is not undone (${
+        messageOf(error)
+      }): "fleet down -p ${stack}" tries again`,
+    );
+  }
+  context.warn(`The takeover is undone: ${stack} is back under Docker Compose, as it was.`);
+}
+
+/** A container refers to its networks by id, so it must join the new ones. */
+async function restoreNetworks(
+  { client }: VerbContext,
+  stack: string,
+  { containers, networks }: Takeover,
+): Promise<void> {
+  const present = await oldNetworks(client, stack);
+  const stopped = (await oldContainers(client, stack)).filter(({ runs }) => !runs);
+  for (
+    const { Name, Driver, EnableIPv6, Internal, Attachable, IPAM, Options, Labels } of networks
+  ) {
+    if (!present.some((each) => each.Name === Name)) {
+      await client.post("/networks/create", {
+        body: {
+          Name,
+          Driver,
+          EnableIPv6,
+          Internal,
+          Attachable,
+          IPAM,
+          Options,
+          Labels,
+          CheckDuplicate: true,
+        },
+      });
+    }
+    for (const { id: Container, networks: joined } of stopped) {
+      const before = containers.find(({ id }) => id === Container)?.networks[Name];
+      if (!before) continue;
+      const path = `/networks/${segment(Name)}`;
+      if (joined[Name]) {
+        await client.post(`${path}/disconnect`, {
+          body: { Container, Force: true },
+        });
+      }
+      const { Aliases, DriverOpts, IPAMConfig, Links } = before;
+      await client.post(`${path}/connect`, {
+        body: { Container, EndpointConfig: { Aliases, DriverOpts, IPAMConfig, Links } },
+      });
+    }
+  }
+}
+
+async function persist({ env }: VerbContext, attempt: () => Promise<void>): Promise<void> {
+  const untilMs = env.now() + RELEASE_MS;
+  for (;;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (env.now() >= untilMs) throw error;
+    }
+    await env.sleep(RETRY_MS);
+  }
+}

@@ -1,0 +1,108 @@
+/** Decides what a takeover keeps, and whether it is safe. No effects. */
+import { FleetError } from "../../src/base/errors.ts";
+import type { StackPlan } from "../../src/core/stack/plan.ts";
+import { mountsOf, pathOf } from "../../src/core/stack/unnamed_volumes.ts";
+import { cleanPath, dataTitle, isDataName } from "../../src/model/task_data.ts";
+import { isAnonymous } from "../../src/model/volume.ts";
+import type { OldContainer, OldNetwork } from "./compose_project.ts";
+import type { Takeover } from "./takeover_record.ts";
+
+/** Joins the engine's state with the record, which knows the state before an unfinished takeover. */
+export function takeoverOf(
+  found: readonly OldContainer[],
+  networks: readonly OldNetwork[],
+  recorded: Takeover,
+): Takeover {
+  const containers = found.map((now) => recorded.containers.find(({ id }) => id === now.id) ?? now);
+  const volumes = { ...recorded.volumes };
+  const services = Map.groupBy(
+    containers.filter(({ isOneOff }) => !isOneOff),
+    ({ service }) => service,
+  );
+  for (const [service, [only, ...others]] of services) {
+    const own = only!.mounts.filter(({ Name = "" }) => isAnonymous(Name));
+    if (own.length === 0 || others.length > 0) continue;
+    volumes[service] = Object.fromEntries(
+      own.map(({ Destination, Name }) => [cleanPath(Destination), Name!]),
+    );
+  }
+  const byName = new Map([...recorded.networks, ...networks].map((each) => [each.Name, each]));
+  return { containers, networks: [...byName.values()], volumes };
+}
+
+/** The container's volumes and writable folders, with what its service mounts at the same path. */
+function dataOf({ service, mounts }: OldContainer, plan: StackPlan) {
+  const next = mountsOf(plan.services.find(({ name }) => name === service)?.spec ?? {});
+  return mounts.filter(({ RW }) => RW).map(({ Name, Source, Destination }) => ({
+    name: Name || cleanPath(Source),
+    path: Destination,
+    next: next.find((mount) => pathOf(mount) === cleanPath(Destination))?.Source?.replace(
+      /(?<=.)\/+$/,
+      "",
+    ),
+  })).filter(({ name }) => isDataName(name));
+}
+
+/** @throws FleetError conflict if a service would lose its data, or a container its network */
+export function checkTakeover(
+  { containers, networks }: Takeover,
+  plan: StackPlan,
+  prune: boolean,
+): void {
+  const refuse = (sentence: string): never => {
+    throw new FleetError(
+      "conflict",
+      `the project is not taken over from Docker Compose, because ${sentence}`,
+    );
+  };
+  for (const container of containers) {
+    const { name, service, runs, isOneOff, folder } = container;
+    if (isOneOff) {
+      if (runs) refuse(`${name} of "docker compose run" still runs: wait for it, or stop it`);
+      continue;
+    }
+    if (runs && !prune && !plan.services.some((each) => each.name === service)) {
+      refuse(
+        `${name} runs and is not among the services to start: add its --profile or file, or stop it`,
+      );
+    }
+    const changed = dataOf(container, plan).find(({ name, next }) => next && next !== name);
+    if (changed) {
+      refuse(
+        `${name} has ${
+          dataTitle(changed.name)
+        } at ${changed.path}, and would get ${changed.next}: deploy the files in ${folder}, or apply the change with Compose first`,
+      );
+    }
+  }
+  for (const { Name, Containers } of networks) {
+    const other = Object.entries(Containers ?? {}).find(([id]) =>
+      !containers.some((own) => own.id === id)
+    )?.[1].Name;
+    if (other !== undefined) {
+      refuse(
+        `container ${other} also uses its network ${Name}: declare the network as external, or run "docker network disconnect ${Name} ${other}"`,
+      );
+    }
+  }
+}
+
+export function takeoverLines(
+  stack: string,
+  { containers, networks }: Takeover,
+  plan: StackPlan,
+): string[] {
+  return [
+    `Docker Compose has the project ${stack} on this node. fleet takes it over:`,
+    ...containers.flatMap((container) => [
+      `container ${container.name}: is ${
+        container.runs ? "stopped, and " : ""
+      }removed once the stack runs`,
+      ...dataOf(container, plan).map(({ name, path, next }) =>
+        `    ${dataTitle(name)}: ${next === name ? `stays at ${path}` : "stays on this node"}`
+      ),
+    ]),
+    ...networks.map(({ Name }) => `network ${Name}: is replaced by a network of the cluster`),
+    "Files that a container has outside its volumes and folders are removed with it.",
+  ];
+}

@@ -1,0 +1,118 @@
+import { parseDuration } from "../../src/base/duration.ts";
+import { FleetError } from "../../src/base/errors.ts";
+import { rulesOf, rulesOfServices } from "../../src/core/stack/rules.ts";
+import { choice } from "../spec/values.ts";
+import { deployStack } from "../stack/deploy.ts";
+import type { DeployFlags } from "../stack/deploy.ts";
+import { readStackInput } from "../stack/stack_input.ts";
+import type { Verb } from "../verb.ts";
+import { addressLines } from "./addresses.ts";
+import { addProjectFlags, composeFlags } from "./project_flags.ts";
+import type { ProjectFlags } from "./project_flags.ts";
+import { selected } from "./selection.ts";
+import type { Selection } from "./selection.ts";
+
+const RESOLVE = { always: "always", missing: "changed", never: "never" } as const;
+
+interface Flags extends
+  ProjectFlags,
+  Pick<Selection, "noDeps" | "forceRecreate" | "scale">,
+  Pick<
+    DeployFlags,
+    "build" | "buildOn" | "detach" | "dryRun" | "quiet" | "withRegistryAuth" | "yes"
+  > {
+  readonly noBuild?: boolean;
+  readonly pull?: keyof typeof RESOLVE;
+  readonly removeOrphans?: boolean;
+  readonly wait?: boolean;
+  readonly waitTimeout?: number;
+}
+
+export const verb: Verb<Flags> = {
+  define(command) {
+    command.usage("[options] [SERVICE...]").argument(
+      "[service...]",
+      "Only these, and the services that they depend on",
+    );
+    addProjectFlags(command)
+      .flag("--build", "Build the images of services with build: (default true)")
+      .value("--build-on <node>", "Build them on this node's engine")
+      .flag("-d, --detach", "Wait until the services have started, but not until they are healthy")
+      .flag("--dry-run", "Only show the changes")
+      .flag("--force-recreate", "Replace the tasks even if nothing has changed")
+      .flag("--no-build", "Pull the images of services with build:")
+      .flag("--no-deps", "Leave out the services that the named ones depend on")
+      .value(
+        "--pull <word>",
+        "When to look for newer images: always, missing or never (default pull_policy, or missing)",
+        choice("always", "missing", "never"),
+      )
+      .flag("-q, --quiet", "Print problems only")
+      .flag("--remove-orphans", "Remove services that are no longer in the file")
+      .list("--scale <service=number>", "Run this number of replicas", parseScale)
+      .flag("--wait", "Wait until the services are healthy (default without --detach)")
+      .value(
+        "--wait-timeout <seconds>",
+        "Time to wait for the services (default 10m)",
+        (text) => parseDuration(/^\d+$/.test(text) ? `${text}s` : text),
+      )
+      .flag("--with-registry-auth", "Send your registry login to the nodes")
+      .flag("-y, --yes", "Take the project over from Docker Compose without asking")
+      .examples(
+        "fleet up",
+        "fleet up --pull always web",
+        "fleet up -f compose.yaml -f production.yaml -p shop",
+      );
+  },
+  async run(context, services, given) {
+    const flags: DeployFlags = {
+      ...given,
+      ...composeFlags(given, services),
+      ...(given.noBuild ? { build: false } : {}),
+      ...(given.waitTimeout ? { timeout: given.waitTimeout } : {}),
+      detach: false,
+      prune: given.removeOrphans === true,
+      resolveImage: given.pull ? RESOLVE[given.pull] : "as-compose",
+      until: given.detach && !given.wait ? "started" : "healthy",
+    };
+    const input = await readStackInput(context, given.projectName, flags);
+    const { desired: { name: stack }, inactive = [] } = input;
+    if (input.desired.services.length === 0) {
+      throw new FleetError(
+        "invalid",
+        `the project ${stack} has no service to start: add one, or select it with --profile`,
+      );
+    }
+    const code = await deployStack(context, stack, flags, {
+      input,
+      select(whole, observed) {
+        const plan = selected(whole, observed, { ...given, stack, services, inactive });
+        const before = observed.services.map(({ Spec }) => Spec);
+        if (
+          before.length > 0 && rulesOfServices(before) === "swarm" &&
+          rulesOf(input.file) === "compose"
+        ) {
+          context.warn(
+            `Stack ${stack} changes to the rules of Docker Compose; "fleet stack deploy --rules swarm" changes it back.`,
+          );
+        }
+        if (!flags.prune && plan.gone.length > 0) {
+          context.warn(
+            `Not in the file: ${
+              plan.gone.map(({ Spec }) => Spec.Name).join(", ")
+            }; --remove-orphans removes them.`,
+          );
+        }
+        return plan;
+      },
+    });
+    if (code || given.dryRun || given.quiet) return code;
+    for (const line of await addressLines(context.client, stack)) context.print(line);
+  },
+};
+
+function parseScale(text: string): [string, number] {
+  const [, service, count] = /^(.+)=(\d+)$/.exec(text) ?? [];
+  if (service === undefined) throw new FleetError("invalid", "write it as SERVICE=NUMBER");
+  return [service, Number(count)];
+}

@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { emptyCluster } from "../../tests/support/stack_recorder.ts";
+import { FakeAgent } from "../testing/fake_agent.ts";
+import { runFleet } from "../testing/fake_environment.ts";
+
+const FILE = `services:
+  db: {image: postgres}
+  web: {image: x, depends_on: [db]}
+  tool: {image: x, profiles: [tools]}
+`;
+
+async function up(
+  args: string,
+  files: Record<string, string> = {},
+  answers: Record<string, unknown> = {},
+) {
+  const all: typeof answers = { "/images/create": {}, ...answers };
+  await using agent = new FakeAgent((request) => all[request.path] ?? emptyCluster(request));
+  const result = await runFleet(`up ${args}`.trim().split(" "), {
+    host: agent.host,
+    files: { "compose.yaml": FILE, ...files },
+  });
+  return { ...result, writes: JSON.stringify(agent.writes.map(({ path, body }) => [path, body])) };
+}
+
+Deno.test("up finds name, files and services as Compose does", async () => {
+  const named = { "compose.override.yaml": "name: ${N:-file}" };
+  const cases: [string, Record<string, string>, string][] = [
+    ["", {}, "work_db work_web"],
+    ["db", named, "file_db"],
+    ["db", { ...named, "/work/.env": "COMPOSE_PROJECT_NAME=env" }, "env_db"],
+    ["db -p flag", { "/work/.env": "COMPOSE_PROJECT_NAME=env" }, "flag_db"],
+    ["db -f /_My.App/c.yml", { "/_My.App/c.yml": FILE }, "myapp_db"],
+    ["web", {}, "work_db work_web"],
+    ["web --no-deps", {}, "work_web"],
+    ["tool", {}, "work_tool"],
+    ["--profile other", { "/work/.env": "COMPOSE_PROFILES=tools" }, "work_db work_web"],
+  ];
+  for (const [args, files, expected] of cases) {
+    const { out, err } = await up(`--dry-run ${args}`, files);
+    assert.equal(out.match(/(?<=^service )\w+/gm)?.join(" "), expected, err);
+  }
+  assert.match((await up("wbe")).err, /no service wbe: choose from db, web/);
+});
+
+Deno.test("a service of another profile is no orphan", async () => {
+  const services = ["work_tool", "work_old"].map((Name) => ({ ID: Name, Spec: { Name } }));
+  const { out } = await up("--dry-run --remove-orphans", {}, { "/services": services });
+  assert.deepEqual(out.match(/\w+(?=: is removed)/g), ["work_old"]);
+});
+
+Deno.test("up runs the engine's version of an image, unless it must pull", async () => {
+  const answers = {
+    "/images/postgres:latest/json": { RepoDigests: ["other@sha256:00", "postgres@sha256:16"] },
+    "/distribution/postgres:latest/json": { Descriptor: { digest: "sha256:18" } },
+  };
+  assert.match((await up("db", {}, answers)).writes, /postgres:latest@sha256:16/);
+  assert.match((await up("db --pull always", {}, answers)).writes, /postgres:latest@sha256:18/);
+});
+
+Deno.test("a takeover keeps the container's image, and leaves no running container behind", async () => {
+  const project = (...names: string[]) => {
+    const all = names.map((Id) => ({
+      Id,
+      Labels: { "com.docker.compose.service": Id, "com.docker.compose.oneoff": "False" },
+    }));
+    return {
+      "/containers/json": all,
+      "/images/old/json": { RepoDigests: ["postgres@sha256:15"] },
+      ...Object.fromEntries(all.flatMap(({ Id, Labels }) => [
+        ...["update", "stop", "start"].map((verb) => [`/containers/${Id}/${verb}`, {}]),
+        [`/containers/${Id}/json`, {
+          Id,
+          Name: `/${Id}-1`,
+          Image: "old",
+          Config: { Image: "postgres", Labels },
+          State: { Running: true },
+          HostConfig: {},
+          NetworkSettings: {},
+        }],
+      ])),
+    };
+  };
+  assert.match((await up("db", {}, project("db"))).writes, /db\/stop.*postgres:latest@sha256:15/);
+  const { err, writes } = await up("--pull never", {}, project("db", "tool"));
+  assert.match(err, /tool-1 runs and is not among the services/);
+  assert.equal(writes, "[]");
+});

@@ -1,0 +1,16 @@
+import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
+import type { DeploymentRecord } from "../../src/model/stack_version.ts";
+import { segment } from "../query.ts";
+import type { VerbContext } from "../verb.ts";
+
+/** Prints the warnings of each stack's last deployment. */
+export async function printWarnings(
+  { client, warn }: Pick<VerbContext, "client" | "warn">,
+  { Warned = [] }: ListedRepo,
+): Promise<void> {
+  for (const { Stack, Version } of Warned) {
+    const path = `/fleet/stacks/${segment(Stack)}/versions/${Version}/record`;
+    const { Warnings } = await client.get<DeploymentRecord>(path);
+    for (const warning of Warnings) warn(`${Stack}: ${warning}`);
+  }
+}

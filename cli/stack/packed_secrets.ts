@@ -1,0 +1,74 @@
+/**
+ * Names the secrets that hold a project's files: `STACK_file.NUMBER.NAME.PART`. New content gets a
+ * new number, so each kept compose file still names the files of its time. A digest in the name
+ * would let viewers test guesses at a password.
+ */
+import type { PlannedFile } from "../../src/core/stack/apply_plan.ts";
+import type { ProjectPath, Surroundings } from "../../src/core/stack/project_paths.ts";
+import { fileIds } from "../../src/model/file_versions.ts";
+import { PACKED_LABEL } from "../../src/model/packed_files.ts";
+import type { ApiSecret } from "../api_types.ts";
+import type { ApiClient } from "../client.ts";
+import { filtersText, segment } from "../query.ts";
+import { stackFilter } from "./observe.ts";
+
+/** 480 KiB in base64. A secret has less than 500 KiB. */
+const PART_CHARS = 640 * 1024;
+/** The characters that a secret's name has for the names of the stack and the file. */
+const NAME_CHARS = 49;
+
+const nameOf = ({ Spec }: ApiSecret): string => Spec.Name ?? "";
+const numberOf = (secret: ApiSecret): number => Number(nameOf(secret).split(".")[1]) || 0;
+const partNumberOf = (secret: ApiSecret): number => Number(nameOf(secret).split(".").at(-1));
+
+/** Returns the secrets' names for each path, and the secrets that the cluster lacks. */
+export async function packedSecrets(
+  client: ApiClient,
+  paths: readonly ProjectPath[],
+  { stack, running }: Surroundings,
+): Promise<{ parts: Map<string, string[]>; packed: PlannedFile[] }> {
+  const [parts, packed] = [new Map<string, string[]>(), [] as PlannedFile[]];
+  if (paths.length === 0) return { parts, packed };
+  const filters = filtersText([], stackFilter(stack));
+  const stored = (await client.get<ApiSecret[]>("/secrets", { query: { filters } }))
+    .filter(({ Spec }) => Spec.Labels?.[PACKED_LABEL] !== undefined)
+    .sort((a, b) => numberOf(b) - numberOf(a) || partNumberOf(a) - partNumberOf(b));
+  const used = running.flatMap((spec) => fileIds(spec.TaskTemplate?.ContainerSpec, "secret"));
+  let number = stored[0] ? numberOf(stored[0]) : 0;
+  for (const { source, relative = "", packed: text = "" } of paths) {
+    const pieces = Array.from(
+      { length: Math.ceil(text.length / PART_CHARS) },
+      (_, i) => text.slice(i * PART_CHARS, (i + 1) * PART_CHARS),
+    );
+    const own = stored.filter(({ Spec }) => Spec.Labels![PACKED_LABEL] === relative);
+    const versions = [...Map.groupBy(own, numberOf).values()];
+    const inUse = versions.filter(([first]) => used.includes(first!.ID));
+    const same = await findSame(client, new Set([...inUse, ...versions.slice(0, 1)]), pieces);
+    if (!same) number++;
+    const word = relative.replaceAll(/^\W+/g, "").replaceAll(/\W+/g, "-")
+      .slice(0, Math.max(0, NAME_CHARS - stack.length));
+    const names = same?.map(nameOf) ?? pieces.map((_, i) => `${stack}_file.${number}.${word}.${i}`);
+    parts.set(source, names);
+    const entry = { labels: { [PACKED_LABEL]: relative } };
+    for (const [i, name] of same ? [] : names.entries()) {
+      packed.push({ kind: "secret", name, entry, step: "create", data: pieces[i]! });
+    }
+  }
+  return { parts, packed };
+}
+
+async function findSame(
+  client: ApiClient,
+  versions: Iterable<ApiSecret[]>,
+  pieces: readonly string[],
+): Promise<ApiSecret[] | undefined> {
+  const compare = ({ ID }: ApiSecret, i: number) =>
+    client.post<{ Same: boolean }>(`/fleet/secrets/${segment(ID)}/compare`, {
+      body: { Data: pieces[i] },
+    });
+  for (const secrets of versions) {
+    if (secrets.length !== pieces.length) continue;
+    if ((await Promise.all(secrets.map(compare))).every(({ Same }) => Same)) return secrets;
+  }
+  return undefined;
+}

@@ -1,0 +1,43 @@
+import type { Remarks } from "../../src/core/stack/cursor.ts";
+import type { ProjectPath } from "../../src/core/stack/project_paths.ts";
+import { rulesOf } from "../../src/core/stack/rules.ts";
+import type { StackFile } from "../../src/core/stack/stack_file.ts";
+import type { FileEnvironment } from "./file_context.ts";
+
+/** The sources of a stack's bind mounts, as the machine with the project has them. */
+export interface ProjectPaths {
+  readonly paths: readonly ProjectPath[];
+  readonly isCheckout: boolean;
+}
+
+/** Examines the sources of bind mounts, except sockets and devices. */
+export async function readPaths(
+  { examinePath, checkout }: FileEnvironment,
+  file: StackFile,
+  { folder, remarks }: { readonly folder: string; readonly remarks: Remarks },
+): Promise<ProjectPaths | undefined> {
+  if (!examinePath) return undefined;
+  const [isCompose, isCheckout] = [rulesOf(file) === "compose", checkout !== undefined];
+  const sources = Object.values(file.services).flatMap(({ volumes = [] }) => volumes)
+    .flatMap(({ type, source }) => type === "bind" && source ? [source] : []);
+  const paths: ProjectPath[] = [];
+  for (const source of new Set(sources)) {
+    const { isRelative = false, isShort = false } = remarks.binds?.get(source) ?? {};
+    const isOwn = isRelative || (isCheckout && `${source}/`.startsWith(`${checkout}/`));
+    if (!(isOwn && isCheckout) && source.includes("{{")) continue;
+    if (!isOwn && (!isCompose || /^\/dev\/|\.sock(et)?$/.test(source))) continue;
+    const found = isCheckout && !isOwn
+      ? { state: "missing" } as const
+      : await examinePath(source, isOwn && (isCompose || isCheckout));
+    paths.push({ ...found, source, isShort, ...(isOwn ? { relative: from(folder, source) } : {}) });
+  }
+  return paths.length > 0 ? { paths, isCheckout } : undefined;
+}
+
+/** `path` relative to `folder`, beginning with `.` or `..`. */
+function from(folder: string, path: string): string {
+  const [base, names] = [folder.split("/").filter(Boolean), path.split("/").filter(Boolean)];
+  const same = base.findIndex((name, i) => name !== names[i]);
+  if (same < 0) return [".", ...names.slice(base.length)].join("/");
+  return [...base.slice(same).map(() => ".."), ...names.slice(same)].join("/");
+}

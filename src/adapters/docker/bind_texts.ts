@@ -1,0 +1,32 @@
+import { FleetError } from "../../base/errors.ts";
+import { labelEntries, RELABEL_LABEL } from "../../model/bind_settings.ts";
+import type { Mount } from "../../model/container_spec.ts";
+import type { Task } from "../../model/task.ts";
+
+type Json = Record<string, unknown>;
+
+/**
+ * Moves bind mounts from a request's `Mounts` to its `Binds`. Only these take an SELinux option,
+ * and only these create a missing folder on an old engine.
+ * @throws FleetError not-found for a missing path that must not be created
+ */
+export async function withBindTexts(body: Json, task: Task, isOldEngine: boolean): Promise<Json> {
+  const host = body["HostConfig"] as { Mounts?: Mount[]; Binds?: string[] };
+  const relabel = labelEntries(task.Spec.ContainerSpec?.Labels, RELABEL_LABEL);
+  const moved = (host.Mounts ?? []).filter(({ Type, Source, Target = "", BindOptions }) =>
+    Type === "bind" && !`${Source}${Target}`.includes(":") && !BindOptions?.NonRecursive &&
+    (relabel?.has(Target) || (isOldEngine && BindOptions?.CreateMountpoint))
+  );
+  if (moved.length === 0) return body;
+  const Binds = [...host.Binds ?? []];
+  for (const { Source = "", Target = "", ReadOnly, BindOptions } of moved) {
+    if (!BindOptions?.CreateMountpoint && !await Deno.stat(Source).catch(() => undefined)) {
+      // The scheduler knows these words of the engine, and tries another node.
+      throw new FleetError("not-found", `bind source path does not exist: ${Source}`);
+    }
+    const options = [ReadOnly ? "ro" : "rw", relabel?.get(Target), BindOptions?.Propagation];
+    Binds.push(`${Source}:${Target}:${options.filter(Boolean).join(",")}`);
+  }
+  const Mounts = host.Mounts!.filter((mount) => !moved.includes(mount));
+  return { ...body, HostConfig: { ...host, Mounts, Binds } };
+}

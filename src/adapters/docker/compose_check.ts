@@ -1,0 +1,40 @@
+import { composeServiceOf, PROJECT_LABEL } from "../../model/compose_labels.ts";
+import type { Task } from "../../model/task.ts";
+import { writtenSources } from "../../model/task_data.ts";
+import { engineJson, filtersQuery } from "./engine.ts";
+import type { EngineApi } from "./engine.ts";
+
+interface Listed {
+  readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly Mounts?:
+    | readonly { readonly Name?: string; readonly Source?: string; readonly RW?: boolean }[]
+    | null;
+}
+
+/**
+ * Rejects a task while Docker Compose runs the same service on the same data. Only the command line
+ * takes a project over, and only on the node that it talks to.
+ * @throws Error naming the data, the node and the way out
+ */
+export async function checkComposeWriters(
+  engine: EngineApi,
+  { Spec, ServiceAnnotations: service }: Task,
+  hostname: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const stack = service?.Labels?.["com.docker.stack.namespace"];
+  if (stack === undefined) return;
+  const written = (Spec.ContainerSpec?.Mounts ?? [])
+    .filter((mount) => writtenSources({ ContainerSpec: { Mounts: [mount] } }).length > 0)
+    .map(({ Source }) => Source);
+  if (written.length === 0) return;
+  const path = `/containers/json?${filtersQuery({ label: [`${PROJECT_LABEL}=${stack}`] })}`;
+  const shared = (await engineJson<Listed[]>(engine, "GET", path, { signal }))
+    .filter(({ Labels }) => `${stack}_${composeServiceOf(Labels)}` === service?.Name)
+    .flatMap(({ Mounts }) => Mounts ?? []).filter(({ RW }) => RW)
+    .map(({ Name, Source }) => Name || Source).find((name) => written.includes(name));
+  if (shared === undefined) return;
+  throw new Error(
+    `Docker Compose runs this service on node ${hostname} and writes to ${shared}: run "docker compose -p ${stack} down" there, and deploy again`,
+  );
+}

@@ -1,0 +1,51 @@
+/** Runs a compose file's `post_start` and `pre_stop` commands in a task's container. */
+import { NS_PER_MS } from "../../base/duration.ts";
+import { settingsOf } from "../../model/container_settings.ts";
+import type { Task } from "../../model/task.ts";
+import type { EngineApi } from "./engine.ts";
+import { runInContainer } from "./run_in_container.ts";
+import { grantedSettings } from "./setting_request.ts";
+
+type Moment = "post_start" | "pre_stop";
+
+const POST_START_MS = 600_000;
+/** A longer grace period extends this limit. */
+const PRE_STOP_MS = 60_000;
+/** The longest delay that a timer takes. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
+const MAX_SHOWN_CHARS = 200;
+
+/** How long all hooks of a moment may take together; 0 if the task has none. */
+export function hookLimitMs({ Spec: { ContainerSpec } }: Task, moment: Moment): number {
+  if (!settingsOf(ContainerSpec)[moment]) return 0;
+  if (moment === "post_start") return POST_START_MS;
+  const graceMs = Math.ceil((ContainerSpec?.StopGracePeriod ?? 0) / NS_PER_MS);
+  return Math.min(Math.max(PRE_STOP_MS, graceMs), MAX_TIMER_MS);
+}
+
+/** Runs the hooks in order. @throws Error at the first one that fails or takes too long */
+export async function runHooks(
+  engine: EngineApi,
+  { task, container, moment }: {
+    readonly task: Task;
+    readonly container: string;
+    readonly moment: Moment;
+  },
+  signal: AbortSignal,
+): Promise<void> {
+  const limitMs = hookLimitMs(task, moment);
+  if (limitMs === 0) return;
+  const late = AbortSignal.timeout(limitMs);
+  const bounded = AbortSignal.any([signal, late]);
+  for (const [i, hook] of grantedSettings(task)[moment]!.entries()) {
+    const name = `${moment} hook ${i + 1}`;
+    const { code, output } = await runInContainer(engine, container, hook, bounded)
+      .catch((error: unknown) => {
+        throw late.aborted ? new Error(`${name} did not end within ${limitMs / 1000}s`) : error;
+      });
+    if (code === 0) continue;
+    throw new Error(
+      `${name} exited with code ${code}${output && `: ${output.slice(-MAX_SHOWN_CHARS)}`}`,
+    );
+  }
+}

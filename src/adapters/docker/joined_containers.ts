@@ -1,0 +1,73 @@
+/** Gives a task's container the namespaces and volumes of the host or of other containers. */
+import { sharesOf } from "../../model/sharing.ts";
+import type { Share } from "../../model/sharing.ts";
+import type { Task } from "../../model/task.ts";
+import { EngineError, engineJson } from "./engine.ts";
+import type { EngineApi } from "./engine.ts";
+import type { Inspection } from "./inspection.ts";
+import { LABEL } from "./labels.ts";
+
+type Json = Record<string, unknown>;
+
+const FIELDS = { network_mode: "NetworkMode", pid: "PidMode", ipc: "IpcMode" } as const;
+
+/**
+ * Completes the body of `POST /containers/create`.
+ * @throws Error if a container is missing, or is not the task's to join
+ */
+export async function withShares(
+  engine: EngineApi,
+  task: Task,
+  request: Json,
+  signal: AbortSignal,
+): Promise<Json> {
+  const host: Json & { VolumesFrom?: string[] } = { ...request["HostConfig"] as Json };
+  const body: Json = { ...request, HostConfig: host };
+  for (const share of sharesOf(task.Spec.ContainerSpec)) {
+    const { key, kind, name, access } = share;
+    const id = kind === "mode" ? undefined : await containerOf(engine, task, share, signal);
+    if (key === "volumes_from") (host.VolumesFrom ??= []).push(access ? `${id}:${access}` : id!);
+    else host[FIELDS[key]] = id === undefined ? name : `container:${id}`;
+    if (key !== "network_mode") continue;
+    delete body["NetworkingConfig"];
+    delete body["ExposedPorts"];
+    delete host["Dns"];
+    delete host["ExtraHosts"];
+  }
+  return body;
+}
+
+async function containerOf(
+  engine: EngineApi,
+  task: Task,
+  { key, kind, name }: Share,
+  signal: AbortSignal,
+): Promise<string> {
+  if (kind === "service") {
+    const id = task.Joins?.find(({ Service }) => Service === name)?.ContainerID;
+    if (id && await maybeInspect(engine, id, signal)) return id;
+    throw new Error(`${key}: the container of ${name} is gone: fleet restart ${name}`);
+  }
+  const found = await maybeInspect(engine, name, signal);
+  if (!found) {
+    throw new Error(
+      `${key}: this node has no container ${name}: constrain the service to the node that has it, or put both services in one file`,
+    );
+  }
+  if (found.Config.Labels?.[LABEL.owner] === undefined) return found.Id;
+  throw new Error(`${key}: container ${name} belongs to fleet: put both services in one file`);
+}
+
+async function maybeInspect(
+  engine: EngineApi,
+  name: string,
+  signal: AbortSignal,
+): Promise<Inspection | undefined> {
+  try {
+    const path = `/containers/${encodeURIComponent(name)}/json`;
+    return await engineJson<Inspection>(engine, "GET", path, { signal });
+  } catch (error) {
+    if (error instanceof EngineError && error.status === 404) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,111 @@
+import { TemporaryError } from "../../core/task/controller.ts";
+import { NETWORK_LABEL } from "../../model/network.ts";
+import type { NetworkSpec } from "../../model/network.ts";
+import { isExternal, LAN_DRIVERS } from "../../model/node_networks.ts";
+import type { Task } from "../../model/task.ts";
+import { engineCall, EngineError, engineJson, filtersQuery } from "./engine.ts";
+import type { EngineApi } from "./engine.ts";
+
+interface Listed {
+  readonly Id: string;
+  readonly Name: string;
+  readonly Driver: string;
+  readonly Labels?: Readonly<Record<string, string>> | null;
+}
+
+/** The engine's macvlan and ipvlan networks, which exist while a task's container is on them. */
+export class NodeNetworks {
+  readonly #engine: EngineApi;
+  /** Ids of the networks that each task needs, from before its container exists. */
+  readonly #needs = new Map<string, readonly string[]>();
+  /** One change at a time, so that no network is created twice or removed under a new task. */
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(engine: EngineApi) {
+    this.#engine = engine;
+  }
+
+  /** @throws Error if the task cannot join one of its networks on this node */
+  async ensure({ ID, NetworksAttachments = [] }: Task, signal: AbortSignal): Promise<void> {
+    const own = NetworksAttachments.filter(({ OnNode }) => OnNode);
+    if (own.length > 0) this.#needs.set(ID, own.map(({ NetworkID }) => NetworkID));
+    for (const { NetworkID, OnNode = {} } of own) {
+      if (isExternal(OnNode)) await this.#checkExternal(OnNode.Driver?.Options?.["name"], signal);
+      else await this.#inTurn(() => this.#create(NetworkID, OnNode, signal));
+    }
+  }
+
+  /** Removes the networks that are unused now that the task's container is gone. */
+  async release(taskId: string, signal: AbortSignal): Promise<void> {
+    this.#needs.delete(taskId);
+    await this.#inTurn(() => this.#sweep(signal));
+  }
+
+  async #checkExternal(name: string | undefined, signal: AbortSignal): Promise<void> {
+    const found = (await this.#list(signal)).find(({ Name }) => Name === name);
+    if (found && found.Driver !== "host" && !found.Labels?.[NETWORK_LABEL]) return;
+    throw new Error(
+      `this node's engine has no network ${name} of its own: create it (docker network create ${name})`,
+    );
+  }
+
+  async #create(id: string, spec: NetworkSpec, signal: AbortSignal): Promise<void> {
+    await this.#sweep(signal);
+    const found = (await this.#list(signal)).find(({ Name }) => Name === spec.Name);
+    const owner = found?.Labels?.[NETWORK_LABEL];
+    if (owner === id) return;
+    if (owner) throw new TemporaryError(`containers still use an earlier network ${spec.Name}`);
+    const Config = spec.IPAMOptions?.Config?.map(({ Subnet, Gateway }, i) => // The managers assign all addresses, so the engine gets a range without a free one.
+    ({ Subnet, Gateway, ...(i === 0 ? { IPRange: `${Gateway}/32` } : {}) }));
+    const body = {
+      Name: spec.Name,
+      CheckDuplicate: true,
+      Driver: spec.Driver?.Name,
+      Options: spec.Driver?.Options,
+      Internal: spec.Internal,
+      EnableIPv6: spec.IPv6Enabled ?? false,
+      IPAM: { Driver: "default", Config },
+      Labels: { [NETWORK_LABEL]: id },
+    };
+    await engineCall(this.#engine, "POST", "/networks/create", { body });
+  }
+
+  async #sweep(signal: AbortSignal): Promise<void> {
+    for (const { Id, Name, Driver, Labels } of await this.#list(signal)) {
+      const id = Labels?.[NETWORK_LABEL];
+      if (!id || !LAN_DRIVERS.includes(Driver) || [...this.#needs.values()].flat().includes(id)) {
+        continue;
+      }
+      const path = `/containers/json?all=true&${filtersQuery({ network: [Name] })}`;
+      if ((await engineJson<unknown[]>(this.#engine, "GET", path, { signal })).length > 0) continue;
+      try {
+        await engineCall(this.#engine, "DELETE", `/networks/${Id}`, { signal });
+      } catch (error) {
+        // The network is gone or in use again. The next sweep sees which.
+        if (!(error instanceof EngineError && error.status < 500)) throw error;
+      }
+    }
+  }
+
+  #list(signal: AbortSignal): Promise<Listed[]> {
+    return engineJson(this.#engine, "GET", "/networks", { signal });
+  }
+
+  #inTurn(change: () => Promise<void>): Promise<void> {
+    return this.#last = this.#last.then(change, change);
+  }
+}
+
+/** The most networks of its engine that a node reports. */
+const MAX_REPORTED = 64;
+
+/** Names of the networks that people have created in the engine. */
+export async function engineNetworkNames(
+  engine: EngineApi,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const path = `/networks?${filtersQuery({ type: ["custom"] })}`;
+  return (await engineJson<Listed[]>(engine, "GET", path, { signal })).filter(({ Labels }) =>
+    !Labels?.[NETWORK_LABEL]
+  ).map(({ Name }) => Name).sort().slice(0, MAX_REPORTED);
+}

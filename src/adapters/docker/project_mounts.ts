@@ -1,0 +1,81 @@
+import { Buffer } from "node:buffer";
+import type { Logger } from "../../base/log.ts";
+import { STACKS_FOLDER } from "../../model/bind_settings.ts";
+import { packedMounts, unpack } from "../../model/packed_files.ts";
+import type { PackedEntry } from "../../model/packed_files.ts";
+import type { Task } from "../../model/task.ts";
+import { cleanPath } from "../../model/task_data.ts";
+import { deliverFiles, digestOf } from "../host/deliver_files.ts";
+import type { MountedFile } from "./container_request.ts";
+import { limiter } from "./limiter.ts";
+import { namesIn, removeTree } from "./task_files.ts";
+import type { MountContext, TaskMounts } from "./task_files.ts";
+
+/**
+ * Unpacks the files that travel with a task: into the task's bind mount at the same target, or else
+ * into a read-only copy. Copies are on the disk, because a script cannot run from `/run`.
+ */
+export class ProjectMounts implements TaskMounts {
+  readonly #copies: string;
+  readonly #records: string;
+  readonly #logger: Logger;
+  /** Tasks can share a folder. */
+  readonly #delivering = limiter(1);
+
+  constructor(dataDir: string, logger: Logger) {
+    this.#copies = `${dataDir}/task-files`;
+    this.#records = `${dataDir}/delivered`;
+    this.#logger = logger;
+  }
+
+  isFor(task: Task): boolean {
+    return packedMounts(task.Spec.ContainerSpec).size > 0;
+  }
+
+  async prepare(task: Task, { secret, root }: MountContext): Promise<MountedFile[]> {
+    const container = task.Spec.ContainerSpec;
+    const folder = `${this.#copies}/${task.ID}`;
+    await removeTree(folder);
+    await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
+    const mounted: MountedFile[] = [];
+    for (const [target, ids] of packedMounts(container)) {
+      const entries = unpack(Buffer.concat(ids.map((id) => Buffer.from(secret(id), "base64"))))
+        .map((entry) => ({ ...entry, uid: entry.uid + root.uid, gid: entry.gid + root.gid }));
+      const bound = container?.Mounts?.find(({ Type = "bind", Target = "" }) =>
+        Type === "bind" && cleanPath(Target) === target
+      );
+      const source = cleanPath(bound?.Source ?? `${await Deno.realPath(folder)}/${mounted.length}`);
+      if (!bound) {
+        await deliverFiles(source, entries);
+        mounted.push({ source, target });
+      } else if (source.startsWith(`${STACKS_FOLDER}/`)) {
+        await this.#delivering(() => this.#deliver(source, entries));
+      }
+    }
+    return mounted;
+  }
+
+  async #deliver(source: string, entries: readonly PackedEntry[]): Promise<void> {
+    for (const folder of [this.#records, STACKS_FOLDER]) {
+      await Deno.mkdir(folder, { recursive: true });
+    }
+    const record = `${this.#records}/${digestOf(source)}.json`;
+    // Without a record, all existing files count as the service's own.
+    const before = await Deno.readTextFile(record).then(JSON.parse).catch(() => []);
+    const real = await Deno.realPath(STACKS_FOLDER) + source.slice(STACKS_FOLDER.length);
+    const { delivered, skipped } = await deliverFiles(real, entries, new Map(before));
+    await Deno.writeTextFile(record, JSON.stringify([...delivered]));
+    for (const path of skipped) {
+      const sentence = "a file was changed on this node and stays: delete it to get the project's";
+      this.#logger.log("warn", sentence, { path });
+    }
+  }
+
+  taskIds(): Promise<string[]> {
+    return namesIn(this.#copies);
+  }
+
+  remove(taskId: string): Promise<void> {
+    return removeTree(`${this.#copies}/${taskId}`);
+  }
+}

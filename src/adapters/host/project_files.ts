@@ -1,0 +1,77 @@
+import { FleetError } from "../../base/errors.ts";
+import type { FoundPath } from "../../core/stack/project_paths.ts";
+import { MAX_PACKED_ENTRIES, MAX_PACKED_MIB, MIB, pack } from "../../model/packed_files.ts";
+import type { PackedEntry } from "../../model/packed_files.ts";
+
+const PLACEHOLDER = /(^|\/)\.(gitkeep|keep|gitignore|DS_Store)$/;
+/** Files of PostgreSQL, MySQL, MongoDB, Redis, LevelDB and SQLite's log. */
+const DATABASE_FILE = /(^|\/)(PG_VERSION|ibdata1|WiredTiger|MANIFEST-\d+)$|\.(rdb|aof)$|-wal$/;
+const SQLITE = "SQLite format 3";
+
+type Listed = { readonly path: string; readonly info: Deno.FileInfo };
+
+/**
+ * Examines a file or folder, and packs it with `read` if that is given. Links inside a folder stay
+ * links, as in a bind mount, so nothing outside the folder is read.
+ * @throws FleetError from `read`
+ */
+export async function examinePath(
+  root: string,
+  read?: (path: string) => Promise<Uint8Array>,
+): Promise<FoundPath> {
+  const stuck = (obstacle: string): FoundPath => ({ state: "filled", obstacle });
+  const listed: Listed[] = [];
+  try {
+    const info = await Deno.stat(root);
+    if (!read) return { state: "filled" };
+    let size = 0;
+    for (const one of walk(root, { path: "", info })) {
+      const { isFile, isDirectory, isSymlink } = one.info;
+      if (!isFile && !isDirectory && !isSymlink) return stuck("has a socket, pipe or device");
+      if (isFile) size += one.info.size;
+      if (size > MAX_PACKED_MIB * MIB) return stuck(`has more than ${MAX_PACKED_MIB} MiB`);
+      if (listed.push(one) > MAX_PACKED_ENTRIES) {
+        return stuck(`has more than ${MAX_PACKED_ENTRIES} files`);
+      }
+    }
+    const entries: PackedEntry[] = [];
+    for (const one of listed) entries.push(await entryOf(root, one, read));
+    const isEmpty = entries.every(({ kind, path }) => kind === "folder" || PLACEHOLDER.test(path));
+    return {
+      state: isEmpty ? "empty" : "filled",
+      packed: pack(entries).toBase64(),
+      hasDatabase: entries.some(isDatabase),
+    };
+  } catch (error) {
+    if (error instanceof FleetError) throw error;
+    const isMissing = error instanceof Deno.errors.NotFound && listed.length === 0;
+    return isMissing ? { state: "missing" } : stuck("is not readable");
+  }
+}
+
+function* walk(root: string, one: Listed): Generator<Listed, undefined> {
+  yield one;
+  if (!one.info.isDirectory) return;
+  const names = Iterator.from(Deno.readDirSync(`${root}/${one.path}`)).map(({ name }) => name)
+    .filter((name) => name !== ".git").take(MAX_PACKED_ENTRIES).toArray().sort();
+  for (const name of names) {
+    const path = one.path === "" ? name : `${one.path}/${name}`;
+    yield* walk(root, { path, info: Deno.lstatSync(`${root}/${path}`) });
+  }
+}
+
+async function entryOf(
+  root: string,
+  { path, info }: Listed,
+  read: (path: string) => Promise<Uint8Array>,
+): Promise<PackedEntry> {
+  const whole = path === "" ? root : `${root}/${path}`;
+  const mode = Deno.build.os === "windows" ? 0o755 : info.mode! & 0o777;
+  const common = { path, mode, uid: info.uid ?? 0, gid: info.gid ?? 0 };
+  if (info.isDirectory) return { ...common, kind: "folder", bytes: new Uint8Array() };
+  if (info.isFile) return { ...common, kind: "file", bytes: await read(whole) };
+  return { ...common, kind: "link", bytes: new TextEncoder().encode(await Deno.readLink(whole)) };
+}
+
+const isDatabase = ({ path, bytes }: PackedEntry): boolean =>
+  DATABASE_FILE.test(path) || String.fromCharCode(...bytes.subarray(0, SQLITE.length)) === SQLITE;

@@ -1,0 +1,157 @@
+const MINUTE_MS = 60_000;
+
+export interface FaultRule {
+  /** A fault is listed once it has repeated for this long. */
+  readonly afterMs: number;
+  /** A fault ends by itself after this time without a failure. */
+  readonly forMs: number;
+  /** The subject of both texts is the node. */
+  readonly sentence: string;
+  readonly wayOut: string;
+}
+
+/** For work that is tried again at least once a minute. */
+const RETRIED = { afterMs: 2 * MINUTE_MS, forMs: 1.5 * MINUTE_MS };
+/** For a failure that may not repeat. */
+const EVENT = { afterMs: 0, forMs: 120 * MINUTE_MS };
+/** For a state that lasts until `end` is called or the agent restarts. */
+const LASTING = { afterMs: 0, forMs: Infinity };
+/** The pauses between attempts to renew a certificate grow. */
+const RENEWAL = { ...EVENT, afterMs: 5 * MINUTE_MS };
+
+/** The keys are kinds in the list of problems, and are never renamed. */
+export const FAULT_KINDS = {
+  "engine-silent": {
+    ...RETRIED,
+    sentence: "its Docker Engine does not answer",
+    wayOut: "start it: systemctl start docker",
+  },
+  "container-frozen": {
+    ...RETRIED,
+    sentence: "a container stays frozen after a copy or backup",
+    wayOut: "check its Docker Engine: journalctl -u docker",
+  },
+  "container-stuck": {
+    ...RETRIED,
+    sentence: "a container cannot be stopped or removed",
+    wayOut: "check its Docker Engine: journalctl -u docker",
+  },
+  "task-stuck": {
+    ...RETRIED,
+    sentence: "a step of a task fails again and again",
+    wayOut: "look at its agent's log: journalctl -u fleet",
+  },
+  "container-unchecked": {
+    ...RETRIED,
+    sentence: "a standalone container on an overlay network cannot be checked",
+    wayOut: "check its Docker Engine: journalctl -u docker",
+  },
+  "state-unstored": {
+    ...RETRIED,
+    sentence: "its agent cannot store its state",
+    wayOut: "free space on its disk, or mend the disk",
+  },
+  "snapshot-failed": {
+    ...EVENT,
+    sentence: "a snapshot of the cluster failed, so its log grows",
+    wayOut: "free space on its disk, or mend the disk",
+  },
+  "disk-damage": {
+    ...EVENT,
+    sentence: "a file of an image was damaged on its disk",
+    wayOut: "check the disk: dmesg",
+  },
+  "swap-unfinished": {
+    ...LASTING,
+    sentence: "an interrupted move or restore cannot put its data in place",
+    wayOut: "free space on its disk, or mend the disk",
+  },
+  "old-data-stays": {
+    ...EVENT,
+    sentence: "old data of volumes was not deleted",
+    wayOut: "free space on its disk, or mend the disk",
+  },
+  "volumes-unlisted": {
+    ...RETRIED,
+    sentence: "as the leader, it gets no list of a node's volumes",
+    wayOut: "check the Docker Engine and the disks of that node",
+  },
+  "lease-unread": {
+    ...EVENT,
+    sentence: "a stored lease on data was not resumed",
+    wayOut: "free space on its disk, or mend the disk",
+  },
+  "keys-unsealed": {
+    ...RETRIED,
+    sentence: "autolock does not protect its keys yet",
+    wayOut: "free space on its disk, and upgrade all managers",
+  },
+  "data-key-old": {
+    ...LASTING,
+    sentence: "its data key was not replaced",
+    wayOut: "free space on its disk, or mend the disk, then restart its agent",
+  },
+  "certificate-unrenewed": {
+    ...RENEWAL,
+    sentence: "its certificate is not renewed",
+    wayOut: "check its clock and disk, and the external CA if there is one",
+  },
+  "certificate-unused": {
+    ...LASTING,
+    sentence: "its new certificate cannot be used",
+    wayOut: "restart its agent: systemctl restart fleet",
+  },
+  "authorities-unread": {
+    ...LASTING,
+    sentence: "the machine's certificate authorities are not trusted",
+    wayOut: "make them readable, then restart its agent: systemctl restart fleet",
+  },
+  "settings-unread": {
+    ...LASTING,
+    sentence: "its settings or certificates were not reloaded",
+    wayOut: "correct what journalctl -u fleet names, then: systemctl reload fleet",
+  },
+  "unit-outdated": {
+    ...LASTING,
+    sentence: "its systemd unit forbids restoring volumes",
+    wayOut:
+      "remove RestrictSUIDSGID from the unit, then restart its agent: systemctl restart fleet",
+  },
+  "agent-part-ended": {
+    ...LASTING,
+    sentence: "a part of its agent has ended",
+    wayOut: "restart its agent: systemctl restart fleet",
+  },
+  "agent-bug": {
+    ...EVENT,
+    sentence: "its agent had an unhandled failure",
+    wayOut: "report this as a bug, with the log: journalctl -u fleet",
+  },
+  "leader-fails": {
+    ...RETRIED,
+    sentence: "its work as the leader fails again and again",
+    wayOut: "report this as a bug, with the log: journalctl -u fleet",
+  },
+  "roles-unsettled": {
+    ...RETRIED,
+    sentence: "as the leader, it cannot finish a promotion or demotion",
+    wayOut: "start all managers, or undo the change of role",
+  },
+  "foreign-claim": {
+    ...EVENT,
+    sentence: "it refused a node that claimed the container of another task",
+    wayOut: "if that node is no longer yours, remove it: fleet node rm --force",
+  },
+  "addresses-low": {
+    ...EVENT,
+    sentence: "as the leader, it found a network nearly out of addresses",
+    wayOut: "create that network again with a larger --subnet",
+  },
+  "ports-full": {
+    ...EVENT,
+    sentence: "it refused connections to published ports at the limit of its relay",
+    wayOut: "spread the clients over more nodes, or publish in host mode",
+  },
+} satisfies Record<string, FaultRule>;
+
+export type FaultKind = keyof typeof FAULT_KINDS;

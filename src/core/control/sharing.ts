@@ -1,0 +1,28 @@
+import { FleetError } from "../../base/errors.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
+import { MAX_SHARING, memberNames, ownerNames, sharesOf } from "../../model/sharing.ts";
+import { isSameStack, matesOf } from "../../model/sharing_group.ts";
+import type { View } from "../../model/view.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
+
+/**
+ * Refuses a service that can never join its owners. The scheduler checks each owner again.
+ * @throws FleetError invalid, unavailable
+ */
+export function checkOwners(view: View, spec: ServiceSpec): void {
+  if (sharesOf(spec.TaskTemplate?.ContainerSpec).length + memberNames(spec).length === 0) return;
+  checkManagersKnow(view, "kernel", "network_mode, pid, ipc and volumes_from", 2);
+  for (const name of ownerNames(spec.TaskTemplate)) {
+    const owner = view.byName("service", name);
+    if (!owner || isSameStack(owner.Spec, spec)) continue;
+    throw new FleetError(
+      "invalid",
+      `${spec.Name} cannot join ${name}, which is not in its stack: deploy both from one file`,
+    );
+  }
+  if (matesOf(view, spec).length < MAX_SHARING) return;
+  throw new FleetError(
+    "invalid",
+    `${spec.Name}: at most ${MAX_SHARING} services can share namespaces or volumes`,
+  );
+}

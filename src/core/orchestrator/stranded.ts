@@ -1,0 +1,51 @@
+/** Finds the tasks that must follow a service with which they share namespaces or volumes. */
+import type { Service } from "../../model/service.ts";
+import { sharesNamespace, SHARING_LABELS } from "../../model/sharing.ts";
+import {
+  admits,
+  hasNamespaces,
+  hasVolumes,
+  isOnEveryNode,
+  ownerTasks,
+} from "../../model/sharing_group.ts";
+import type { TaskSpec } from "../../model/service_spec.ts";
+import { isTerminal } from "../../model/task_state.ts";
+import type { Join, Task } from "../../model/task.ts";
+import type { View } from "../../model/view.ts";
+
+/** Whether the task has lost its place, like a task on a lost node. */
+export function isStranded(view: View, service: Service, task: Task): boolean {
+  if (task.Regroup) return true;
+  // A service behind a VPN must not keep its own network while its update waits.
+  const isBehind = borrowsNetwork(service.Spec.TaskTemplate);
+  if (isBehind && !borrowsNetwork(task.Spec) && !isTerminal(task.Status.State)) return true;
+  if (!task.Joins || task.Status.State === "complete") return false;
+  return task.Joins.some((join) => {
+    const owner = view.byName("service", join.Service);
+    if (!owner || !admits(owner.Spec, service.Spec)) return true;
+    return sharesNamespace(task.Spec, join.Service)
+      ? hasLostNamespace(view, join)
+      : hasOldVolumes(view, task, join, owner);
+  });
+}
+
+const borrowsNetwork = (spec: TaskSpec | undefined): boolean =>
+  spec?.ContainerSpec?.Labels?.[SHARING_LABELS.network_mode] !== undefined;
+
+/** After `docker restart`, the same container has a new process and new namespaces. */
+function hasLostNamespace(view: View, { TaskID, PID }: Join): boolean {
+  const joined = view.get("task", TaskID);
+  return !joined || !hasNamespaces(joined) || (joined.Status.ContainerStatus?.PID ?? 0) !== PID;
+}
+
+/** A new container has new anonymous volumes. An owner that only ends again and again is ignored. */
+function hasOldVolumes(view: View, task: Task, join: Join, owner: Service): boolean {
+  const newest = ownerTasks(view, owner).find((each) =>
+    hasVolumes(each) && (!isOnEveryNode(owner) || each.NodeID === task.NodeID)
+  );
+  if (!newest || newest.ID === join.TaskID) return false;
+  if (newest.NodeID !== task.NodeID || (newest.SpecVersion?.Index ?? 0) !== join.SpecVersion) {
+    return true;
+  }
+  return (view.get("task", join.TaskID)?.Status.State ?? "complete") !== "complete";
+}

@@ -1,0 +1,23 @@
+import { FAULT_KINDS } from "../../base/fault_kinds.ts";
+import { nodeName } from "../../model/node.ts";
+import type { Node } from "../../model/node.ts";
+import type { Problem } from "../../model/problem.ts";
+
+/** A node gives only kinds and reasons, so it cannot put a command of its own into a way out. */
+export function* faultsOf(node: Node): Iterable<Problem> {
+  const reasons = node.Description?.Faults;
+  if (!reasons) return;
+  for (const [Kind, { sentence, wayOut }] of Object.entries(FAULT_KINDS)) {
+    const reason = reasons[Kind];
+    if (reason === undefined) continue;
+    yield {
+      Kind,
+      Severity: "warning",
+      Title: "A node reports a failure",
+      Subject: nodeName(node),
+      Sentence: reason ? `${sentence}: ${reason}` : sentence,
+      WayOut: wayOut,
+      Page: `#/node/${node.ID}`,
+    };
+  }
+}

@@ -1,0 +1,84 @@
+/** Refuses network settings that cannot work, before a deployment creates anything. */
+import { inRange } from "../../base/address_range.ts";
+import { FIXED_OPTIONS } from "../../model/endpoint_options.ts";
+import { LAN_DRIVERS, optionRefusal } from "../../model/node_networks.ts";
+import { attachmentOptions, BRIDGE_OPTION, isBridge, networkUses } from "./convert_networks.ts";
+import type { StackFile } from "./stack_file.ts";
+
+type Fail = (path: readonly string[], message: string) => never;
+type Note = (path: readonly string[], message: string) => void;
+
+/** Bridge options with the only value that a cluster network has, and the advice for others. */
+const BRIDGE_VALUES: ReadonlyMap<string, readonly [RegExp, string]> = new Map([
+  ["enable_icc", [/^(true|1)$/i, "give services that must not reach each other separate networks"]],
+  ["enable_ip_masquerade", [/^(true|1)$/i, "use internal: true, or the driver macvlan"]],
+  ["inhibit_ipv4", [/^(false|0)$/i, "use the driver macvlan"]],
+  ["gateway_mode_ipv4", [/^nat$/, "publish ports, or use the driver macvlan"]],
+  ["gateway_mode_ipv6", [/^nat$/, "publish ports, or use the driver macvlan"]],
+]);
+
+export function checkNetworks(file: StackFile, fail: Fail, note: Note): void {
+  const used = new Set<string>();
+  const holders = new Map<string, string>();
+  for (const [service, entry] of Object.entries(file.services)) {
+    if (entry.network_mode === "bridge" && (entry.links?.length || entry.external_links?.length)) {
+      fail(
+        ["services", service, "network_mode"],
+        "links need a network with names: remove network_mode from both services",
+      );
+    }
+    for (const [key, use] of networkUses(entry)) {
+      used.add(key);
+      const path = ["services", service, "networks", key];
+      const { external, driver = "", ipam } = file.networks[key] ?? {};
+      const refusal = !external && optionRefusal(driver, attachmentOptions(entry, key));
+      if (refusal) fail(path, refusal);
+      for (const name of FIXED_OPTIONS) {
+        const address = use[name];
+        if (!address) continue;
+        const holder = holders.get(`${key} ${address}`);
+        if (holder) {
+          fail([...path, name], `service ${holder} has ${address} too: choose another one`);
+        }
+        holders.set(`${key} ${address}`, service);
+        if (external || name === "mac_address") continue;
+        if (ipam?.config?.some(({ subnet = "" }) => inRange(address, subnet))) continue;
+        fail(
+          [...path, name],
+          `${address} is in no subnet of the network: add one under networks.${key}.ipam.config`,
+        );
+      }
+    }
+  }
+  for (const key of used) checkDriver(key, file, fail, note);
+}
+
+function checkDriver(key: string, file: StackFile, fail: Fail, note: Note): void {
+  const { driver, driver_opts = {} } = file.networks[key] ?? {};
+  if (!isBridge(key, file)) {
+    if (!driver || ["overlay", ...LAN_DRIVERS].includes(driver)) return;
+    fail(
+      ["networks", key, "driver"],
+      `"${driver}" is not one of bridge, overlay, macvlan, ipvlan: create the network with "docker network create" and declare it as external`,
+    );
+  }
+  for (const [option, value] of Object.entries(driver_opts)) {
+    const path = ["networks", key, "driver_opts", option];
+    const name = option.replace(BRIDGE_OPTION, "");
+    const [only, advice] = BRIDGE_VALUES.get(name) ?? [];
+    if (only?.test(value) === false) {
+      fail(path, `a cluster network cannot have "${value}": ${advice}`);
+    }
+    if (name === "name") {
+      note(
+        path,
+        `the bridge is named fl-NUMBER on each node: write fl-* for ${value} in firewall rules`,
+      );
+    } else if (/host_ipv[46]$|iface_prefix$|^trusted_host_interfaces$/.test(name)) {
+      fail(
+        path,
+        "this option is for one engine: remove it, or create the network there and declare it as external",
+      );
+    }
+  }
+}

@@ -1,0 +1,54 @@
+/** What happens when a service's container ends or is unhealthy. */
+import { workingSchedule } from "../../model/schedule.ts";
+import type { TaskSpec } from "../../model/service_spec.ts";
+import { rulesOf } from "./rules.ts";
+import type { ServiceEntry, StackFile } from "./stack_file.ts";
+
+const ON_FAILURE = "on-failure";
+
+/** The value of `restart` that applies; undefined for the cluster's default. */
+function restartOf(name: string, entry: ServiceEntry, file: StackFile): string | undefined {
+  const { deploy, restart } = entry;
+  if (deploy?.restart_policy) return undefined;
+  if (restart !== undefined || deploy?.mode?.endsWith("job")) return restart;
+  const isAwaited = Object.values(file.services).some(({ depends_on }) =>
+    depends_on?.[name]?.condition === "service_completed_successfully"
+  );
+  if (isAwaited) return "no";
+  if (rulesOf(file) === "swarm") return undefined;
+  // A schedule restarts a server or repeats a command, and this condition suits both.
+  return workingSchedule({ Labels: deploy?.labels ?? {} }) ? ON_FAILURE : "no";
+}
+
+/** Converts `deploy.restart_policy`, or else `restart`. */
+export function convertRestart(
+  name: string,
+  entry: ServiceEntry,
+  file: StackFile,
+): TaskSpec["RestartPolicy"] {
+  const policy = entry.deploy?.restart_policy;
+  if (policy) {
+    return {
+      ...(policy.condition === undefined ? {} : { Condition: policy.condition }),
+      ...(policy.delay === undefined ? {} : { Delay: policy.delay }),
+      ...(policy.max_attempts === undefined ? {} : { MaxAttempts: policy.max_attempts }),
+      ...(policy.window === undefined ? {} : { Window: policy.window }),
+    };
+  }
+  const restart = restartOf(name, entry, file);
+  if (restart === "no") return { Condition: "none" };
+  if (restart === "always" || restart === "unless-stopped") return { Condition: "any" };
+  if (!restart?.startsWith(ON_FAILURE)) return undefined;
+  return { Condition: ON_FAILURE, MaxAttempts: Number(restart.slice(ON_FAILURE.length + 1) || 0) };
+}
+
+/** `restart: "no"` is about the program's own end. Unlike Swarm's `none`, it lets a task move. */
+export const resumeValue = (
+  name: string,
+  entry: ServiceEntry,
+  file: StackFile,
+): string | undefined => restartOf(name, entry, file) === "no" ? "true" : undefined;
+
+/** Who writes `update_config` wants updates that wait for healthy tasks, which Compose lacks. */
+export const unhealthyValue = ({ deploy }: ServiceEntry, file: StackFile): string | undefined =>
+  rulesOf(file) === "compose" && !deploy?.update_config ? "keep" : undefined;

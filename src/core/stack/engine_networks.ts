@@ -1,0 +1,43 @@
+/** External networks that only one engine has. A network of the stack stands in for each. */
+import { EXTERNAL_DRIVER } from "../../model/node_networks.ts";
+import type { DesiredStack, NetworkRequest } from "./desired.ts";
+import { STACK_LABEL } from "./naming.ts";
+
+const PREDEFINED: readonly string[] = ["bridge", "host", "none"];
+
+export const standInName = (stack: string, network: string): string =>
+  `${stack}_external_${network.replaceAll(".", "_")}`;
+
+/** @param cluster names of the cluster's networks, which take precedence over those of `engine` */
+export function withStandIns(
+  desired: DesiredStack,
+  cluster: ReadonlySet<string>,
+  engine: ReadonlySet<string> = new Set(),
+): DesiredStack {
+  const standIn = (name: string): string => standInName(desired.name, name);
+  const local = [...new Set(desired.externalNetworks)].filter((name) =>
+    !PREDEFINED.includes(name) && !cluster.has(name) &&
+    (engine.has(name) || cluster.has(standIn(name)))
+  );
+  if (local.length === 0) return desired;
+  const requests = local.map((name): NetworkRequest => ({
+    Name: standIn(name),
+    Driver: EXTERNAL_DRIVER,
+    Scope: "swarm",
+    Internal: false,
+    Attachable: false,
+    Options: { name },
+    Labels: { [STACK_LABEL]: desired.name },
+  }));
+  return {
+    ...desired,
+    networks: [...desired.networks, ...requests],
+    services: desired.services.map((spec) => {
+      const Networks = spec.TaskTemplate?.Networks?.map(({ Target = "", ...use }) => ({
+        Target: local.includes(Target) ? standIn(Target) : Target,
+        ...use,
+      }));
+      return Networks ? { ...spec, TaskTemplate: { ...spec.TaskTemplate, Networks } } : spec;
+    }),
+  };
+}

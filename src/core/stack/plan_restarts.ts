@@ -1,0 +1,43 @@
+import { restartsWith } from "../../model/dependencies.ts";
+import { workingSchedule } from "../../model/schedule.ts";
+import { resumes } from "../../model/task_endings.ts";
+import type { ServicePlan, StackPlan } from "./plan.ts";
+
+/**
+ * Also restarts the services that Docker Compose would start although they have not changed: those
+ * that have failed with `restart: "no"`, and those that restart with a dependency. Call it once
+ * the images are resolved.
+ */
+export function withRestarts(plan: StackPlan): StackPlan {
+  const replaced = new Set<string>();
+  // A service comes after its dependencies.
+  const services = plan.services.map((service) => {
+    const isChanged = service.changes.some(({ replaces }) => replaces);
+    const reason = isChanged ? undefined : restartReason(service, replaced);
+    if (isChanged || reason) replaced.add(service.name);
+    return reason ? restarted(service, reason) : service;
+  });
+  return { ...plan, services };
+}
+
+function restartReason(
+  { current, spec }: ServicePlan,
+  replaced: ReadonlySet<string>,
+): string | undefined {
+  if (!current || workingSchedule(spec)) return undefined;
+  if (current.hasFailed && resumes(spec)) return "it has failed";
+  const cause = restartsWith(spec).find((name) => replaced.has(name));
+  return cause && `${cause} is replaced`;
+}
+
+function restarted(service: ServicePlan, reason: string): ServicePlan {
+  const { spec, changes, current } = service;
+  const ForceUpdate = (spec.TaskTemplate?.ForceUpdate ?? 0) + 1;
+  return {
+    ...service,
+    step: "update",
+    spec: { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } },
+    changes: [...changes, { field: "restart", before: "", after: reason, replaces: true }],
+    replaces: current?.tasks ?? 0,
+  };
+}

@@ -1,0 +1,66 @@
+/**
+ * Docker Compose hands a container's anonymous volumes to its successor, while each task gets new
+ * ones. So a stack that follows Compose mounts these volumes by name.
+ */
+import { UNNAMED_LABEL } from "../../model/compose_labels.ts";
+import type { Mount } from "../../model/container_spec.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
+import { cleanPath } from "../../model/task_data.ts";
+import { STACK_LABEL } from "./naming.ts";
+
+/** Names of volumes by their paths in the container. */
+export type VolumesByPath = Readonly<Record<string, string>>;
+
+export const mountsOf = (spec: ServiceSpec): readonly Mount[] =>
+  spec.TaskTemplate?.ContainerSpec?.Mounts ?? [];
+
+export const pathOf = ({ Target = "" }: Mount): string => cleanPath(Target);
+
+const isUnnamed = ({ Type, Source, VolumeOptions }: Mount): boolean =>
+  Type === "volume" && (!Source || VolumeOptions?.Labels?.[UNNAMED_LABEL] !== undefined);
+
+export const hasOneReplica = ({ Mode }: ServiceSpec): boolean =>
+  Mode?.Replicated !== undefined && (Mode.Replicated.Replicas ?? 1) <= 1;
+
+/** The volumes that fleet has chosen for a service. */
+export function unnamedVolumes(spec: ServiceSpec): VolumesByPath {
+  return Object.fromEntries(
+    mountsOf(spec).filter((mount) => isUnnamed(mount) && mount.Source)
+      .map((mount) => [pathOf(mount), mount.Source!]),
+  );
+}
+
+/** Mounts `volumes` at their paths, except where the file mounts something by name. */
+export function withVolumes(spec: ServiceSpec, volumes: VolumesByPath): ServiceSpec {
+  if (Object.keys(volumes).length === 0) return spec;
+  const taken = new Set(mountsOf(spec).map(pathOf));
+  const added = Object.keys(volumes).filter((path) => !taken.has(path))
+    .map((Target): Mount => ({ Type: "volume", Target }));
+  const Labels = { [UNNAMED_LABEL]: "true", [STACK_LABEL]: spec.Labels?.[STACK_LABEL] ?? "" };
+  const Mounts = [...mountsOf(spec), ...added].map((mount) => {
+    const Source = isUnnamed(mount) ? volumes[pathOf(mount)] : undefined;
+    return Source ? { ...mount, Source, VolumeOptions: { ...mount.VolumeOptions, Labels } } : mount;
+  });
+  const task = spec.TaskTemplate;
+  return { ...spec, TaskTemplate: { ...task, ContainerSpec: { ...task?.ContainerSpec, Mounts } } };
+}
+
+/**
+ * Names the service's anonymous volumes, and those that its image declares at `imagePaths`. Several
+ * replicas keep anonymous volumes, because replicas on one node would share a named one.
+ */
+export function withVolumeNames(
+  spec: ServiceSpec,
+  imagePaths: readonly string[] = [],
+): ServiceSpec {
+  if (!hasOneReplica(spec)) return spec;
+  const paths = [...mountsOf(spec).filter(isUnnamed).map(pathOf), ...imagePaths.map(cleanPath)];
+  const names = Object.fromEntries(paths.map((path) => [path, volumeName(spec, path)]));
+  return withVolumes(spec, { ...names, ...unnamedVolumes(spec) });
+}
+
+/** `shop_db.var.lib.mysql`. Other characters are escaped, so that no two paths share a volume. */
+function volumeName({ Name }: ServiceSpec, path: string): string {
+  const escaped = path.replace(/[^\w/]/g, (sign) => `-${sign.charCodeAt(0).toString(16)}-`);
+  return `${Name}${escaped.replaceAll("/", ".")}`;
+}

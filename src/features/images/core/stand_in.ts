@@ -1,0 +1,29 @@
+import { clusterImage, clusterReference } from "../../../model/cluster_image.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import type { View } from "../../../model/view.ts";
+
+type Labels = Readonly<Record<string, string>> | undefined;
+
+const stackOf = (labels: Labels): string => labels?.["com.docker.stack.namespace"] ?? "";
+const imageOf = (spec?: ServiceSpec): string => spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
+
+/** Where `fleet image push` stores an image; undefined for a digest or an image of the cluster. */
+export const pushedAs = (image: string): ReturnType<typeof clusterImage> =>
+  image.includes("@") || clusterImage(image) ? undefined : clusterImage(clusterReference(image));
+
+/**
+ * Whether a service with these labels may run the pushed image of this name, when neither the
+ * registry nor the node has the image. A registry's outage must not give it another stack's build,
+ * nor a replacement for a public image.
+ */
+export function mayStandIn(view: View, image: string, labels: Labels): boolean {
+  const name = pushedAs(image)?.name;
+  return name !== undefined && [...view.all("service")].every(({ Spec, PreviousSpec }) => {
+    const images = [imageOf(Spec), imageOf(PreviousSpec)];
+    if (images.some((one) => one.startsWith(`${image}@`))) return false;
+    const stack = stackOf(Spec.Labels);
+    if (stack === "" || stack === stackOf(labels)) return true;
+    return !clusterReference(image).startsWith(`${clusterReference(stack)}/`) &&
+      !images.some((one) => clusterImage(one)?.name === name);
+  });
+}

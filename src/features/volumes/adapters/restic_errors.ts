@@ -1,0 +1,40 @@
+const MAX_CHARS = 4_000;
+const RETRY = /^\w+\((.*?)\) returned error, retrying after \S+: (.*)/;
+/** The files that restic needs to open or create a repository. */
+const OPENING = /^<?(config|key)\b/;
+/** A failure to open the repository gets a second try, unless the first took this long. */
+const SECOND_TRY_MS = 5_000;
+
+/**
+ * Collects restic's error output. From 0.18 on, restic retries for minutes even if the repository's
+ * address is wrong. Retries in an open repository are useful, and continue.
+ */
+export class ResticErrors {
+  /** The end of the output, without retries. */
+  text = "";
+  /** Why the repository cannot be opened. Once this is set, restic must be stopped. */
+  hopeless: string | undefined;
+  #hasFailed = false;
+
+  /** `elapsedMs` is the time since restic's start. */
+  add(line: string, elapsedMs: number): void {
+    const [, file = "", reason] = RETRY.exec(line) ?? [];
+    if (reason === undefined) this.text = `${this.text}${plain(line)}\n`.slice(-MAX_CHARS);
+    else if (OPENING.test(file)) {
+      if (this.#hasFailed || elapsedMs > SECOND_TRY_MS) {
+        this.hopeless ??= reason.slice(0, MAX_CHARS);
+      }
+      this.#hasFailed = true;
+    }
+  }
+}
+
+/** With `--json`, restic 0.18 wraps its last message in an object. */
+function plain(line: string): string {
+  if (!line.startsWith('{"message_type":"exit_error"')) return line;
+  try {
+    return String(JSON.parse(line).message);
+  } catch {
+    return line;
+  }
+}

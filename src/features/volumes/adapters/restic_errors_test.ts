@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { ResticErrors } from "./restic_errors.ts";
+
+/** The form of restic 0.18.1. */
+const retry = (call: string) => `${call} returned error, retrying after 1.404s: dial tcp: refused`;
+
+function after(elapsedMs: number, ...lines: string[]): ResticErrors {
+  const errors = new ResticErrors();
+  for (const line of lines) errors.add(line, elapsedMs);
+  return errors;
+}
+
+Deno.test("only repeated or slow failures to open the repository stop restic", () => {
+  const [open, save] = [retry("Stat(<config/>)"), retry("Save(<data/1a2b>)")];
+  assert.equal(after(0, open).hopeless, undefined);
+  assert.equal(after(0, open, open).hopeless, "dial tcp: refused");
+  assert.equal(after(30_000, open).hopeless, "dial tcp: refused");
+  assert.equal(after(30_000, save, save, save).hopeless, undefined);
+});
+
+Deno.test("restic's last message is plain text", () => {
+  const last = '{"message_type":"exit_error","code":1,"message":"Fatal: no"}';
+  assert.equal(after(0, retry("List(lock)"), last).text, "Fatal: no\n");
+});

@@ -1,0 +1,23 @@
+/** Labels of stacks that follow Docker Compose or come from it. */
+type Labels = Readonly<Record<string, string>>;
+
+/** Service label: `compose` if the service's file was read by the rules of Docker Compose. */
+export const RULES_LABEL = "io.fleet.rules";
+/** Service label: the number of services in the stack, after the deployment that created this one. */
+export const STACK_SIZE_LABEL = "io.fleet.stack-size";
+/** Volume label: the compose file gives the volume no name, so fleet has chosen it. */
+export const UNNAMED_LABEL = "io.fleet.unnamed";
+/** Config label: the stack whose takeover from Docker Compose the config records. */
+export const TAKEOVER_LABEL = "io.fleet.takeover";
+
+export const PROJECT_LABEL = "com.docker.compose.project";
+
+/**
+ * The service of a container that Docker Compose has created. Images that Compose builds have the
+ * labels of project and service too, so these alone prove nothing.
+ */
+export function composeServiceOf(labels: Labels | null | undefined): string | undefined {
+  const isComposes = labels?.["com.docker.compose.oneoff"] !== undefined &&
+    labels["com.docker.swarm.task.id"] === undefined;
+  return isComposes ? labels["com.docker.compose.service"] : undefined;
+}

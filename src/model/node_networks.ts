@@ -1,0 +1,29 @@
+/** Cluster networks that the nodes' engines carry themselves, without fleet's overlay. */
+import type { EndpointOptions } from "./endpoint_options.ts";
+import type { NetworkSpec } from "./network.ts";
+
+/** Drivers that put containers on the network of a host's interface. */
+export const LAN_DRIVERS: readonly string[] = ["macvlan", "ipvlan"];
+
+/** The driver of a network that stands for one engine's network. Its options are `name` and `node`. */
+export const EXTERNAL_DRIVER = "external";
+
+/** Prefix for the names of auxiliary addresses that a network keeps for `ipv4_address`. */
+export const KEPT_FOR = "service:";
+
+export const isLan = ({ Driver }: NetworkSpec): boolean => LAN_DRIVERS.includes(Driver?.Name ?? "");
+
+export const isExternal = ({ Driver }: NetworkSpec): boolean => Driver?.Name === EXTERNAL_DRIVER;
+
+export const isNodeNetwork = (spec: NetworkSpec): boolean => isLan(spec) || isExternal(spec);
+
+/** Says why a network with this driver cannot have a service's options, if it cannot. */
+export function optionRefusal(driver: string, options: EndpointOptions): string | undefined {
+  if (driver === "macvlan" || driver === EXTERNAL_DRIVER) return undefined;
+  if (options.mac_address) {
+    return "this network assigns MAC addresses itself: remove mac_address, or set it under a macvlan network of the service";
+  }
+  return options.link_local_ips && driver !== "ipvlan"
+    ? "link_local_ips do not reach other nodes: use ipv4_address, or a macvlan network"
+    : undefined;
+}

@@ -1,0 +1,31 @@
+/**
+ * In Swarm, a task runs only while it is healthy. With Docker Compose, a health check only informs:
+ * such a task is `running` from its start, and its status message has its health.
+ */
+import { FleetError } from "../base/errors.ts";
+import type { ContainerSpec } from "./container_spec.ts";
+import { ownLabel } from "./own_labels.ts";
+import type { TaskStatus } from "./task.ts";
+
+/** Container label: `keep` as with Docker Compose, or `replace`, which is the default. */
+export const UNHEALTHY_LABEL = "fleet.unhealthy";
+
+export const HEALTH_MESSAGES = { starting: "health: starting", unhealthy: "unhealthy" } as const;
+export type PoorHealth = keyof typeof HEALTH_MESSAGES;
+
+export const keepsUnhealthy = (spec: ContainerSpec | undefined): boolean =>
+  ownLabel(spec?.Labels, UNHEALTHY_LABEL) === "keep";
+
+/** @throws FleetError invalid */
+export function checkUnhealthyLabel(spec: ContainerSpec | undefined): void {
+  const text = ownLabel(spec?.Labels, UNHEALTHY_LABEL) ?? "replace";
+  if (text === "keep" || text === "replace") return;
+  throw new FleetError("invalid", `${UNHEALTHY_LABEL}: keep or replace, not "${text}"`);
+}
+
+/** Why a running task is not healthy; undefined for all other tasks. */
+export function poorHealth({ State, Message }: TaskStatus): PoorHealth | undefined {
+  if (State !== "running") return undefined;
+  if (Message === HEALTH_MESSAGES.starting) return "starting";
+  return Message === HEALTH_MESSAGES.unhealthy ? "unhealthy" : undefined;
+}

@@ -1,0 +1,134 @@
+/** A project's folders, files and `docker.sock` on two hosts that do not share the project. */
+import assert from "node:assert/strict";
+import { GitServer } from "../../support/repos/git_server.ts";
+import { until } from "../../support/until.ts";
+import { withFleetLab } from "../support/fleet_lab.ts";
+
+const on = (host: string) => ({
+  deploy: {
+    update_config: { monitor: "1s" },
+    placement: { constraints: [`node.hostname==${host}`] },
+  },
+});
+const BASE = { image: "busybox:latest", command: "sleep 9999", stop_signal: "SIGKILL" };
+const compose = (services: Record<string, object>, more = {}) =>
+  JSON.stringify({
+    services: Object.fromEntries(
+      Object.entries(services).map(([name, entry]) => [name, { ...BASE, ...entry }]),
+    ),
+    ...more,
+  });
+
+const SHOP = compose({
+  db: { volumes: ["./old:/old:z", "./data:/data"] },
+  reader: { volumes: ["./data/public:/public:ro", "./media:/media:ro"] },
+  web: { volumes: ["./static:/static:ro", "./key:/key:ro", "./app.conf:/app.conf"], ...on("h2") },
+  app: { volumes: ["html:/html"] },
+  cron: { volumes: ["html:/html"] },
+  tool: { use_api_socket: true, read_only: true },
+}, { volumes: { html: {} } });
+
+Deno.test("the paths of a project", async (t) => {
+  await withFleetLab("paths", 2, async (lab) => {
+    const sh = async (host: string, line: string) => {
+      const { code, stdout, stderr } = await lab.host(host)
+        .exec(["sh", "-ec", line], { timeoutMs: 90_000 });
+      assert.equal(code, 0, stdout + stderr);
+      return stdout + stderr;
+    };
+    const container = async (service: string) => (await lab.containers(service))[0]!;
+    const inside = async (service: string, line: string) => {
+      const { host, id } = await container(service);
+      return (await lab.docker(host, "exec", id, "sh", "-c", line)).trim();
+    };
+    const up = (before = ":") => sh("h1", `cd /srv/shop; ${before}; fleet up`);
+    for (const host of ["h1", "h2"]) {
+      await sh(
+        host,
+        "for d in /srv /var/lib/fleet-stacks; do mkdir -p $d; mount -t tmpfs own $d; done",
+      );
+      await sh(host, "mkdir -p /srv/shop/old");
+    }
+    await lab.form({ managers: 1 });
+
+    await t.step("data stays with the project, and files travel with their modes", async () => {
+      await up(`echo '${SHOP}' >compose.yaml; mkdir static media; echo rows >old/table
+        printf '#!/bin/sh\\necho one' >static/run; chmod 755 static/run; ln -s /etc/hostname static/out
+        head -c 5000000 /dev/zero >media/film; head -c 4000000 /dev/urandom | tee key >static/big
+        chmod 600 key; chown 70 key; echo first >app.conf`);
+      assert.equal(await inside("shop_db", "echo hi >/data/public/x; cat /old/table"), "rows");
+      assert.equal(await inside("shop_reader", "cat /public/x; ls /media"), "hi\nfilm");
+      assert.equal(await sh("h1", "cat /srv/shop/data/public/x"), "hi\n");
+      assert.equal(
+        await inside(
+          "shop_web",
+          "/static/run; readlink /static/out; stat -c '%a %u %s' /key; cat /app.conf",
+        ),
+        "one\n/etc/hostname\n600 70 4000000\nfirst",
+      );
+      assert.equal((await container("shop_app")).host, (await container("shop_cron")).host);
+    });
+
+    await t.step("only a change redeploys, and a rollback brings the old files back", async () => {
+      assert.doesNotMatch(await up("touch static/run"), /Updating|Creating/);
+      const db = await container("shop_db");
+      const said = await up(
+        "sed -i s/one/two/ static/run; echo second >app.conf; fleet stack diff shop",
+      );
+      assert.match(said, /mount \/static: new content from the project/);
+      assert.equal(await inside("shop_web", "/static/run; cat /app.conf"), "two\nsecond");
+      await lab.fleet("h1", "stack", "rollback", "-y", "shop");
+      assert.equal(await inside("shop_web", "/static/run; cat /app.conf"), "one\nfirst");
+      assert.deepEqual(await container("shop_db"), db);
+    });
+
+    await t.step("docker.sock shows the cluster, also after the agent restarts", async () => {
+      const { id } = await container("shop_tool");
+      const pid = (await lab.docker("h1", "inspect", "-f", "{{.State.Pid}}", id)).trim();
+      const curl = `curl -sm 5 --unix-socket /proc/${pid}/root/var/run/docker.sock`;
+      const sees = async () =>
+        /shop_web\.1.*"h2"/s.test(await sh("h1", `${curl} x/containers/json x/nodes || :`));
+      assert.ok(await sees());
+      for (let restarts = 0; restarts < 2; restarts++) {
+        await lab.host("h1").stop("agent");
+        await lab.host("h1").startAgent();
+        await until("the socket answers again", sees);
+      }
+      await lab.fleet("h1", "service", "rm", "shop_tool");
+    });
+
+    await t.step("a pushed image starts on another node under its own name", async () => {
+      await sh("h1", "docker tag busybox:latest solo:1; fleet image push solo:1");
+      const text = compose({
+        app: { image: "solo:1", ...on("h2") },
+        db: { volumes: ["./new:/d"] },
+      });
+      await sh("h1", `cd /srv; echo '${text}' | fleet stack deploy -c - solo`);
+      assert.equal((await container("solo_app")).host, "h2");
+      assert.equal((await container("solo_db")).host, "h1");
+    });
+
+    await t.step("files come from Git, and a commit leaves the service's data alone", async () => {
+      const h1 = lab.host("h1");
+      const server = await GitServer.start(h1.address, async (command) => {
+        assert.equal((await h1.exec(command)).code, 0);
+      });
+      try {
+        const volumes = ["./page:/page:ro", "./conf:/conf", "./data:/data"];
+        const files = (word: string) => ({
+          "site/compose.yaml": compose({ web: { volumes, ...on("h2") } }),
+          ...{ "site/page": word, "site/conf/a": word, "site/conf/b": word },
+        });
+        await server.push(files("1"));
+        await Deno.writeTextFile(`${server.folder}/token`, server.token);
+        await lab.fleet("h1", "repo", "add", "--token-file", `${server.folder}/token`, server.http);
+        await inside("site_web", "printf mine | tee /conf/b /data/x");
+        await server.push(files("2"));
+        await lab.fleet("h1", "repo", "sync", "home");
+        assert.equal(await inside("site_web", "cat /page /conf/a /conf/b /data/x"), "22minemine");
+      } finally {
+        await server.close();
+      }
+    });
+  });
+});

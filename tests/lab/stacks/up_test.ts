@@ -1,0 +1,229 @@
+/** `fleet up` and `fleet down` on two hosts, beginning with a project of the real Docker Compose. */
+import assert from "node:assert/strict";
+import { fetchCompose } from "../../../scripts/fetch_compose.ts";
+import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { until } from "../../support/until.ts";
+import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
+
+/** Each container of `db` adds its name to four kinds of data, and leaves a mark if it is not alone. */
+const FILE = `services:
+  db:
+    image: keeper:1
+    restart: always
+    ports: ["8341:80"]
+    env_file: db.env
+    volumes: ["rows:/d/named", "/d/bare", "./files:/d/folder"]
+    stop_grace_period: 0s
+    command:
+      - sh
+      - -c
+      - |
+        for d in named bare folder image; do hostname >>/d/$$d/starts; done
+        echo "$$WORD" >/d/word
+        httpd -h /d
+        while [ $$(tail -n1 /d/named/starts) = $$(hostname) ]; do usleep 200000; done
+        touch /d/named/second
+  once:
+    image: busybox:latest
+    restart: "no"
+    volumes: ["./runs:/r"]
+    command: sh -c 'echo run >>/r/all; exit \${CODE:-0}'
+volumes: { rows: }
+`;
+
+Deno.test("fleet up takes a project over from Docker Compose and keeps its data", async (t) => {
+  const root = await Deno.makeTempDir();
+  await using _ = { [Symbol.asyncDispose]: () => Deno.remove(root, { recursive: true }) };
+  const cwd = `${root}/My.Diary`;
+  await Deno.mkdir(cwd);
+  await Deno.writeTextFile(`${cwd}/compose.yaml`, FILE);
+  await Deno.writeTextFile(`${cwd}/db.env`, 'WORD="two words" # a comment\n');
+  await withFleetLab("up", 2, async (lab) => {
+    await lab.form();
+    const h1 = lab.host("h1");
+    const run = (argv: string[], env = {}) =>
+      capture(argv, { cwd, env: { ...h1.env(), ...env }, timeoutMs: 120_000 });
+    const must = async (argv: string[], env = {}) => {
+      const { code, stdout, stderr } = await run(argv, env);
+      assert.equal(code, 0, stdout + stderr);
+      return stdout;
+    };
+    const fleet = (...args: string[]) => must([BINARY, ...args]);
+    const compose = async (...args: string[]) =>
+      await must([await fetchCompose(), ...args], {
+        DOCKER_HOST: `unix://${h1.layout.engineSocket}`,
+      });
+    const old = async () =>
+      (await h1.docker([
+        "inspect",
+        "-f",
+        "{{.State.Status}} {{.HostConfig.RestartPolicy.Name}}",
+        "mydiary-db-1",
+      ])).stdout.trim();
+    const read = async (path: string) =>
+      (await h1.exec(["curl", "-sfm2", `http://${h1.address}:8341/${path}`])).stdout;
+    let first: string | undefined;
+    const hasItsData = async () => {
+      await until("db answers", async () => await read("word") !== "");
+      const starts = await read("named/starts");
+      assert.ok(starts.startsWith(first ??= starts));
+      for (const kind of ["bare", "folder", "image"]) {
+        assert.equal(await read(`${kind}/starts`), starts, kind);
+      }
+    };
+    const signalled = async (signal: Deno.Signal) => {
+      const child = new Deno.Command(BINARY, {
+        args: ["up"],
+        cwd,
+        env: h1.env(),
+        stdout: "piped",
+        stderr: "piped",
+      }).spawn();
+      const output = child.output();
+      await until(
+        "a task runs",
+        async () => (await lab.containers("mydiary_db")).length > 0,
+        60_000,
+      );
+      child.kill(signal);
+      return new TextDecoder().decode((await output).stderr);
+    };
+    for (const host of lab.lab.hosts) {
+      await host.docker(["create", "--name", "base", "busybox:latest", "true"]);
+      await host.docker(["commit", "-c", "VOLUME /d/image", "base", "keeper:1"]);
+    }
+    await lab.host("h2").docker([
+      "run",
+      "--rm",
+      "-v",
+      "mydiary_rows:/d",
+      "busybox:latest",
+      "touch",
+      "/d/other",
+    ]);
+    await compose("up", "-d");
+    await hasItsData();
+
+    await t.step("a dry run shows the plan, and another folder is refused", async () => {
+      assert.match(await fleet("up", "--dry-run"), /volume [0-9a-f]{64}: stays at \/d\/image/);
+      await Deno.copyFile(`${cwd}/db.env`, `${root}/db.env`);
+      const { stderr } = await run([
+        BINARY,
+        "up",
+        "-p",
+        "mydiary",
+        "-f",
+        "compose.yaml",
+        "--project-directory",
+        root,
+      ]);
+      assert.match(stderr, /not taken over .* has folder /);
+      assert.equal(await old(), "running always");
+    });
+
+    await t.step("a node starts no second writer for other clients", async () => {
+      await fleet(
+        ..."service create -d --name mydiary_db --no-resolve-image --constraint node.hostname==h1"
+          .split(" "),
+        ..."-l com.docker.stack.namespace=mydiary --mount src=mydiary_rows,dst=/d busybox:latest true"
+          .split(" "),
+      );
+      await until(
+        "the task is rejected",
+        async () =>
+          (await lab.tasks("mydiary_db")).some(({ Status }) =>
+            /Docker Compose runs/.test(Status.Err ?? "")
+          ),
+      );
+      await fleet("service", "rm", "mydiary_db");
+    });
+
+    await t.step("after a failed stack deploy, the old containers run again", async () => {
+      const { code, stderr } = await run([BINARY, "stack", "deploy", "-d", "mydiary"], {
+        CODE: "1",
+      });
+      assert.equal(code, 3, stderr);
+      assert.equal(await old(), "running always");
+      assert.equal(await fleet("service", "ls", "-q"), "");
+      await hasItsData();
+      await compose("exec", "-T", "db", "wget", "-qO-", "http://db/word");
+    });
+
+    await t.step("and after the loss of the terminal", async () => {
+      assert.match(await signalled("SIGHUP"), /is undone[^]*interrupted/);
+      assert.equal(await old(), "running always");
+    });
+
+    await t.step(
+      "a killed takeover leaves nothing to start at boot, and down undoes it",
+      async () => {
+        await signalled("SIGKILL");
+        assert.equal(await old(), "exited no");
+        await fleet("down");
+        assert.equal(await old(), "running always");
+      },
+    );
+
+    await t.step("up finishes a killed takeover, and ends with the address", async () => {
+      await signalled("SIGKILL");
+      const said = await fleet("up");
+      assert.ok(said.endsWith(`db  http://${h1.address}:8341\n`), said);
+      assert.equal(await old(), "");
+      await hasItsData();
+      assert.equal(await read("word"), "two words\n");
+    });
+
+    await t.step("the stack remembers its rules and its volumes", async () => {
+      const same = "service mydiary_db: no change\nservice mydiary_once: no change\n";
+      assert.equal(await fleet("stack", "diff", "mydiary"), same);
+      await Deno.writeTextFile(`${root}/export.yaml`, await fleet("stack", "export", "mydiary"));
+      assert.equal(await fleet("stack", "diff", "-c", `${root}/export.yaml`, "mydiary"), same);
+      const { File } = await lab.get<{ File: string }>(
+        "h1",
+        "/fleet/stacks/mydiary/versions/latest",
+      );
+      const { Lines } = await lab.post<{ Lines: string[] }>("h1", "/fleet/stacks/mydiary/plan", {
+        File,
+      });
+      assert.equal(`${Lines.join("\n")}\n`, same);
+      for (const name of ["db", "once"]) {
+        assert.equal((await lab.tasks(`mydiary_${name}`)).length, 1);
+      }
+    });
+
+    await t.step("down keeps the data, and the next up finds it", async () => {
+      await fleet("down");
+      assert.deepEqual(await lab.containers("mydiary_db"), []);
+      await fleet("up");
+      await hasItsData();
+      assert.doesNotMatch(await fleet("exec", "mydiary_db", "ls", "/d/named"), /second|other/);
+      await fleet("down");
+    });
+
+    await t.step(
+      "stack deploy takes a stopped project over, and leaves no constraint",
+      async () => {
+        await compose("-p", "resting", "up", "-d", "db");
+        await until("db answers", async () => await read("word") !== "");
+        await compose("-p", "resting", "stop");
+        await fleet("stack", "deploy", "resting");
+        assert.doesNotMatch(
+          await fleet("service", "inspect", "-f", "{{json .Spec}}", "resting_db"),
+          /node\.id/,
+        );
+        assert.match(await read("image/starts"), /^\w+\n\w+\n$/);
+        assert.equal((await lab.tasks("resting_db")).length, 1);
+        await fleet("down", "-p", "resting");
+      },
+    );
+
+    await t.step("a new project's anonymous volumes outlive its tasks", async () => {
+      await fleet("up", "-p", "fresh", "db");
+      await fleet("up", "-p", "fresh", "--force-recreate", "db");
+      await until("db answers", async () => await read("word") !== "");
+      for (const kind of ["bare", "image"]) {
+        assert.match(await read(`${kind}/starts`), /^\w+\n\w+\n$/);
+      }
+    });
+  });
+});
