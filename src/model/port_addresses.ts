@@ -18,8 +18,7 @@ export const isLoopback = (address: string): boolean =>
 export const isWildcard = (address: string): boolean => address === "0.0.0.0" || address === "::";
 
 /** The address as it is written before a port. */
-const hostText = (address: string): string =>
-  address.includes(":") ? `[${address}]` : address;
+const hostText = (address: string): string => address.includes(":") ? `[${address}]` : address;
 
 const keyOf = ({ PublishedPort, TargetPort, Protocol }: PortConfig): string =>
   `${PublishedPort || ""}:${TargetPort}/${Protocol || "tcp"}`;

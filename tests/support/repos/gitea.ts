@@ -31,13 +31,8 @@ export async function withGitea(run: (gitea: Gitea) => Promise<void>): Promise<v
       const [, path] = /^https:\/\/[^/]*\/gitea(\/.*)$/.exec(request.url) ?? [];
       if (path === undefined) return new Response("", { status: 404 });
       const { method, headers, body } = request;
-      return fetch(`http://localhost${path}`, {
-        method,
-        headers,
-        body,
-        client,
-        redirect: "manual",
-      });
+      const init = { method, headers, body, client, redirect: "manual" } as const;
+      return fetch(`http://localhost${path}`, init);
     },
   );
   const url = `https://localhost:${proxy.addr.port}/gitea`;
@@ -62,7 +57,8 @@ export async function withGitea(run: (gitea: Gitea) => Promise<void>): Promise<v
   const api = async <T>(path: string, body?: object): Promise<T> => {
     const headers = { authorization: `token ${tokens.write}`, "content-type": "application/json" };
     const sent = body && { method: "POST", body: JSON.stringify(body) };
-    const response = await fetch(`http://localhost/api/v1${path}`, { client, headers, ...sent });
+    const init = { client, headers, ...sent };
+    const response = await fetch(`http://localhost/api/v1${path}`, init);
     assert(response.ok, `${path}: ${response.status}`);
     return await response.json();
   };

@@ -40,7 +40,7 @@ export async function reportCommit(
     ] as const;
   const { host } = new URL(target);
   using client = Deno.createHttpClient({ caCerts: [...authorities] });
-  const response = await fetch(target, {
+  const init: RequestInit & { client: Deno.HttpClient } = {
     client,
     method: "POST",
     headers: { ...headers, "content-type": "application/json" },
@@ -48,7 +48,8 @@ export async function reportCommit(
     // A redirect could send the token to another server.
     redirect: "manual",
     signal: AbortSignal.timeout(TIMEOUT_MS),
-  }).catch((error: unknown) => {
+  };
+  const response = await fetch(target, init).catch((error: unknown) => {
     throw new FleetError("unavailable", `${host} cannot be reached: ${messageOf(error)}`);
   });
   await response.body?.cancel();
