@@ -46,6 +46,22 @@ export const FAULT_KINDS = {
     sentence: "a standalone container on an overlay network cannot be checked",
     wayOut: "check its Docker Engine: journalctl -u docker",
   },
+  "file-kept": {
+    ...EVENT,
+    sentence: "a file of a project was changed on the node, so a deployment did not replace it",
+    wayOut: "to get the project's file, delete the node's and restart its service",
+  },
+  "image-uncopied": {
+    afterMs: 2 * MINUTE_MS,
+    forMs: 3 * MINUTE_MS,
+    sentence: "it cannot store the spare copy of an image on a node",
+    wayOut: "check the free space of that node: fleet doctor",
+  },
+  "image-copy-unused": {
+    ...EVENT,
+    sentence: "the cluster's copy of an image failed, so its tasks depend on the image's registry",
+    wayOut: "look at its agent's log: journalctl -u fleet",
+  },
   "state-unstored": {
     ...RETRIED,
     sentence: "its agent cannot store its state",

@@ -68,6 +68,7 @@ export class ProjectMounts implements TaskMounts {
     for (const path of skipped) {
       const sentence = "a file was changed on this node and stays: delete it to get the project's";
       this.#logger.log("warn", sentence, { path });
+      this.#logger.faults?.note("file-kept", path);
     }
   }
 

@@ -1,4 +1,4 @@
-import { listDomains, portProblem } from "../model/listed_domain.ts";
+import { listDomains, portProblem, secureHosts } from "../model/listed_domain.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { authorityOf } from "../model/certificate.ts";
 import { nodeLevel } from "../../../model/levels.ts";
@@ -12,7 +12,11 @@ import type { Check, Problem } from "../../../model/problem.ts";
 const MAX_NAMED = 50;
 
 export function* problems(view: View, nowMs: number): Iterable<Check> {
-  const failed = [...view.all("certificate")].filter((certificate) => certificate.Problem);
+  // The record of a removed domain stays until its certificate ends.
+  const hosts = new Set(secureHosts(view));
+  const failed = [...view.all("certificate")].filter(({ Problem, Spec }) =>
+    Problem && hosts.has(Spec.Name)
+  );
   for (const { Spec: { Name }, Problem = "" } of failed) {
     yield {
       ...problemOf(Name, Problem),

@@ -143,6 +143,7 @@ export class ImageCopies {
       if (group.signal.aborted || !isReady) return;
       if (this.#failed.size >= MAX_FAILURES) this.#failed.clear();
       this.#failed.set(key, clock.now() + RETRY_MS);
+      logger.faults?.note("image-uncopied", `${nodeName(copy.node)}: ${messageOf(error)}`);
       logger.log("warn", "a node could not store an image", {
         node: nodeName(copy.node),
         image: copy.image.Name,

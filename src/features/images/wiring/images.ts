@@ -116,6 +116,7 @@ export class OwnImages {
   copyFailed(image: string, reason: string): void {
     const message = "the cluster's copy of an image failed, so this node asks the image's registry";
     this.#host.logger.log("warn", message, { image, reason });
+    this.#host.logger.faults?.note("image-copy-unused", image);
   }
 
   noSpace(): void {
