@@ -104,5 +104,6 @@ export function takeoverLines(
     ]),
     ...networks.map(({ Name }) => `network ${Name}: is replaced by a network of the cluster`),
     "Files that a container has outside its volumes and folders are removed with it.",
+    'The new containers have other names: in scripts, such as backups, use "fleet exec SERVICE".',
   ];
 }

@@ -1,15 +1,13 @@
 import { isRollingOut } from "../../src/model/service.ts";
 import { failedForGood } from "../../src/model/task_endings.ts";
-import { poorHealth } from "../../src/model/task_health.ts";
+import { healthFailure } from "../../src/model/task_health.ts";
 import type { Observation } from "./progress_state.ts";
 
 /** Why waiting longer for the service would not help; undefined while it may still converge. */
 export function knownFailure({ service, tasks, activeNodes }: Observation): string | undefined {
   const { Spec, JobStatus, Schedule } = service;
-  const sick = tasks.some(({ Status, DesiredState, NodeID = "" }) =>
-    DesiredState === "running" && activeNodes.has(NodeID) && poorHealth(Status) === "unhealthy"
-  );
-  if (sick) return "it runs, but is unhealthy: correct its health check, or disable it";
+  const sick = healthFailure(tasks.filter(({ NodeID = "" }) => activeNodes.has(NodeID)));
+  if (sick) return sick;
   // A rollout has its own verdict, and a schedule has its next run.
   if (isRollingOut(service) || Schedule) return undefined;
   const run = JobStatus?.JobIteration.Index ?? 0;

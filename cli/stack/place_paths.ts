@@ -72,7 +72,7 @@ async function usedData(client: ApiClient): Promise<UsedData[]> {
 }
 
 async function surroundings(
-  { client, env }: VerbContext,
+  { client, env, via }: VerbContext,
   stack: string,
   isCheckout: boolean,
 ): Promise<Surroundings> {
@@ -84,7 +84,8 @@ async function surroundings(
   ]);
   const nodes = listed.map((node) => ({ ...node, Role: node.Spec.Role }) as Node);
   const isHere = ({ ID, Description, Status }: Node) =>
-    parseHost(client.host).socket !== undefined
+    // An SSH tunnel ends in a local socket too.
+    via === undefined && parseHost(client.host).socket !== undefined
       ? ID === info.Swarm?.NodeID
       : env.isMachine?.(Description?.Hostname ?? "", Status.Addr ?? "");
   const here = isCheckout ? undefined : nodes.find(isHere);

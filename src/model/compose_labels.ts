@@ -9,8 +9,24 @@ export const STACK_SIZE_LABEL = "io.fleet.stack-size";
 export const UNNAMED_LABEL = "io.fleet.unnamed";
 /** Config label: the stack whose takeover from Docker Compose the config records. */
 export const TAKEOVER_LABEL = "io.fleet.takeover";
+/** Container label: the `container_name` of the service. */
+export const CONTAINER_NAME_LABEL = "io.fleet.container-name";
 
 export const PROJECT_LABEL = "com.docker.compose.project";
+const SERVICE_LABEL = "com.docker.compose.service";
+
+export const followsCompose = (labels: Labels | undefined): boolean =>
+  labels?.[RULES_LABEL] === "compose";
+
+/**
+ * The labels by which programs such as Mailcow find a project's containers. Compose itself needs
+ * more of its labels, so it leaves these containers alone.
+ */
+export function projectLabels(service: string, labels: Labels | undefined): Labels {
+  const stack = labels?.["com.docker.stack.namespace"];
+  if (stack === undefined || !followsCompose(labels)) return {};
+  return { [PROJECT_LABEL]: stack, [SERVICE_LABEL]: service.slice(stack.length + 1) };
+}
 
 /**
  * The service of a container that Docker Compose has created. Images that Compose builds have the
@@ -19,5 +35,5 @@ export const PROJECT_LABEL = "com.docker.compose.project";
 export function composeServiceOf(labels: Labels | null | undefined): string | undefined {
   const isComposes = labels?.["com.docker.compose.oneoff"] !== undefined &&
     labels["com.docker.swarm.task.id"] === undefined;
-  return isComposes ? labels["com.docker.compose.service"] : undefined;
+  return isComposes ? labels[SERVICE_LABEL] : undefined;
 }

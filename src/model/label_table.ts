@@ -44,7 +44,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...set(["node"], "fleet.ssh"),
   ...set(["container"], "fleet.socket"),
   ...written(["service"], "io.fleet.folders"),
-  ...written(["container"], "io.fleet.relabel"),
+  ...written(["container"], "io.fleet.relabel", "io.fleet.container-name"),
   ...written(["secret"], "io.fleet.file"),
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
   ...written(["service"], "io.fleet.plain-volumes", "io.fleet.restarts-with"),

@@ -1,4 +1,5 @@
 import { FleetError } from "../base/errors.ts";
+import { followsCompose } from "./compose_labels.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { ownLabel } from "./own_labels.ts";
 
@@ -22,13 +23,39 @@ export const SOURCE_LABEL = "fleet.source";
 const PORT_SOURCES = ["masquerade", "node-local", "preserve", "proxy"] as const;
 export type PortSource = typeof PORT_SOURCES[number];
 
+const SMTP_PORTS: readonly number[] = [25, 465, 587];
+
 /**
- * Returns the {@link PortSource} that the service's labels select for a published port. Defaults to
- * `masquerade` if the label is missing or invalid.
+ * A mail server relays for clients on its own networks, and behind `masquerade` every client is on
+ * one of them. A file that was written for Docker Compose does not expect that.
  */
-export function sourceOf({ Labels = {} }: ServiceSpec, published: number): PortSource {
-  const asked = ownLabel(Labels, `${SOURCE_LABEL}.${published}`) ?? ownLabel(Labels, SOURCE_LABEL);
-  return PORT_SOURCES.find((source) => source === asked) ?? "masquerade";
+function mailPorts({ Labels, EndpointSpec }: ServiceSpec): number[] {
+  if (!followsCompose(Labels)) return [];
+  return (EndpointSpec?.Ports ?? [])
+    .filter(({ TargetPort = 0, PublishMode }) =>
+      SMTP_PORTS.includes(TargetPort) && PublishMode !== "host"
+    )
+    .flatMap(({ PublishedPort }) => PublishedPort ?? []);
+}
+
+const askedSource = ({ Labels }: ServiceSpec, published: number): string | undefined =>
+  ownLabel(Labels, `${SOURCE_LABEL}.${published}`) ?? ownLabel(Labels, SOURCE_LABEL);
+
+/** The source that the service's labels select for a published port, or else the default. */
+export function sourceOf(spec: ServiceSpec, published: number): PortSource {
+  const asked = askedSource(spec, published);
+  return PORT_SOURCES.find((source) => source === asked) ??
+    (mailPorts(spec).includes(published) ? "node-local" : "masquerade");
+}
+
+export function mailWarnings(spec: ServiceSpec): string[] {
+  const ports = mailPorts(spec).filter((port) => askedSource(spec, port) === undefined);
+  if (ports.length === 0) return [];
+  return [
+    `mail (port ${
+      ports.join(", ")
+    }) is accepted only on the task's node, where clients with IPv6 look like local ones: close these ports for IPv6 in your firewall, or let the server relay only after a login`,
+  ];
 }
 
 /** Checks the value of a source setting. @throws FleetError invalid for an unknown value */

@@ -37,3 +37,14 @@ Deno.test("source preserve is only for services without networks of their own", 
   const TaskTemplate = { Networks: [{ Target: "n" }] };
   assert.throws(() => checkSources({ Labels, TaskTemplate }), /use node-local/);
 });
+
+Deno.test("a mail server from Compose sees its clients, so that it relays for no stranger", () => {
+  const EndpointSpec = {
+    Ports: [{ PublishedPort: 2525, TargetPort: 25 }, { PublishedPort: 80, TargetPort: 80 }],
+  };
+  const sources = (Labels: Record<string, string>) =>
+    [2525, 80].map((port) => sourceOf({ Labels, EndpointSpec }, port)).join();
+  assert.equal(sources({ "io.fleet.rules": "compose" }), "node-local,masquerade");
+  assert.equal(sources({ "io.fleet.rules": "compose", "fleet.source": "proxy" }), "proxy,proxy");
+  assert.equal(sources({}), "masquerade,masquerade");
+});

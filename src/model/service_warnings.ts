@@ -6,6 +6,7 @@ import {
   startFirstWarnings,
 } from "./data_warnings.ts";
 import { serviceLabelWarnings } from "./label_warnings.ts";
+import { mailWarnings } from "./port_source.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { makesSameTasks } from "./significant_spec.ts";
 import { isStopped } from "./stopped.ts";
@@ -28,6 +29,7 @@ export function serviceWarnings(spec: ServiceSpec, { before, policy }: Circumsta
       (hasReplicasWithData(before) && mostReplicas(spec) <= mostReplicas(before)));
   return [
     ...serviceLabelWarnings(spec),
+    ...mailWarnings(spec),
     ...startFirst(spec).filter((warning) => !known.includes(warning)),
     ...(isKnown ? [] : replicaWarnings(spec, policy)),
   ];

@@ -5,7 +5,7 @@
 import { FleetError } from "../base/errors.ts";
 import type { ContainerSpec } from "./container_spec.ts";
 import { ownLabel } from "./own_labels.ts";
-import type { TaskStatus } from "./task.ts";
+import type { Task, TaskStatus } from "./task.ts";
 
 /** Container label: `keep` as with Docker Compose, or `replace`, which is the default. */
 export const UNHEALTHY_LABEL = "fleet.unhealthy";
@@ -28,4 +28,14 @@ export function poorHealth({ State, Message }: TaskStatus): PoorHealth | undefin
   if (State !== "running") return undefined;
   if (Message === HEALTH_MESSAGES.starting) return "starting";
   return Message === HEALTH_MESSAGES.unhealthy ? "unhealthy" : undefined;
+}
+
+/** Why a deployment of these tasks has failed, if one of them is unhealthy. */
+export function healthFailure(
+  tasks: readonly Pick<Task, "Status" | "DesiredState">[],
+): string | undefined {
+  const isSick = tasks.some(({ Status, DesiredState }) =>
+    DesiredState === "running" && poorHealth(Status) === "unhealthy"
+  );
+  return isSick ? "it runs, but is unhealthy: correct its health check, or disable it" : undefined;
 }

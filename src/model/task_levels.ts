@@ -6,6 +6,8 @@ import { sharesOf } from "./sharing.ts";
 import { readsProxyFolder } from "./proxy_folder.ts";
 import { hasSettings } from "./container_settings.ts";
 import { hasNetworkSettings } from "./endpoint_options.ts";
+import { resumes } from "./task_endings.ts";
+import { keepsUnhealthy } from "./task_health.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 
 type Needs = Pick<Task, "Spec" | "NetworksAttachments">;
@@ -18,7 +20,7 @@ export function taskLevels(tasks: readonly Needs[]): Levels {
     ...(tasks.some(hasNewNetworks) ? { kernel: 2 } : {}),
     ...(specs.some(hasBindSettings) ? { kernel: 2 } : {}),
     ...(specs.some((spec) => clusterImage(spec?.Image ?? "")) ? { images: 1 } : {}),
-    ...(specs.some(hasSettings) ? { kernel: 2 } : {}),
+    ...(specs.some(hasSettings) || specs.some(keepsUnhealthy) ? { kernel: 2 } : {}),
     ...(specs.some(readsProxyFolder) ? { domains: 1 } : {}),
   };
 }
@@ -28,6 +30,6 @@ function hasNewNetworks({ Spec, NetworksAttachments = [] }: Needs): boolean {
 }
 
 /** Whether a manager of 0.1.0 would store the spec and ignore some of its settings. */
-export function hasNewSettings({ TaskTemplate: Spec = {} }: ServiceSpec): boolean {
-  return "kernel" in taskLevels([{ Spec }]);
+export function hasNewSettings(spec: ServiceSpec): boolean {
+  return resumes(spec) || "kernel" in taskLevels([{ Spec: spec.TaskTemplate ?? {} }]);
 }

@@ -130,6 +130,8 @@ Deno.test("the leader's verdict follows the tasks and the update", async () => {
   setTask({ State: "pending", Err: "no suitable node" });
   assert.equal(after(599), undefined);
   assert.equal(after(600)?.Reason, "shop_web: did not converge within 600 s: no suitable node");
+  setTask({ State: "running", Message: "unhealthy" });
+  assert.match(after(10)?.Reason ?? "", /^shop_web: it runs, but is unhealthy/);
   setTask({ State: "running" });
   assert.deepEqual([after(1), after(10)], [undefined, { Result: "converged" }]);
   const UpdateStatus = { State: "rollback_completed", Message: "rollback completed" } as const;

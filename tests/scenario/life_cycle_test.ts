@@ -156,3 +156,21 @@ for (
     assert.deepEqual(runs(), ["x:1 complete", "x:3 running"]);
   });
 }
+
+Deno.test("a plain depends_on waits until the container has started", async () => {
+  const cluster = await deployed(waiting("started"), "compose");
+  cluster.settle();
+  const after = async (State: "starting" | "running") => {
+    cluster.report(cluster.tasks("s_a")[0]!.ID, { State, Message: HEALTH_MESSAGES.starting });
+    await cluster.advance(1_000, () => cluster.settle());
+    return states(cluster, "s_b");
+  };
+  assert.deepEqual([await after("starting"), await after("running")], ["pending", "assigned"]);
+});
+
+Deno.test("a node of 0.1.0, which would end an unhealthy container, gets no such task", async () => {
+  const cluster = await deployed("a: {image: x, scale: 3}", "compose");
+  cluster.addNode("old");
+  cluster.settle();
+  assert.deepEqual(new Set(cluster.tasks().map(({ NodeID }) => NodeID)), new Set(["n1", "n2"]));
+});

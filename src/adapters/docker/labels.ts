@@ -1,3 +1,4 @@
+import { projectLabels } from "../../model/compose_labels.ts";
 import { taskName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 
@@ -20,6 +21,7 @@ export const LABEL = {
 
 export function containerLabels(task: Task): Record<string, string> {
   return {
+    ...projectLabels(task.ServiceAnnotations?.Name ?? "", task.ServiceAnnotations?.Labels),
     ...task.Spec.ContainerSpec?.Labels,
     [LABEL.task]: "",
     [LABEL.taskId]: task.ID,

@@ -9,7 +9,7 @@ import { deploymentResult, stackVersionOf } from "../../model/stack_version.ts";
 import type { Verdict } from "../../model/stack_version.ts";
 import type { Task } from "../../model/task.ts";
 import { failedForGood, finishedTasks } from "../../model/task_endings.ts";
-import { poorHealth } from "../../model/task_health.ts";
+import { healthFailure, poorHealth } from "../../model/task_health.ts";
 import type { View } from "../../model/view.ts";
 import { isDirty } from "./dirty.ts";
 
@@ -35,7 +35,7 @@ export function deploymentVerdict(view: View, kept: Config, nowMs: number): Verd
     if (!service) return { Result: "failed", Reason: `${name}: the service was removed` };
     const all = [...view.tasksOfService(service.ID)];
     const tasks = all.filter((one) => !isDirty(service, one, view.get("node", one.NodeID ?? "")));
-    const failure = failureOf(service, tasks, changed.has(name));
+    const failure = failureOf(service, tasks, changed.has(name)) ?? healthFailure(tasks);
     if (failure === undefined && hasConverged(service, tasks, nowMs)) continue;
     if (failure === undefined && ageMs < TIMEOUT_MS) isOpen = true;
     else {

@@ -7,7 +7,7 @@ import { significant } from "../../model/significant_spec.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
-import { poorHealth } from "../../model/task_health.ts";
+import { keepsUnhealthy, poorHealth } from "../../model/task_health.ts";
 
 /**
  * Returns a sentence that says why a service's tasks must not start yet; undefined if they may.
@@ -73,10 +73,11 @@ function lackOf(view: View, service: Service, condition: Condition): string | un
     const wanted = wantedCompletions(service, tasks);
     return done >= wanted ? undefined : `${done} of ${wanted} completed`;
   }
-  // A task with a health check is `starting` until it is healthy; other tasks are `running` at
-  // once.
-  const least = condition === "service_healthy" ? "running" : "starting";
-  const isSick = ({ Status }: Task) => least === "running" && poorHealth(Status) !== undefined;
+  // By Swarm's rules a task is `starting` until it is healthy. By Compose's it runs from its start.
+  const needsHealth = condition === "service_healthy";
+  const runsAtOnce = keepsUnhealthy(service.Spec.TaskTemplate?.ContainerSpec);
+  const least = needsHealth || runsAtOnce ? "running" : "starting";
+  const isSick = ({ Status }: Task) => needsHealth && poorHealth(Status) !== undefined;
   const met = tasks.filter((task) => !isSick(task)).some(({ Status: { State } }) =>
     State === "complete" || (!isTerminal(State) && compareStates(State, least) >= 0)
   );

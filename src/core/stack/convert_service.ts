@@ -1,3 +1,4 @@
+import { CONTAINER_NAME_LABEL } from "../../model/compose_labels.ts";
 import { createCapabilities } from "../../model/capabilities.ts";
 import { DOMAIN_LABEL } from "../../model/service_domains.ts";
 import { DEVICES_LABEL, PRIVILEGED_LABEL } from "../../model/host_access.ts";
@@ -126,6 +127,11 @@ function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): 
       ...hostAccessLabels(entry),
       ...convertSettings(entry, rulesOf(file)),
       ...unlessSet(entry.labels, UNHEALTHY_LABEL, unhealthyValue(entry, file)),
+      ...unlessSet(
+        entry.labels,
+        CONTAINER_NAME_LABEL,
+        rulesOf(file) === "compose" ? entry.container_name : undefined,
+      ),
       ...networkLabels(entry, file),
       ...bindLabels(entry, file),
       ...entry.labels,

@@ -1,4 +1,4 @@
-import { RULES_LABEL } from "../../model/compose_labels.ts";
+import { followsCompose } from "../../model/compose_labels.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { StackFile } from "./stack_file.ts";
 
@@ -19,5 +19,5 @@ export function rulesEntry(rules: Rules): StackFile["extensions"] {
 
 /** The rules by which a running stack was deployed. */
 export function rulesOfServices(specs: readonly ServiceSpec[]): Rules {
-  return specs.some(({ Labels }) => Labels?.[RULES_LABEL] === "compose") ? "compose" : "swarm";
+  return specs.some(({ Labels }) => followsCompose(Labels)) ? "compose" : "swarm";
 }

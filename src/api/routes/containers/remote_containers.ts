@@ -3,6 +3,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { createExec } from "../../../base/http/exec.ts";
 import type { OpenRequest } from "../../../base/http/exec.ts";
 import { parseJson } from "../../../base/parse_json.ts";
+import { CONTAINER_NAME_LABEL } from "../../../model/compose_labels.ts";
 import { taskName } from "../../../model/task.ts";
 import type { Task } from "../../../model/task.ts";
 import type { View } from "../../../model/view.ts";
@@ -25,7 +26,8 @@ const EXEC_ID = /^[0-9a-f]{64}$/;
 
 /**
  * Finds the task of a container on another node, by the container's id or name. Returns undefined
- * for a local container, and always on a worker, which only knows its own containers.
+ * for a local container, and always on a worker, which only knows its own containers. No engine
+ * knows a `container_name` of a compose file, so that finds a task on any node.
  *
  * The local engine is asked first, for two reasons. Each node reports its own container ids, so
  * another node could falsely claim a local container. And requests for local containers then do not
@@ -38,7 +40,7 @@ export async function findRemoteTask(
   reference: string,
 ): Promise<Task | undefined> {
   const { state, manager, nodeId } = backend.localState();
-  if (state !== "active" || !manager || !mayBeTasks(reference)) return undefined;
+  if (state !== "active" || !manager) return undefined;
   if (!await isUnknownHere(engine, reference)) return undefined;
   let tasks: Task[];
   try {
@@ -57,24 +59,25 @@ export async function findRemoteTask(
   );
 }
 
-/**
- * Whether `reference` could refer to a task's container. It must be an id, or contain a dot as task
- * names do.
- */
-const mayBeTasks = (reference: string) => SHORTEST_ID.test(reference) || reference.includes(".");
+const hasContainerName = ({ Spec, Status, DesiredState }: Task, name: string): boolean =>
+  Spec.ContainerSpec?.Labels?.[CONTAINER_NAME_LABEL] === name && Status.State === "running" &&
+  DesiredState === "running";
 
 function remoteTasks(view: View, reference: string, nodeId: string): Task[] {
   const byId = SHORTEST_ID.test(reference);
   const found: Task[] = [];
+  const named: Task[] = [];
   for (const task of view.all("task")) {
     // Skip standalone containers: a node can report any name for them, so the name cannot be
     // trusted.
-    if (!task.NodeID || task.NodeID === nodeId || task.ServiceID === undefined) continue;
+    if (!task.NodeID || task.ServiceID === undefined) continue;
     const id = task.Status.ContainerStatus?.ContainerID;
     if (!id) continue;
+    if (!byId && hasContainerName(task, reference)) named.push(task);
+    if (task.NodeID === nodeId) continue;
     if (byId ? id.startsWith(reference) : taskName(task) === reference) found.push(task);
   }
-  return found;
+  return found.length > 0 ? found : named;
 }
 
 /** Whether this node's engine answers that it has no such container. */

@@ -87,7 +87,7 @@ Deno.test("requests about a container of this node do not wait for the managers"
   const counted = { ...backend, read } as Backend;
   // `web.1.x` is a local container whose name looks like a task name.
   const named: EngineFetch = (target, init) =>
-    target.includes("web.1.x") ? Promise.resolve(new Response("{}")) : engine(target, init);
+    /web\.1\.x|mine/.test(target) ? Promise.resolve(new Response("{}")) : engine(target, init);
   for (const reference of [HERE, HERE.slice(0, 12), "web.1.x", "mine"]) {
     assert.equal(await findRemoteTask(counted, named, reference), undefined);
   }
