@@ -425,6 +425,10 @@ const LAB: Entries = {
   cut: { summary: "Cut the network between two hosts", load: () => import("./lab/cut.ts") },
   heal: { summary: "Restore the network between hosts", load: () => import("./lab/heal.ts") },
   net: { summary: "Add delay or packet loss to the network", load: () => import("./lab/net.ts") },
+  address: {
+    summary: "Give a host or router another address",
+    load: () => import("./lab/address.ts"),
+  },
   kill: { summary: "Cut the power of a host", load: () => import("./lab/kill.ts") },
   start: { summary: "Start a killed host again", load: () => import("./lab/start.ts") },
   pause: { summary: "Freeze a host", load: () => import("./lab/pause.ts") },

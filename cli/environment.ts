@@ -130,6 +130,11 @@ export interface LabCommands {
     options: { name: string; hosts: readonly string[] } & LabLink,
     output: LabOutput,
   ): Promise<number>;
+  /** Gives a host or a router another address. */
+  labAddress(
+    options: { name: string; machine: string; address: string | undefined },
+    output: LabOutput,
+  ): Promise<number>;
   /** Runs a one-minute demo in which a cluster and its service survive the loss of a host. */
   labDemo(options: { name: string; keep: boolean }, output: LabOutput): Promise<number>;
   /** Prints a link to a host's dashboard. */
@@ -145,6 +150,11 @@ export interface LabUpOptions extends LabLink {
   readonly hosts: number;
   /** Number of managers in the lab's cluster. If absent, no cluster is created. */
   readonly managers?: number;
+  /** NAT routers, each with the hosts behind it. */
+  readonly routers?: readonly {
+    readonly kind: "nat" | "strict-nat" | "one-to-one";
+    readonly hosts: readonly string[];
+  }[];
   /** Serve the dashboard on every agent. */
   readonly ui?: boolean;
   /**

@@ -9,6 +9,9 @@ interface Flags extends LabFlags, LinkFlags {
   readonly managers?: number;
   readonly ui?: boolean;
   readonly engine?: readonly string[];
+  readonly nat?: readonly string[];
+  readonly strictNat?: readonly string[];
+  readonly oneToOne?: readonly string[];
 }
 
 const DEFAULT_HOSTS = 3;
@@ -22,6 +25,12 @@ export const verb: Verb<Flags> = {
       .value("--managers <n>", "Form a cluster with this many managers", parseUint)
       .flag("--ui", "Serve the dashboard on every agent (default; --ui=false turns it off)")
       .list(
+        "--nat <hosts>",
+        "Put these hosts (h2,h3) behind a home router; repeat for more routers",
+      )
+      .list("--strict-nat <hosts>", "Like --nat, with random ports that prevent direct paths")
+      .list("--one-to-one <host>", "Put this host behind 1:1 NAT, as in a cloud")
+      .list(
         "--engine <dir>",
         "Folder with a Docker Engine in bin; several are assigned to hosts in turn",
       );
@@ -29,6 +38,7 @@ export const verb: Verb<Flags> = {
       "fleet lab up",
       "fleet lab up --managers 3",
       "fleet lab up --hosts 5 --managers 3 --loss 2 --name big",
+      "fleet lab up --nat h2 --nat h3",
       "fleet lab up --engine /srv/docker-28",
     );
   },
@@ -41,11 +51,19 @@ export const verb: Verb<Flags> = {
     if (managers !== undefined && (managers < 1 || managers > hosts)) {
       throw new FleetError("invalid", `--managers must be between 1 and ${hosts}, not ${managers}`);
     }
+    const kinds = [["nat", flags.nat], ["strict-nat", flags.strictNat], [
+      "one-to-one",
+      flags.oneToOne,
+    ]] as const;
+    const routers = kinds.flatMap(([kind, lists = []]) =>
+      lists.map((list) => ({ kind, hosts: list.split(",") }))
+    );
     const lab = await env.lab();
     return await lab.labUp({
       name: labName(flags),
       hosts,
       ...linkOf(flags),
+      ...(routers.length > 0 ? { routers } : {}),
       ...(managers === undefined ? {} : { managers }),
       ...(flags.ui === false ? {} : { ui: true }),
       ...(flags.engine ? { engines: flags.engine } : {}),

@@ -209,6 +209,7 @@ export class FakeEnvironment implements CliEnvironment {
       labDown: record("down"),
       labCut: record("cut"),
       labHost: record("host"),
+      labAddress: record("address"),
       labNet: record("net"),
       labDemo: record("demo"),
       labOpen: record("open"),

@@ -32,6 +32,7 @@ export function labCommands(): LabCommands {
     labCut,
     labHost,
     labNet,
+    labAddress,
     labDemo,
     labOpen,
   };
@@ -82,6 +83,7 @@ async function labUp(options: LabUpOptions, output: LabOutput): Promise<number> 
     name,
     hosts,
     ...(options.engines ? { engines: options.engines.map((folder) => resolve(folder)) } : {}),
+    routers: options.routers ?? [],
     ...(options.ui ? { agentArgs: UI_ARGS, files: uiFiles } : {}),
     onProgress: (line) => output.stderr.write(`${line}\n`),
   }, async (lab) => {
@@ -91,7 +93,7 @@ async function labUp(options: LabUpOptions, output: LabOutput): Promise<number> 
   output.stdout.write(
     `Lab ${lab.name} is up: ${
       lab.hosts.map((host) => `${host.name} (${host.address})`).join(", ")
-    }\n` +
+    }\n` + routerLines(lab) +
       (managers === undefined
         ? ""
         : `They are a cluster with ${managers} manager${managers === 1 ? "" : "s"}.\n`) +
@@ -118,6 +120,7 @@ async function labStatus({ name }: { name: string }, output: LabOutput): Promise
   for (const row of rows) {
     output.stdout.write(row.map((cell, i) => cell.padEnd(widths[i]!)).join("   ").trimEnd() + "\n");
   }
+  output.stdout.write(routerLines(lab));
   for (const [a = "", b] of await lab.cuts()) {
     const what = b === undefined
       ? `${a} is off the network`
@@ -127,6 +130,21 @@ async function labStatus({ name }: { name: string }, output: LabOutput): Promise
     );
     output.stdout.write(`${what}: ${heal}\n`);
   }
+  return 0;
+}
+
+function routerLines({ routers }: Lab): string {
+  return routers.map(({ name, address, layout }) =>
+    `Behind router ${name} (${address}, ${layout.kind}): ${layout.hosts.join(", ")}\n`
+  ).join("");
+}
+
+async function labAddress(
+  { name, machine, address }: { name: string; machine: string; address: string | undefined },
+  output: LabOutput,
+): Promise<number> {
+  const changed = await Lab.open(name).changeAddress(machine, address);
+  output.stdout.write(`${machine} has the address ${changed}.\n`);
   return 0;
 }
 

@@ -28,13 +28,15 @@ const nothingYet = () => "";
 /** Joins all hosts into one cluster; the first `managers` of them become managers. */
 export async function formCluster(lab: Lab, managers: number): Promise<void> {
   const [first, ...others] = lab.hosts;
-  await wordsOf(lab, first!.name, ["init", "--advertise-addr", first!.address]);
+  const router = lab.routerOf(first!.name);
+  const address = (router?.layout.kind === "one-to-one" ? router : first!).address;
+  await wordsOf(lab, first!.name, ["init", "--advertise-addr", address]);
   const token = async (role: string) =>
     (await wordsOf(lab, first!.name, ["join-token", "-q", role])).trim();
   const tokens = { manager: await token("manager"), worker: await token("worker") };
   for (const [i, host] of others.entries()) {
     const role = i + 1 < managers ? "manager" : "worker";
-    await wordsOf(lab, host.name, ["join", "--token", tokens[role], `${first!.address}:2377`]);
+    await wordsOf(lab, host.name, ["join", "--token", tokens[role], `${address}:2377`]);
   }
   await until("all nodes ready", async () => {
     const list = ["node", "ls", "--format", "{{.Status}}"];

@@ -2,6 +2,7 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { readLines } from "../../base/lines.ts";
 import { SERVICE_ENVIRONMENT, SERVICE_UMASK_TEXT } from "../../base/service_settings.ts";
 import { encodeHead } from "../../base/http/request.ts";
+import { textOrEmpty } from "../host/maybe_file.ts";
 import { BOOT_SCRIPT, bootArgv, engineConfig, hostEnvironment, ownExecutable } from "./boot.ts";
 import { nameFlag } from "./layout.ts";
 import type { HostLayout, LabLayout } from "./layout.ts";
@@ -16,7 +17,7 @@ import {
 } from "./leftovers.ts";
 import { capture, hasInEnvironment, isAlive, must, signalPid, until } from "./process.ts";
 import type { CaptureOptions, Output } from "./process.ts";
-import { plugIn, setPort } from "./switch.ts";
+import { plugIn, replaceAddress, setPort } from "./switch.ts";
 
 /** The programs that a lab manages on a host. */
 export type Daemon = "dockerd" | "agent";
@@ -77,7 +78,14 @@ export class LabHost {
   }
 
   get address(): string {
-    return this.layout.address;
+    return textOrEmpty(`${this.layout.folder}/address`) || this.layout.address;
+  }
+
+  /** Gives the host another address. A host that is off gets it when it boots. */
+  async setAddress(address: string): Promise<void> {
+    const { folder, namespace, lan } = this.layout;
+    if (this.isUp()) await replaceAddress(namespace, address, (lan ?? this.#lab).gateway);
+    await Deno.writeTextFile(`${folder}/address`, address);
   }
 
   /**
@@ -97,7 +105,7 @@ export class LabHost {
   async boot(signal?: AbortSignal): Promise<void> {
     const { folder, name } = this.layout;
     await Deno.mkdir(folder, { recursive: true, mode: 0o711 });
-    await plugIn(this.#lab, this.layout);
+    await plugIn(this.#lab, { ...this.layout, address: this.address });
     await Deno.writeTextFile(`${folder}/boot.sh`, BOOT_SCRIPT);
     signal?.throwIfAborted();
     const [command, ...args] = bootArgv(this.layout, this.#hosts);

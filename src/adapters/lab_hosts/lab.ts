@@ -17,7 +17,10 @@ import { anythingLeft, removeEverything } from "./leftovers.ts";
 import { requireRoot, requireTools } from "./requirements.ts";
 import { claim, labNames, readState, withLab } from "./state.ts";
 import type { LabState } from "./state.ts";
-import { createSwitch, cuts, impair, separate } from "./switch.ts";
+import { LabRouter } from "./router.ts";
+import { closeUplink, createSwitch, cuts, impair, separate } from "./switch.ts";
+import { checkRouters, nextAddress, placeHost, routerLayout } from "./topology.ts";
+import type { RouterSpec } from "./topology.ts";
 
 /**
  * A short timeout, so that `up` fails instead of waiting while another process creates the same
@@ -47,6 +50,8 @@ export interface LabOptions {
    * hosts round-robin. Default: `FLEET_LAB_ENGINE`.
    */
   readonly engines?: readonly string[];
+  /** The routers `r1`, `r2` …, each with the hosts behind it. */
+  readonly routers?: readonly RouterSpec[];
   readonly onProgress?: (line: string) => void;
   /** Aborting this signal cancels the creation of the lab and removes everything created so far. */
   readonly signal?: AbortSignal;
@@ -59,14 +64,17 @@ export interface LabOptions {
 export class Lab {
   readonly layout: LabLayout;
   readonly hosts: readonly LabHost[];
+  readonly routers: readonly LabRouter[];
   readonly binary: readonly string[];
 
   private constructor(name: string, state: LabState) {
     this.layout = labLayout(name, state.slot);
     this.binary = state.binary;
+    const routers = (state.routers ?? []).map((spec, i) => routerLayout(this.layout, spec, i + 1));
+    this.routers = routers.map((layout) => new LabRouter(this.layout, layout));
     const layouts = Array.from(
       { length: state.hosts },
-      (_, i) => hostLayout(this.layout, state.slot, i + 1, state.engines),
+      (_, i) => placeHost(hostLayout(this.layout, state.slot, i + 1, state.engines), routers),
     );
     const agent = { binary: state.binary, args: state.agentArgs };
     this.hosts = layouts.map((layout) => new LabHost(this.layout, layout, layouts, agent));
@@ -90,6 +98,28 @@ export class Lab {
     return found;
   }
 
+  routerOf(host: string): LabRouter | undefined {
+    return this.routers.find(({ layout }) => layout.hosts.includes(host));
+  }
+
+  /** The address that others see of a host: its router's, or its own. */
+  publicAddress(host: string): string {
+    return (this.routerOf(host) ?? this.host(host)).address;
+  }
+
+  /**
+   * Gives a host or a router another address in its subnet, and returns it.
+   * @throws FleetError not-found, invalid
+   */
+  async changeAddress(name: string, wanted?: string): Promise<string> {
+    const machine = this.routers.find((router) => router.name === name) ?? this.host(name);
+    const taken = [...this.hosts, ...this.routers].map(({ address }) => address);
+    const address = nextAddress(machine.address, taken, wanted);
+    await machine.setAddress(address);
+    await this.routerOf(name)?.maybeForwardTo(address);
+    return address;
+  }
+
   /** Creates a lab. On failure, removes everything created so far. @throws FleetError */
   static async up(options: LabOptions): Promise<Lab> {
     const { name, hosts } = options;
@@ -98,6 +128,7 @@ export class Lab {
     if (!Number.isInteger(hosts) || hosts < 1 || hosts > MAX_HOSTS) {
       throw new FleetError("invalid", `a lab has 1 to ${MAX_HOSTS} hosts, not ${hosts}`);
     }
+    checkRouters(options.routers ?? [], hosts);
     const engines = options.engines ?? defaultEngines();
     for (const engine of engines) await checkEngine(engine);
     requireTools();
@@ -151,6 +182,12 @@ export class Lab {
   /** Drops all frames between two hosts in both directions, without an error on either side. */
   async cut(a: string, b: string): Promise<void> {
     if (a === b) throw new FleetError("invalid", `${a} is the same host twice: name two hosts`);
+    if (this.routerOf(a) !== this.routerOf(b)) {
+      throw new FleetError(
+        "invalid",
+        `a router is between ${a} and ${b}: name one host to cut its cable`,
+      );
+    }
     await separate(this.layout, [this.host(a).layout, this.host(b).layout], true);
   }
 
@@ -184,10 +221,15 @@ export class Lab {
       options;
     const state = await claim(
       name,
-      { hosts, binary, agentArgs, engines },
+      { hosts, binary, agentArgs, engines, routers: options.routers ?? [] },
       ({ slot }) => createSwitch(labLayout(name, slot)),
     );
     const lab = new Lab(name, state);
+    if (lab.routers.length > 0) await closeUplink(lab.layout);
+    for (const router of lab.routers) {
+      await router.create();
+      await router.maybeForwardTo(lab.host(router.layout.hosts[0] ?? "").address);
+    }
     if (binary.length > 0) await writeFleetCommand(lab.layout, binary);
     const files = await options.files?.(lab.hosts.map(({ address }) => address)) ?? {};
     for (const [file, text] of Object.entries(files)) {

@@ -26,7 +26,10 @@ export interface HostLayout {
   readonly namespace: string;
   /** The switch's end of the veth pair to this host; the host's end is `eth0`. */
   readonly port: string;
+  /** The first address; `LabHost.address` is the current one. */
   readonly address: string;
+  /** For a host behind a router: the bridge of its LAN at the switch, and the router's address. */
+  readonly lan?: { readonly bridge: string; readonly gateway: string };
   readonly engineSocket: string;
   readonly fleetSocket: string;
   readonly dataDir: string;

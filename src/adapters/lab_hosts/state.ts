@@ -2,6 +2,7 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { labFolder, MAX_SLOT, nameFlag, stateFolder, uplinkName } from "./layout.ts";
 import { withFileLock } from "./lock.ts";
 import { must } from "./process.ts";
+import type { RouterSpec } from "./topology.ts";
 
 /** The properties of a lab that cannot be derived from its name, stored in `lab.json`. */
 export interface LabState {
@@ -17,6 +18,7 @@ export interface LabState {
    * machine's own engine.
    */
   readonly engines?: readonly string[];
+  readonly routers?: readonly RouterSpec[];
 }
 
 /**

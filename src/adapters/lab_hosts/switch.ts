@@ -18,7 +18,7 @@ export async function createSwitch(lab: LabLayout): Promise<void> {
   ]);
   await batch(
     ["link add br0 type bridge", "link set br0 up", "link set uplink master br0 up"],
-    lab,
+    switchNamespace,
   );
 }
 
@@ -28,13 +28,42 @@ export async function plugIn(lab: LabLayout, host: HostLayout): Promise<void> {
     `netns add ${host.namespace}`,
     `link add eth0 netns ${host.namespace} type veth peer name ${host.port} netns ${lab.switchNamespace}`,
   ]);
-  await batch([`link set ${host.port} master br0 up`], lab);
+  await batch(
+    [`link set ${host.port} master ${host.lan?.bridge ?? "br0"} up`],
+    lab.switchNamespace,
+  );
   await batch([
     "link set lo up",
     `addr add ${host.address}/24 dev eth0`,
     "link set eth0 up",
-    `route add default via ${lab.gateway}`,
-  ], { switchNamespace: host.namespace });
+    `route add default via ${(host.lan ?? lab).gateway}`,
+  ], host.namespace);
+}
+
+/** Replaces the IPv4 address of `eth0` in a namespace, as a DHCP client does. */
+export async function replaceAddress(
+  namespace: string,
+  address: string,
+  gateway: string,
+): Promise<void> {
+  await must(["ip", "-n", namespace, "-4", "addr", "flush", "dev", "eth0"]);
+  await batch(
+    [`addr add ${address}/24 dev eth0`, `route replace default via ${gateway}`],
+    namespace,
+  );
+}
+
+/** Drops packets to other subnets, so that those for a lab's LAN never reach a real one. */
+export async function closeUplink(lab: LabLayout): Promise<void> {
+  await must(["nsenter", `--net=/run/netns/${lab.switchNamespace}`, "nft", "-f", "-"], {
+    stdin: `table bridge closed {
+  chain forward {
+    type filter hook forward priority 0;
+    oifname uplink ip daddr != ${lab.subnet} drop
+  }
+}
+`,
+  });
 }
 
 /**
@@ -46,7 +75,7 @@ export async function setPort(
   host: HostLayout,
   state: "up" | "down",
 ): Promise<void> {
-  await batch([`link set ${host.port} ${state}`], lab);
+  await batch([`link set ${host.port} ${state}`], lab.switchNamespace);
 }
 
 /**
@@ -125,10 +154,11 @@ export async function impair(
   });
 }
 
-async function batch(
+/** Runs commands of `ip`, in the network namespace `inside` or on the machine. */
+export async function batch(
   lines: readonly string[],
-  inside?: Pick<LabLayout, "switchNamespace">,
+  inside?: string,
 ): Promise<void> {
-  const where = inside ? ["-n", inside.switchNamespace] : [];
+  const where = inside ? ["-n", inside] : [];
   await must(["ip", ...where, "-batch", "-"], { stdin: `${lines.join("\n")}\n` });
 }

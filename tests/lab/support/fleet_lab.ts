@@ -2,6 +2,7 @@ import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
 import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
 import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import type { RouterSpec } from "../../../src/adapters/lab_hosts/topology.ts";
 import { testEngines } from "../../../scripts/fetch_engine.ts";
 import { fromRoot } from "../../../scripts/run.ts";
 import { until } from "../../support/until.ts";
@@ -51,6 +52,7 @@ export class FleetLab {
     name: string,
     hosts: number,
     options: {
+      routers?: readonly RouterSpec[];
       agentArgs?: string[];
       engineSettings?: Record<string, unknown>;
       /** Default: Engine 28. An empty list means the engine that the machine has installed. */
@@ -99,13 +101,14 @@ export class FleetLab {
    * Creates a cluster on the first host, and lets the other hosts join it. The first `managers`
    * hosts become managers (default: 1), the others workers.
    */
-  async form(options: { managers?: number } = {}): Promise<void> {
+  async form(options: { managers?: number; initArgs?: readonly string[] } = {}): Promise<void> {
     const [first, ...others] = this.lab.hosts;
-    await this.fleet(first!.name, "init", "--advertise-addr", first!.address);
+    const address = this.lab.publicAddress(first!.name);
+    await this.fleet(first!.name, "init", "--advertise-addr", address, ...options.initArgs ?? []);
     for (const [i, host] of others.entries()) {
       const role = i + 1 < (options.managers ?? 1) ? "manager" : "worker";
       const token = (await this.fleet(first!.name, "join-token", "-q", role)).trim();
-      await this.fleet(host.name, "join", "--token", token, `${first!.address}:2377`);
+      await this.fleet(host.name, "join", "--token", token, `${address}:2377`);
     }
     await until("all nodes ready", async () => {
       const states = (await this.fleet(first!.name, "node", "ls", "--format", "{{.Status}}"))
