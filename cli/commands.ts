@@ -345,6 +345,15 @@ const MACHINE: Entries = {
   },
 };
 
+const UI: Entries = {
+  enable: {
+    summary: "Serve the dashboard on all managers, over HTTPS",
+    load: () => import("./ui/enable.ts"),
+  },
+  status: { summary: "Show where the dashboard is served", load: () => import("./ui/status.ts") },
+  disable: { summary: "Stop serving the dashboard", load: () => import("./ui/disable.ts") },
+};
+
 const TASK: Entries = {
   inspect: { summary: "Show tasks in detail", load: () => import("./task/inspect.ts") },
 };
@@ -444,7 +453,11 @@ export const COMMANDS: Entries = {
   info: { summary: "Show this node and its cluster", load: () => import("./info.ts") },
   events: { summary: "Show events as they happen", load: () => import("./events.ts") },
   audit: { summary: "Show who changed what", load: () => import("./audit.ts") },
-  ui: { summary: "Print a link to the dashboard", load: () => import("./ui.ts") },
+  ui: {
+    summary: "Print a link to the dashboard, or turn it on",
+    load: () => import("./ui/link.ts"),
+    verbs: UI,
+  },
   ...EVERYDAY,
   node: { summary: "Manage nodes", verbs: NODE },
   service: { summary: "Manage services", verbs: SERVICE },

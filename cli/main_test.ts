@@ -7,9 +7,12 @@ import { assertGolden, OWN_GOLDEN } from "./testing/golden.ts";
 import type { Entry } from "./verb.ts";
 
 function paths(entries: Readonly<Record<string, Entry>>, before: string[] = []): string[][] {
-  return Object.entries(entries).flatMap(([name, entry]) =>
-    entry.verbs ? paths(entry.verbs, [...before, name]) : [[...before, name]]
-  );
+  return Object.entries(entries).flatMap((
+    [name, entry],
+  ) => [
+    ...(entry.load ? [[...before, name]] : []),
+    ...paths(entry.verbs ?? {}, [...before, name]),
+  ]);
 }
 
 Deno.test("every verb has help with an example, and no two flags of one name", async () => {

@@ -118,12 +118,16 @@ function addEntries(
     const command = parent.command(name, { hidden: entry.hidden ?? false }) as FleetCommand;
     command.summary(entry.summary).description(`${entry.summary}.`).helpCommand(false);
     if (entry.aliases) command.aliases([...entry.aliases]);
-    if (entry.verbs) command.usage("COMMAND");
+    if (entry.verbs) command.usage(entry.load ? "[options] [COMMAND]" : "COMMAND");
   }
   parent.hook("preSubcommand", async (_parent, chosen) => {
     const command = chosen as FleetCommand;
     const entry = entries[command.name()];
-    if (entry?.verbs) return addEntries(command, entry.verbs, run);
+    // A verb would ignore the flags of its group: `ui --read-only enable`.
+    if (parent.parent && Object.keys(parent.opts()).length > 0) {
+      parent.error(`error: flags must come after the verb: ${commandPath(command)} …`);
+    }
+    if (entry?.verbs) addEntries(command, entry.verbs, run);
     const loaded = await entry?.load?.();
     if (!loaded) return;
     const path = commandPath(command);

@@ -31,7 +31,7 @@ export interface Verb<Options extends object = Record<never, never>> {
   run(context: VerbContext, args: readonly string[], options: Options): Promise<number | void>;
 }
 
-/** An entry in the command table: a verb, or a group of verbs such as `stack`. */
+/** An entry in the command table: a verb, a group of verbs such as `stack`, or both (`ui`). */
 export interface Entry {
   readonly summary: string;
   readonly aliases?: readonly string[];

@@ -74,7 +74,8 @@ async function candidatesFor(
     else {
       const entry = entryOf(entries, word);
       if (!entry) return { candidates: [] };
-      if (entry.verbs) entries = entry.verbs;
+      const isOwnFlag = entry.load && (before[i + 1] ?? typed).startsWith("-");
+      if (entry.verbs && !isOwnFlag) entries = entry.verbs;
       else return await insideVerb(entry, before.slice(i + 1), typed, env, chosen);
     }
   }

@@ -46,8 +46,8 @@ export async function everyPage(
       manPage({
         path,
         summary: entry.summary,
-        usage: entry.verbs ? "COMMAND" : command.usage(),
-        after: entry.verbs ? (path === "fleet" ? EXIT_CODES_HELP : "") : helpAfter(command),
+        usage: entry.load ? command.usage() : "COMMAND",
+        after: entry.load ? helpAfter(command) : path === "fleet" ? EXIT_CODES_HELP : "",
         children: children.map(([name, { summary }]) => ({ name, summary })),
         version,
         ...(entry.load ? { command } : {}),

@@ -87,6 +87,8 @@ export const verb: Verb<Flags> = {
       "To add a manager to this swarm, run 'fleet join-token manager' and follow the instructions.",
     );
     context.print("");
+    // Standard output stays as Docker's, for scripts.
+    context.warn("To manage this cluster in a browser, run 'fleet ui enable'.");
     if (!autolock) return;
     const { UnlockKey } = await client.get<{ UnlockKey: string }>("/swarm/unlockkey");
     env.stdout.write(unlockInstructions(UnlockKey));

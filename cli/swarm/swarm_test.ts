@@ -6,6 +6,8 @@ import { rotatedConfig } from "./ca.ts";
 import { rotationLines } from "./ca_progress.ts";
 import { changedSettings, parseExternalCa } from "./settings.ts";
 
+const HINT = "To manage this cluster in a browser, run 'fleet ui enable'.\n";
+
 Deno.test("init starts an agent when none answers, and prints its process id and log file", async () => {
   const folder = await Deno.makeTempDir({ prefix: "fleet-cli-" });
   const path = `${folder}/fleet.sock`;
@@ -22,7 +24,8 @@ Deno.test("init starts an agent when none answers, and prints its process id and
     ]);
     assert.equal(
       err,
-      "No agent was running: started one in the background (pid 4242, log /srv/fleet/agent.log).\n",
+      "No agent was running: started one in the background (pid 4242, log /srv/fleet/agent.log).\n" +
+        HINT,
     );
     assert.match(out, /^Swarm initialized: current node \(n1a+1\) is now a manager\./);
   } finally {
@@ -37,7 +40,7 @@ Deno.test("an agent that does not start is reported with its log file", async ()
   assert.match(err, /did not answer within 15 s; its log is \/var\/lib\/fleet\/agent\.log/);
   await using agent = new FakeAgent(answerFixture);
   const there = await runFleet(["init"], { host: agent.host });
-  assert.deepEqual([there.code, there.err, there.env.agents.length], [0, "", 0]);
+  assert.deepEqual([there.code, there.err, there.env.agents.length], [0, HINT, 0]);
 });
 
 Deno.test("for a machine without an agent that is reached over SSH, no agent starts on this one", async () => {

@@ -207,6 +207,12 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   "DELETE /fleet/sign-on": {},
   "POST /fleet/policy": {},
   "POST /fleet/network-keys/rotate": {},
+  "POST /fleet/ui": {},
+  "DELETE /fleet/ui": {},
+  "GET /fleet/ui": {
+    Enabled: true,
+    Managers: [{ Name: "h1", URL: "https://10.0.0.1:2380", Fingerprint: "AB:CD" }],
+  },
   "POST /fleet/ui/links": { URL: "http://127.0.0.1:2380/#link=once", SecondsLeft: 300 },
   "POST /fleet/backup/inspect": FACTS,
   "POST /fleet/backup/restore": FACTS,

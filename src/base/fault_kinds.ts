@@ -127,6 +127,11 @@ export const FAULT_KINDS = {
     sentence: "its settings or certificates were not reloaded",
     wayOut: "correct what journalctl -u fleet names, then: systemctl reload fleet",
   },
+  "dashboard-unserved": {
+    ...LASTING,
+    sentence: "it cannot serve the dashboard",
+    wayOut: "free the port, or choose another one: fleet ui enable --port",
+  },
   "unit-outdated": {
     ...LASTING,
     sentence: "its systemd unit forbids restoring volumes",

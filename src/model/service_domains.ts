@@ -7,6 +7,7 @@ import { isTraefikLabel, traefikDomains } from "./traefik_labels.ts";
 import { clusterOf } from "./view.ts";
 import type { View } from "./view.ts";
 import { ownLabel } from "./own_labels.ts";
+import { dashboardOf } from "./dashboard.ts";
 
 /**
  * Service label with one or more domains, separated by spaces. In the entry
@@ -78,6 +79,11 @@ export function freeDomains(
   });
   const taken: string[] = [];
   const free = domains.filter((domain) => {
+    // Even under a path, a service would share the dashboard's origin and could read its sessions.
+    if (domain.Host === dashboardOf(view)?.Domain) {
+      taken.push(`${domain.Host} leads to the dashboard already (fleet ui enable)`);
+      return false;
+    }
     const other = ownerOf(view, domain, id);
     if (other) taken.push(`${domainName(domain)} leads to service ${other.Spec.Name} already`);
     return !other;

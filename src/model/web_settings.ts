@@ -1,5 +1,9 @@
-import { list, obj, opt, str } from "./json.ts";
+import { int, list, map, obj, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
+
+/** A manager's certificate for the dashboard, signed with `RootKey`. */
+const DashboardCertificate = obj({ Names: list(str), Chain: str, Key: str, RenewAt: str });
+export type DashboardCertificate = Infer<typeof DashboardCertificate>;
 
 /** Settings and keys for the cluster's domains. */
 export const WebSettings = obj({
@@ -20,6 +24,13 @@ export const WebSettings = obj({
   Config: opt(str),
   /** Addresses and subnets of proxies in front of the cluster, whose `X-Forwarded-…` headers count. */
   TrustedProxies: opt(list(str)),
+  /** Present while all managers serve the dashboard. */
+  Dashboard: opt(obj({
+    Port: int,
+    Domain: opt(str),
+    /** Internal: by the manager's id. */
+    Certificates: opt(map(DashboardCertificate)),
+  })),
   /** Internal: ACME accounts, each with the directory URL of its certificate authority. */
   Accounts: opt(
     list(

@@ -41,6 +41,7 @@ import type { OwnAnswers } from "../roles/exchange/node.ts";
 import { fleetRoutes } from "../api/routes/fleet_routes.ts";
 import { FEATURES } from "./features.ts";
 import { assert } from "../base/assert.ts";
+import { ClusterUi } from "./cluster_ui.ts";
 
 /**
  * The time limit for shutting down. After this time, the process exits even if some components are
@@ -105,7 +106,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   assert(logins && routeParts, "the feature accounts is missing");
   const api = apiByUser(node, engine, {
     ...routeParts,
-    uiLinks: () => ui?.links,
+    uiLinks: () => clusterUi.links ?? ui?.links,
     networks: () => local.networks?.state(),
     meter: figures.meter,
     tracer: local.tracer,
@@ -117,10 +118,16 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     overlaySupport: () => local.support,
     imageSupport: features.ports.imageSupport,
     networks: () => local.networks?.state(),
-    uiLinks: () => ui?.links,
+    uiLinks: () => clusterUi.links ?? ui?.links,
   });
-  const calls = answering([ownCalls, ...features.nodeCalls]);
   const ui = await startUi(options, node, api, logins);
+  const clusterUi: ClusterUi = new ClusterUi({
+    ...{ backend: node, logger, clock: realClock },
+    open: async () => (await import("./ui.ts")).openUi({ backend: node, api, logins }, true),
+    view: () => node.running?.manager?.store,
+    ownUrl: ui?.url,
+  });
+  const calls = answering([ownCalls, clusterUi.calls, ...features.nodeCalls]);
   const metrics = figures.serve(node);
   const dialEngine = () => engine.dial();
   const askEngine: EngineFetch = (target, init) => engine.raw(target, init);
@@ -178,6 +185,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   Deno.addSignalListener("SIGHUP", () => void reload(options, reloads, logger, serviceManager));
   await features.start();
   await node.start();
+  await clusterUi.sync();
   day.start();
   const stopReleasing = releaseSpareMemory(realClock);
   const endTrial = beginTrial(upgrader, node, logger, () => stopped.resolve(1));
@@ -191,6 +199,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   const hard = setTimeout(() => Deno.exit(code), STOP_TIMEOUT_MS);
   await features.close();
   await ui?.close();
+  await clusterUi.close();
   await metrics?.close();
   await node.stop();
   server.close();

@@ -11,7 +11,7 @@ import { FEATURES } from "./features.ts";
 import type { UiLinks } from "../api/routes/parts.ts";
 import type { OpenLogins } from "../api/ui/logins.ts";
 
-export interface ServeUiOptions {
+export interface ServeUiOptions extends UiParts {
   readonly address: string;
   /**
    * Paths of the TLS certificate and key (PEM). Without them, the dashboard can only be served to
@@ -19,6 +19,9 @@ export interface ServeUiOptions {
    */
   readonly certFile?: string;
   readonly keyFile?: string;
+}
+
+interface UiParts {
   readonly backend: Backend;
   readonly api: (user: string, person?: Person) => (request: Request) => Promise<Response>;
   readonly logins: OpenLogins;
@@ -43,21 +46,7 @@ export async function serveUi(options: ServeUiOptions): Promise<RunningUi> {
       `--ui-addr ${address}: other machines are served with a certificate only: give --ui-cert and --ui-key, or serve 127.0.0.1 and reach it with ssh -L`,
     );
   }
-  const assets = await loadUiAssets();
-  const sessions = new UiSessions(realClock, realRandom);
-  const ui = createUi({
-    features: FEATURES,
-    backend,
-    sessions,
-    clock: realClock,
-    random: realRandom,
-    secure: tls !== undefined,
-    asset: (path) => assets.get(path),
-    api: options.api,
-    logins: options.logins,
-    readerOf: composeReaderOf,
-    upgrade: (request, { protocol }) => Deno.upgradeWebSocket(request, { protocol }),
-  });
+  const { sessions, ...ui } = await openUi(options, tls !== undefined);
   const server = serveHttp({
     flag: "--ui-addr",
     address,
@@ -82,6 +71,26 @@ export async function serveUi(options: ServeUiOptions): Promise<RunningUi> {
       await server.close();
     },
   };
+}
+
+/** The dashboard without a listener. */
+export async function openUi(options: UiParts, secure: boolean) {
+  const assets = await loadUiAssets();
+  const sessions = new UiSessions(realClock, realRandom);
+  const ui = createUi({
+    features: FEATURES,
+    backend: options.backend,
+    sessions,
+    clock: realClock,
+    random: realRandom,
+    secure,
+    asset: (path) => assets.get(path),
+    api: options.api,
+    logins: options.logins,
+    readerOf: composeReaderOf,
+    upgrade: (request, { protocol }) => Deno.upgradeWebSocket(request, { protocol }),
+  });
+  return { ...ui, sessions };
 }
 
 async function readTls({ certFile, keyFile }: ServeUiOptions) {

@@ -23,7 +23,7 @@ export async function loadUiAssets(): Promise<ReadonlyMap<string, UiAsset>> {
   }
   throw new FleetError(
     "unimplemented",
-    "--ui-addr: this program was built without the dashboard; build it with deno task compile",
+    "this program was built without the dashboard; build it with deno task compile",
   );
 }
 

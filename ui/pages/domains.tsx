@@ -62,7 +62,10 @@ function List({ domains }: { readonly domains: readonly ListedDomain[] }) {
             <td>
               <Name of={name} />
             </td>
-            <td>{To ?? <a href={`#/service/${ServiceID}`}>{Service}:{Port}</a>}</td>
+            <td>
+              {To ??
+                (ServiceID ? <a href={`#/service/${ServiceID}`}>{Service}:{Port}</a> : Service)}
+            </td>
             <td>{Signer && `${SIGNERS[Signer]}, until ${Until.slice(0, 10)}`}</td>
             <td>{Problem && <span class="wrong">{Problem}</span>}</td>
             <td class="actions">

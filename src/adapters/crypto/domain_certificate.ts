@@ -22,9 +22,12 @@ import {
   signCertificate,
   spkiOf,
 } from "./x509.ts";
+import { parseRange } from "../../base/address_range.ts";
+import { isIPv4 } from "../../base/addresses.ts";
 
 /** The tag of the type dNSName in GeneralName (RFC 5280, 4.2.1.6). */
 const DNS_NAME = 2;
+const IP_ADDRESS = 7;
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 const EXTENSION_REQUEST = "1.2.840.113549.1.9.14";
 const DAY_MS = 86_400_000;
@@ -57,11 +60,12 @@ export function createWebRoot(nowMs: number): WebRoot {
   return { cert, key: keyPem };
 }
 
-/** Creates a key and a certificate for a host, signed by the cluster's own CA. */
+/** Creates a key and a certificate for a name or address, signed by the cluster's own CA. */
 export function signHost(
   root: WebRoot,
   host: string,
   nowMs: number,
+  aliases: readonly string[] = [],
 ): { chain: string; key: string; untilMs: number } {
   const issuer = parseCertificates(root.cert)[0]!;
   const { keyPem, publicKeyDer } = newKey();
@@ -78,7 +82,7 @@ export function signHost(
       // digitalSignature
       extension(KEY_USAGE, true, bits("\x80", 7)),
       extension(EXTENDED_KEY_USAGE, false, sequence(oid(SERVER_AUTH))),
-      alternativeName(host),
+      alternativeName(host, ...aliases),
     ],
   }, parsePrivateKey(root.key, "the key of the cluster's web authority"));
   return { chain, key: keyPem, untilMs };
@@ -93,8 +97,18 @@ export function requestHost(host: string): { readonly key: string; readonly csr:
   return { key: keyPem, csr: unpemAll("CERTIFICATE REQUEST", pem)[0]! };
 }
 
-const alternativeName = (host: string): Asn1 =>
-  extension(ALTERNATIVE_NAMES, false, sequence(context(DNS_NAME, false, host)));
+const alternativeName = (...hosts: string[]): Asn1 =>
+  extension(ALTERNATIVE_NAMES, false, sequence(...hosts.map(generalName)));
+
+function generalName(host: string): Asn1 {
+  const address = parseRange(`${host}/${isIPv4(host) ? 32 : 128}`);
+  if (!address) return context(DNS_NAME, false, host);
+  const hex = address.prefix.toString(16).padStart(address.width / 4, "0");
+  return context(IP_ADDRESS, false, String.fromCharCode(...Uint8Array.fromHex(hex)));
+}
+
+/** The SHA-256 fingerprint of a chain's first certificate, as browsers show it. */
+export const fingerprintOf = (chain: string): string => parseCertificates(chain)[0]!.fingerprint256;
 
 /**
  * A common name is limited to 64 characters, so a longer host name appears only in the

@@ -5,6 +5,7 @@ import { nodeName } from "../../model/node.ts";
 import type { Backend } from "../backend.ts";
 import { answerOfNode } from "../node_answer.ts";
 import type { Continued, UiRole } from "./sessions.ts";
+import { FleetError } from "../../base/errors.ts";
 
 /** Another manager's dashboard. `url` is either a login link or the dashboard's plain address. */
 export interface OtherDashboard {
@@ -79,10 +80,8 @@ export class OtherDashboards {
     const fields = Object.entries(login ?? {}).map(([name, value]) => [name, String(value)]);
     const query = new URLSearchParams(fields).toString();
     const answers = await Promise.allSettled(others.map(async ({ id, name }) => {
-      const within = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
-      const request = { taskId: "", nodeId: id, path: `dashboard${query && `?${query}`}` };
-      const answer = await answerOfNode(this.#backend, request, within);
-      const { URL: url } = parseJson(await textOf(answer, MAX_ANSWER_BYTES)) as { URL?: unknown };
+      const path = `dashboard${query && `?${query}`}`;
+      const { URL: url } = await askDashboard<{ URL?: unknown }>(this.#backend, id, path, signal);
       return { name, url: webAddress(url) };
     }));
     // Leave out managers without a dashboard, and managers of older versions: both refuse the
@@ -117,4 +116,21 @@ export class OtherDashboards {
 function webAddress(text: unknown): string {
   const url = URL.parse(String(text));
   return url && (url.protocol === "https:" || url.protocol === "http:") ? url.href : "";
+}
+
+/** Sends a node call about the dashboard to a manager. @throws FleetError */
+export async function askDashboard<T>(
+  backend: Backend,
+  nodeId: string,
+  path: string,
+  signal: AbortSignal,
+): Promise<T> {
+  const within = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
+  const answer = nodeId === backend.localState().nodeId
+    ? await backend.answerSelf(path, within)
+    : await answerOfNode(backend, { taskId: "", nodeId, path }, within);
+  if (answer.status !== 200) {
+    throw new FleetError("unavailable", await textOf(answer, MAX_ANSWER_BYTES));
+  }
+  return parseJson(await textOf(answer, MAX_ANSWER_BYTES)) as T;
 }

@@ -6,6 +6,7 @@ import { bodyText } from "./body.ts";
 import { cookiesOf, endedCookie, isSameOrigin, pageSecretOf, sessionCookie } from "./security.ts";
 import type { UiSession } from "./sessions.ts";
 import type { LoginParts, Logins, Origin } from "./logins.ts";
+import { linkFetcher } from "./shared_links.ts";
 
 export interface Variables {
   Variables: {
@@ -45,6 +46,7 @@ const COOKIE_ALONE =
  */
 export function sessionRoutes(app: Hono<Variables>, options: SessionOptions, logIn: Logins): void {
   const { backend, sessions, clock, secure } = options;
+  const fetchLink = linkFetcher(options);
 
   const about = ({ role, user, person, csrf, expiresAtMs }: UiSession) => ({
     role,
@@ -60,7 +62,7 @@ export function sessionRoutes(app: Hono<Variables>, options: SessionOptions, log
   const open = async (c: Context<Variables>): Promise<UiSession> => {
     const origin: Origin = { address: c.env?.address ?? "", signal: c.req.raw.signal };
     const { link, name, password, answer } = textsIn(await bodyText(c.req.raw, MAX_LOG_IN_BYTES));
-    if (link !== undefined) return await logIn.byLink(link, origin);
+    if (link !== undefined) return await logIn.byLink(await fetchLink(link, origin.signal), origin);
     if (answer !== undefined) return await logIn.bySignOn(answer, origin);
     if (name !== undefined && password !== undefined) {
       return await logIn.byPassword(name, password, origin);

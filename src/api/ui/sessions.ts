@@ -154,6 +154,11 @@ export class UiSessions {
     return undefined;
   }
 
+  endAll(): void {
+    this.#links.clear();
+    this.#sessions.clear();
+  }
+
   end(id: string): void {
     this.#sessions.delete(id);
   }

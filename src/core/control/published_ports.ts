@@ -7,6 +7,7 @@ import type { Endpoint, Service } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
+import { dashboardOf } from "../../model/dashboard.ts";
 
 /**
  * Builds the service's endpoint. An ingress port without a published number in the spec keeps its
@@ -59,6 +60,13 @@ export function checkPublishedPorts(view: View, spec: ServiceSpec, id: string): 
  */
 function refuseOwnPorts(view: View, spec: ServiceSpec): void {
   refuseDataPath(view, spec);
+  const dashboard = dashboardOf(view)?.Port;
+  if (dashboard && publishesTcp(spec.EndpointSpec?.Ports, dashboard)) {
+    throw new FleetError(
+      "invalid",
+      `port '${dashboard}' is the dashboard's; publish another one, or move the dashboard with fleet ui enable --port`,
+    );
+  }
   if (ingressPorts(spec).length === 0) return;
   const own = new Set<number>();
   for (const { ManagerAddr } of view.all("node")) {
@@ -91,3 +99,8 @@ function refuseDataPath(view: View, spec: ServiceSpec): void {
     );
   }
 }
+
+export const publishesTcp = (ports: Endpoint["Ports"], port: number): boolean =>
+  (ports ?? []).some(({ PublishedPort, Protocol = "tcp" }) =>
+    Protocol === "tcp" && PublishedPort === port
+  );

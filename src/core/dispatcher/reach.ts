@@ -125,6 +125,8 @@ class Reach {
 
   /** Other nodes need a node's address, and must not send traffic to its tasks while it is down. */
   #addNode({ object, previous }: Applied<"node">): void {
+    // Only the proxies of managers serve the dashboard's domain.
+    if (previous && previous.Role !== object.Role) this.#reached(object.ID);
     if (!previous || !hasSameAddress(previous, object)) {
       for (const { ID: id } of networksWithGateway(this.#view, object.ID)) {
         this.#addPart([id], { kind: "network", id });

@@ -10,6 +10,7 @@ import { PortWatch } from "./leader/port_watch.ts";
 import { problems } from "./core/problems.ts";
 import { domainRoutes } from "./routes/domains.ts";
 import { checkDomains, checkTakeOver } from "./routes/rights.ts";
+import { dashboardRoutes } from "./routes/dashboard.ts";
 
 export const domains: Feature<OwnProxy> = {
   name: "domains",
@@ -17,8 +18,8 @@ export const domains: Feature<OwnProxy> = {
   problems,
   tables: { certificate: Certificate },
   methods,
-  routes: domainRoutes,
-  audited: { certificate: "name", web: "cluster" },
+  routes: [...domainRoutes, ...dashboardRoutes],
+  audited: { certificate: "name", web: "cluster", dashboard: "cluster" },
   makeRoom,
   settle: settleDomains,
   assign: addWeb,

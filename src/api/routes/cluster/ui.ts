@@ -4,6 +4,8 @@ import { LINK_LIFE_MS } from "../../ui/sessions.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
 import { ownLogin } from "../../../model/person.ts";
+import { dashboardOf } from "../../../model/dashboard.ts";
+import type { Backend } from "../../backend.ts";
 
 /**
  * `POST /fleet/ui/links` creates links to the dashboard. A client on the Unix socket may choose any
@@ -14,17 +16,14 @@ export const uiRoutes: readonly Route[] = [
   route("POST /fleet/ui/links", "Create a link to the dashboard", {
     right: "account",
     body: [obj({ Role: opt(str) }), "link"],
-    serve(c, { actor, person, uiLinks, body }) {
+    async serve(c, { own, actor, person, uiLinks, body }) {
       const { Role = "operator" } = body;
       if (Role !== "operator" && Role !== "read-only") {
         throw new FleetError("invalid", `role "${Role}" is neither operator nor read-only`);
       }
       const made = uiLinks();
       if (!made) {
-        throw new FleetError(
-          "unavailable",
-          "this agent serves no dashboard: start it with --ui-addr 127.0.0.1:2380",
-        );
+        throw new FleetError("unavailable", `this agent serves no dashboard: ${await wayOut(own)}`);
       }
       if (person && Role === "read-only") {
         throw new FleetError(
@@ -37,11 +36,21 @@ export const uiRoutes: readonly Route[] = [
         const { id, name } = ownLogin(person, "log in to the dashboard");
         return made.create("read-only", name, undefined, { id });
       };
+      const direct = create();
+      const shared = made.domain &&
+        `https://${made.domain}/${new URL(direct).hash}-${own.localState().nodeId}`;
       return c.json({
-        URL: create(),
+        URL: shared || direct,
+        ...(shared ? { DirectURL: direct } : {}),
         Role,
         SecondsLeft: LINK_LIFE_MS / 1000,
       }, 201);
     },
   }),
 ];
+
+async function wayOut(backend: Backend): Promise<string> {
+  if (!backend.localState().manager) return "run fleet ui enable on a manager";
+  const { value } = await backend.read(dashboardOf);
+  return value ? "fleet ui status says why" : "turn it on with fleet ui enable";
+}

@@ -68,7 +68,7 @@ export function settleDomains(
 
 /**
  * If `spec` publishes port 80 or 443, removes fleet's proxy to free the port. The proxy stays if
- * any service has the label `fleet.domain`.
+ * any service has the label `fleet.domain`, or the dashboard has a domain.
  *
  * Domains from Traefik labels do not keep the proxy, and are removed along with it. The reason is
  * that `spec` may be Traefik itself. Docker's client creates a stack's services in any order, so
@@ -77,7 +77,7 @@ export function settleDomains(
 export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, id: string): void {
   const cluster = clusterOf(tx);
   const { ServiceID: proxy, ...web } = cluster?.Web ?? {};
-  if (!cluster || proxy === undefined || id === proxy) return;
+  if (!cluster || proxy === undefined || id === proxy || web.Dashboard?.Domain) return;
   if (!publishesWeb(spec.EndpointSpec?.Ports)) return;
   const others = [...tx.all("service")].filter(({ ID }) => ID !== id);
   const hasDomain = (one: ServiceSpec) => ownLabel(one.Labels, DOMAIN_LABEL) !== undefined;
@@ -93,7 +93,7 @@ export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, 
  * @throws FleetError invalid if another service or `wanted` publishes one of the ports, conflict if
  * another service has the proxy's name
  */
-function ensureProxy({ tx, newId }: Context, wanted: ServiceSpec, wantedId: string): void {
+export function ensureProxy({ tx, newId }: Context, wanted: ServiceSpec, wantedId: string): void {
   const cluster = clusterOf(tx);
   if (!cluster || tx.get("service", cluster.Web?.ServiceID ?? "")) return;
   const spec = proxySpec(tx.byName("network", "host")?.ID ?? "host");

@@ -1,6 +1,6 @@
 import type { Handlers } from "../../../core/control/feature.ts";
 import type { SIGNERS } from "../model/certificate.ts";
-import type { WebSettings } from "../../../model/web_settings.ts";
+import type { DashboardCertificate, WebSettings } from "../../../model/web_settings.ts";
 import {
   bringCertificate,
   keepWebKeys,
@@ -13,8 +13,18 @@ import {
 } from "./certificates.ts";
 import { recordPorts } from "./seen_ports.ts";
 import type { SeenTask } from "./seen_ports.ts";
+import { certifyDashboard, disableDashboard, enableDashboard } from "./dashboard.ts";
 
 interface Methods {
+  "dashboard.enable": {
+    args: { port?: number | undefined; domain?: string | undefined };
+    result: null;
+  };
+  "dashboard.disable": { args: Record<never, never>; result: null };
+  "dashboard.certify": {
+    args: { nodeId: string; certificate: DashboardCertificate };
+    result: null;
+  };
   /** Changes the settings for the cluster's domains. */
   "web.update": {
     args: {
@@ -67,6 +77,9 @@ declare module "../../../core/control/methods.ts" {
 }
 
 export const methods: Handlers<keyof Methods> = {
+  "dashboard.enable": enableDashboard,
+  "dashboard.disable": disableDashboard,
+  "dashboard.certify": certifyDashboard,
   "web.update": updateWeb,
   "web.ports": recordPorts,
   "web.keep": keepWebKeys,

@@ -30,7 +30,8 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   const told = new Set(failed.map((certificate) => certificate.Problem));
   let named = 0;
   for (const { Name, Problem, To, Service, ServiceID, Port, Until } of listDomains(view, nowMs)) {
-    if (Problem && Problem === portProblem(view, view.get("service", ServiceID)!, Port)) {
+    const service = view.get("service", ServiceID);
+    if (Problem && service && Problem === portProblem(view, service, Port)) {
       yield {
         ...problemOf(Name, Problem),
         Kind: "domain-port",

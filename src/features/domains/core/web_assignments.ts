@@ -9,11 +9,13 @@ import type { Domain } from "../../../model/domain.ts";
 import { servable } from "../model/servable_domains.ts";
 import type { Service } from "../../../model/service.ts";
 import { DATA_LEVEL } from "../../../model/volume.ts";
+import { DASHBOARD_ID, dashboardOf } from "../../../model/dashboard.ts";
 
 /** The assignments computed from the store at the Raft index `index`. All sessions share them. */
 interface Shared {
   readonly index: number;
-  readonly assignments: readonly Assignment[];
+  /** By whether they include the dashboard. */
+  readonly assignments: Map<boolean, readonly Assignment[]>;
 }
 
 const cache = new WeakMap<View, Shared>();
@@ -32,21 +34,27 @@ export function addWeb(
   if (!isHere) return;
   let known = cache.get(view);
   if (known?.index !== view.index) {
-    known = { index: view.index, assignments: webAssignments(view, proxy) };
+    known = { index: view.index, assignments: new Map() };
     cache.set(view, known);
   }
-  const level = view.get("node", ownTasks[0]?.NodeID ?? "")?.Description?.Volumes?.Level ?? 0;
-  for (const item of known.assignments) {
+  const node = view.get("node", ownTasks[0]?.NodeID ?? "");
+  const level = node?.Description?.Volumes?.Level ?? 0;
+  // A worker that served the dashboard could read the passwords of administrators.
+  const hasDashboard = node?.Role === "manager" && dashboardOf(view)?.Domain !== undefined;
+  const assignments = known.assignments.get(hasDashboard) ??
+    webAssignments(view, proxy, hasDashboard);
+  known.assignments.set(hasDashboard, assignments);
+  for (const item of assignments) {
     set.set(`${item.kind}/${item.id}`, level < DATA_LEVEL ? forOlderNode(item) : item);
   }
 }
 
-function webAssignments(view: View, proxy: string): Assignment[] {
+function webAssignments(view: View, proxy: string, hasDashboard: boolean): Assignment[] {
   const { Web = {} } = clusterOf(view) ?? {};
   const account = Web.Accounts?.find(({ Authority }) => Authority === authorityOf(Web));
   const web: WebAssignment = {
     proxy,
-    sites: sitesOf(view),
+    sites: [...sitesOf(view), ...(hasDashboard ? dashboardSites(view) : [])],
     ...(account ? { thumbprint: account.Thumbprint } : {}),
     ...(Web.Config === undefined ? {} : { config: Web.Config }),
     ...(Web.TrustedProxies ? { trusted: Web.TrustedProxies } : {}),
@@ -54,6 +62,7 @@ function webAssignments(view: View, proxy: string): Assignment[] {
   const certificates = [...view.all("certificate")].flatMap((one): Assignment[] => {
     const { ID: id, Chain, Key } = one;
     if (Chain === undefined || Key === undefined) return [];
+    if (!hasDashboard && one.Spec.Name === Web.Dashboard?.Domain) return [];
     // If a wildcard certificate covers the host, omit the host's cluster-signed certificate.
     // Browsers do not trust the cluster's CA, yet HAProxy would prefer the cluster-signed
     // certificate because it matches the host name exactly.
@@ -97,4 +106,10 @@ function sitesOf(view: View): WebSite[] {
       service: service.Spec.Name ?? service.ID,
     }))
   );
+}
+
+function dashboardSites(view: View): WebSite[] {
+  const { Domain: Host, Port } = dashboardOf(view) ?? {};
+  if (!Host || !Port || !hasCertificate(view, Host)) return [];
+  return [{ Host, Port, Scheme: "https", serviceId: DASHBOARD_ID, service: "dashboard" }];
 }

@@ -8,6 +8,8 @@ import { clusterOf } from "../../../model/view.ts";
 import type { Account, Authority, NameLook, Order } from "../model/certificate_order.ts";
 import { AuthorityAccount, awaitsAccount, reasonOf, retryMsOf } from "./authority_account.ts";
 import type { LeaderDomainsOptions } from "./tools.ts";
+import { signDashboards, signDomain } from "./own_signing.ts";
+import { uncertifiedManagers } from "../core/dashboard.ts";
 
 /** Interval between checks of a host name that is waiting for its certificate. */
 const LOOK_EVERY_MS = 60_000;
@@ -68,12 +70,16 @@ class LeaderDomains {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { store, logger } = this.#options;
+    const { store, clock, logger } = this.#options;
     let isChanged = false;
-    const unsubscribe = store.onApply(() => {
+    const onChange = () => {
       isChanged = true;
       this.#wake();
-    }, ["service", "certificate", "cluster"]);
+    };
+    const unsubscribe = store.onApply(onChange, ["service", "certificate", "cluster"]);
+    const unsubscribeNodes = store.onApply(() => {
+      if (uncertifiedManagers(store, clock.now()).length > 0) onChange();
+    }, ["node"]);
     try {
       while (!signal.aborted) {
         isChanged = false;
@@ -87,15 +93,17 @@ class LeaderDomains {
       }
     } finally {
       unsubscribe();
+      unsubscribeNodes();
     }
   }
 
   /** Does all due work. Returns the milliseconds until more work is due. */
   async #round(signal: AbortSignal): Promise<number> {
     const { store, clock } = this.#options;
+    await signDashboards(this.#options);
     const plan = planCertificates(store, clock.now());
     for (const name of plan.gone) await this.#options.perform("certificate.remove", { name });
-    for (const host of plan.sign) await this.#sign(host);
+    for (const host of plan.sign) await signDomain(this.#options, host);
     for (const host of this.#known.keys()) if (!plan.order.includes(host)) this.#known.delete(host);
     for (const host of plan.order) {
       const nowMs = clock.now();
@@ -133,7 +141,8 @@ class LeaderDomains {
       while (!ended.signal.aborted) {
         const names = planCertificates(store, clock.now()).sign.filter((name) => name !== ordered);
         if (names.length === 0) await this.#rest(MAX_REST_MS, ended.signal);
-        for (const name of names) await this.#sign(name);
+        for (const name of names) await signDomain(this.#options, name);
+        await signDashboards(this.#options);
       }
     };
     const signing = sign().catch((error: unknown) => {
@@ -147,25 +156,6 @@ class LeaderDomains {
       ended.abort();
       await signing;
     }
-  }
-
-  async #sign(host: string): Promise<void> {
-    const { store, clock, tools, perform } = this.#options;
-    const nowMs = clock.now();
-    if (!clusterOf(store)?.Web?.RootCert) {
-      await perform("web.keep", { root: tools.createRoot(nowMs) });
-    }
-    const { RootCert: cert, RootKey: key } = clusterOf(store)?.Web ?? {};
-    if (!cert || !key) return;
-    const made = tools.signHost({ cert, key }, host, nowMs);
-    await perform("certificate.put", {
-      name: host,
-      signer: "cluster",
-      chain: made.chain,
-      key: made.key,
-      until: timeText(made.untilMs),
-      renewAt: timeText(renewalMs(nowMs, made.untilMs)),
-    });
   }
 
   /**

@@ -35,6 +35,7 @@ export interface DomainTools {
     root: { readonly cert: string; readonly key: string },
     host: string,
     nowMs: number,
+    aliases?: readonly string[],
   ): { readonly chain: string; readonly key: string; readonly untilMs: number };
 }
 
@@ -52,6 +53,7 @@ export interface LeaderDomainsOptions {
 
 type DomainMethod =
   | "web.keep"
+  | "dashboard.certify"
   | "certificate.put"
   | "certificate.failed"
   | "certificate.plan"

@@ -6,10 +6,12 @@ import type { Service } from "../../../model/service.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { hostProblems } from "./servable_domains.ts";
+import { dashboardOf } from "../../../model/dashboard.ts";
 
 /** A domain as the API shows it. */
 export interface ListedDomain {
   readonly Name: string;
+  /** Empty for the dashboard. */
   readonly ServiceID: string;
   readonly Service: string;
   readonly Port: number;
@@ -49,7 +51,24 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
       };
     });
   });
-  return found.sort((a, b) => a.Name < b.Name ? -1 : 1);
+  return found.concat(dashboardDomain(view, nowMs) ?? []).sort((a, b) => a.Name < b.Name ? -1 : 1);
+}
+
+export function dashboardDomain(view: View, nowMs: number): ListedDomain | undefined {
+  const { Dashboard, ServiceID: proxy = "" } = clusterOf(view)?.Web ?? {};
+  if (!Dashboard?.Domain) return undefined;
+  const { Domain: Name, Port } = Dashboard;
+  const certificate = certificateFor(view, Name);
+  const Problem = view.get("service", proxy)
+    ? proxyProblem(view, proxy) ??
+      certificateProblem(view, Name, { certificate, isPlain: false, nowMs })
+    : "the cluster's proxy was removed: fleet ui enable brings it back";
+  return {
+    ...{ Name, ServiceID: "", Service: "dashboard", Port },
+    ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
+    ...(certificate?.Until ? { Until: certificate.Until } : {}),
+    ...(Problem ? { Problem } : {}),
+  };
 }
 
 function proxyProblem(view: View, id: string): string | undefined {
@@ -126,7 +145,8 @@ export function wildcardFor(view: View, host: string): Certificate | undefined {
 
 /** The hosts that the proxy answers over HTTPS. */
 export function secureHosts(view: View): string[] {
-  const hosts = new Set<string>();
+  const dashboard = dashboardOf(view)?.Domain;
+  const hosts = new Set(dashboard ? [dashboard] : []);
   for (const { Domains = [] } of view.all("service")) {
     for (const { Host, Plain } of Domains) if (!Plain) hosts.add(Host);
   }

@@ -8,6 +8,7 @@ import type { ProxyTask, WebServer, WebState } from "../core/state.ts";
 import type { Assignments, WebAssignment } from "../../../model/session.ts";
 import type { Task } from "../../../model/task.ts";
 import type { LocalTask } from "../../../roles/agent/worker.ts";
+import { DASHBOARD_ID } from "../../../model/dashboard.ts";
 
 /** Configures the proxies; `../adapters/haproxy.ts` implements it. */
 export interface ProxyHost {
@@ -192,6 +193,9 @@ export class WebProxy {
     const mesh = [...this.#picture.networks].find(([, { ingress }]) => ingress)?.[0];
     const services = new Set(this.#web.sites.map(({ serviceId }) => serviceId));
     const servers = new Map<string, WebServer[]>();
+    if (services.has(DASHBOARD_ID)) {
+      servers.set(DASHBOARD_ID, [{ name: DASHBOARD_ID, address: "127.0.0.1", drains: false }]);
+    }
     for (const [name, endpoint] of this.#picture.endpoints) {
       const { serviceId = "", addresses, serving, draining } = endpoint;
       const address = addresses.find(({ networkId }) => networkId === mesh)?.address;

@@ -43,6 +43,9 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ],
   "changes only the proxy's settings and certificates": [
     "web.update",
+    "dashboard.enable",
+    "dashboard.disable",
+    "dashboard.certify",
     "web.keep",
     "web.ports",
     "certificate.put",

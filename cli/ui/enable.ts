@@ -1,0 +1,80 @@
+import { FleetError } from "../../src/base/errors.ts";
+import { DASHBOARD_PORT } from "../../src/model/dashboard.ts";
+import type { DashboardStatus } from "../../src/model/dashboard.ts";
+import { ApiError } from "../client.ts";
+import { NotConvergedError } from "../exit_codes.ts";
+import { parseUint } from "../spec/values.ts";
+import type { Verb, VerbContext } from "../verb.ts";
+import { printLink } from "./link.ts";
+import { statusText } from "./status.ts";
+
+interface Flags {
+  readonly domain?: string;
+  readonly port?: number;
+  readonly quiet?: boolean;
+}
+
+const WAIT_MS = 10_000;
+const LOOK_MS = 250;
+
+export const verb: Verb<Flags> = {
+  define(command) {
+    command
+      .value("--domain <name>", 'Also serve it under this name, on port 443 ("" removes it)')
+      .value(
+        "--port <uint>",
+        `Port on all addresses of each manager (default ${DASHBOARD_PORT})`,
+        parseUint,
+      )
+      .flag("-q, --quiet", "Print the login link only")
+      .examples("fleet ui enable", "fleet ui enable --domain fleet.example.com");
+  },
+  async run(context, _args, { domain, port, quiet = false }) {
+    const { client, print, warn } = context;
+    await client.post("/fleet/ui", { body: { Port: port, Domain: domain } }).catch((error) => {
+      if (!(error instanceof ApiError) || error.status !== 404) throw error;
+      throw new FleetError(
+        "unavailable",
+        "this agent is too old for fleet ui enable: upgrade it first (fleet upgrade --all)",
+      );
+    });
+    const status = await settled(context);
+    const failed = status.Managers.filter(({ Fingerprint }) => !Fingerprint).map(({ Name }) =>
+      Name
+    );
+    if (!quiet) print(statusText(status));
+    if (failed.length < status.Managers.length) {
+      if (!quiet) {
+        print(
+          "\nBrowsers warn of the cluster's certificates: compare the fingerprint, or import fleet domain root.",
+        );
+        print(
+          "Log in with this link. fleet ui prints a new one, and fleet user add makes an account.\n",
+        );
+      }
+      await printLink(context, { quiet }).catch((error) => {
+        if (!(error instanceof ApiError)) throw error;
+        warn(`No link was made: ${error.message}`);
+      });
+    }
+    if (failed.length > 0) {
+      throw new NotConvergedError(
+        `the dashboard is not served on ${
+          failed.join(", ")
+        } yet: fleet keeps trying, see fleet ui status`,
+      );
+    }
+  },
+};
+
+/** Waits until every manager serves the dashboard, or for {@link WAIT_MS}. */
+async function settled({ client, env }: VerbContext): Promise<DashboardStatus> {
+  const untilMs = env.now() + WAIT_MS;
+  while (true) {
+    const status = await client.get<DashboardStatus>("/fleet/ui");
+    if (status.Managers.every(({ Fingerprint }) => Fingerprint) || env.now() >= untilMs) {
+      return status;
+    }
+    await env.sleep(LOOK_MS);
+  }
+}

@@ -1,0 +1,34 @@
+import type { Verb, VerbContext } from "../verb.ts";
+
+interface Flags {
+  readonly readOnly?: boolean;
+  readonly quiet?: boolean;
+}
+
+export const verb: Verb<Flags> = {
+  define(command) {
+    command
+      .flag("--read-only", "Create a link without permission for changes")
+      .flag("-q, --quiet", "Print the link only")
+      .examples("fleet ui enable", "fleet ui", "fleet ui --read-only");
+  },
+  run: (context, _args, flags) => printLink(context, flags),
+};
+
+export async function printLink(
+  { client, print }: VerbContext,
+  { readOnly, quiet }: Flags,
+): Promise<void> {
+  const link = await client.post<{ URL: string; DirectURL?: string; SecondsLeft: number }>(
+    "/fleet/ui/links",
+    {
+      body: { Role: readOnly ? "read-only" : "operator" },
+    },
+  );
+  print(link.URL);
+  if (quiet) return;
+  if (link.DirectURL) print(`or, without the domain: ${link.DirectURL}`);
+  const what = readOnly ? "view the cluster" : "view and change the cluster";
+  const minutes = link.SecondsLeft / 60;
+  print(`\nAnyone with this link can ${what}. It works once, within ${minutes} minutes.`);
+}

@@ -1,0 +1,31 @@
+import type { DashboardStatus } from "../../src/model/dashboard.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
+import type { Verb } from "../verb.ts";
+
+export const verb: Verb<JsonFlag> = {
+  define(command) {
+    addJsonFlag(command).examples("fleet ui status");
+  },
+  async run(context, _args, { format }) {
+    const status = await context.client.get<DashboardStatus>("/fleet/ui");
+    if (format === "json") return printJson(context, status);
+    context.print(statusText(status));
+  },
+};
+
+export function statusText({ Enabled, Domain, DomainProblem, Managers }: DashboardStatus): string {
+  const lines = [
+    Enabled
+      ? "The dashboard is enabled."
+      : "The dashboard is disabled: fleet ui enable turns it on.",
+  ];
+  if (Domain) lines.push(`  https://${Domain} (the name must point to a manager)`);
+  if (DomainProblem) lines.push(`    not ready: ${DomainProblem}`);
+  for (const { Name, URL, Fingerprint, Problem, OwnURL } of Managers) {
+    if (Enabled && Fingerprint) lines.push(`  ${Name}: ${URL}`, `    SHA-256 ${Fingerprint}`);
+    else if (Enabled || Problem) lines.push(`  ${Name}: ${Problem ?? "waits for its certificate"}`);
+    if (OwnURL) lines.push(`  ${Name} serves ${OwnURL} because of its --ui-addr (FLEET_UI_ADDR)`);
+  }
+  return lines.join("\n");
+}

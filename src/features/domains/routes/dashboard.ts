@@ -1,0 +1,50 @@
+import type { Backend } from "../../../api/backend.ts";
+import { askDashboard } from "../../../api/ui/other_dashboards.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
+import { compareText } from "../../../base/compare_text.ts";
+import { dashboardOf, dashboardUrl, managerHost } from "../../../model/dashboard.ts";
+import type { DashboardStatus, ServedDashboard } from "../../../model/dashboard.ts";
+import { int, obj, opt, str } from "../../../model/json.ts";
+import { nodeName } from "../../../model/node.ts";
+import { dashboardDomain } from "../model/listed_domain.ts";
+
+/** The routes of `fleet ui status`, `enable` and `disable`. */
+export const dashboardRoutes: readonly Route[] = [
+  route("GET /fleet/ui", "Show where the managers serve the dashboard", {
+    serve: async (c, { backend }) => c.json(await statusOf(backend, c.req.raw.signal)),
+  }),
+  route("POST /fleet/ui", "Serve the dashboard on all managers", {
+    body: [obj({ Port: opt(int), Domain: opt(str) }), "settings"],
+    async serve(c, { backend, body: { Port: port, Domain: domain } }) {
+      await backend.call("dashboard.enable", { port, domain }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("DELETE /fleet/ui", "Stop serving the dashboard", {
+    async serve(c, { backend }) {
+      await backend.call("dashboard.disable", {}, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+];
+
+async function statusOf(backend: Backend, signal: AbortSignal): Promise<DashboardStatus> {
+  const { value: { port, domain, managers } } = await backend.read((view) => ({
+    port: dashboardOf(view)?.Port,
+    domain: dashboardDomain(view, Date.now()),
+    managers: [...view.all("node")].filter(({ Role }) => Role === "manager"),
+  }), signal);
+  const Managers = await Promise.all(managers.map(async (node) => ({
+    Name: nodeName(node),
+    ...(port ? { URL: dashboardUrl(managerHost(node), port) } : {}),
+    ...await askDashboard<ServedDashboard>(backend, node.ID, "dashboard-state", signal)
+      .catch(() => ({ Problem: "it does not answer, or its fleet is older: see fleet doctor" })),
+  })));
+  return {
+    Enabled: port !== undefined,
+    ...(domain ? { Domain: domain.Name } : {}),
+    ...(domain?.Problem ? { DomainProblem: domain.Problem } : {}),
+    Managers: Managers.sort((a, b) => compareText(a.Name, b.Name)),
+  };
+}
