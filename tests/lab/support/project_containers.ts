@@ -5,14 +5,20 @@ import type { FleetLab } from "./fleet_lab.ts";
 const UNCOMPARED = new Set([
   ...["Hostname", "Labels", "Image", "AttachStdout", "AttachStderr", "StopTimeout"],
   ...["NetworkMode", "PortBindings", "ExposedPorts", "Dns", "Links", "RestartPolicy"],
-  ...["Binds", "Mounts", "Volumes", "VolumesFrom", "Isolation", "MacAddress"],
+  ...["Binds", "Mounts", "Volumes", "VolumesFrom", "Isolation", "MacAddress", "Tmpfs"],
 ]);
+
+const UNORDERED = new Set(["Env", "Ulimits"]);
 
 function settings(object: Record<string, unknown>) {
   return Object.fromEntries(
     Object.entries(object).filter(([key]) => !UNCOMPARED.has(key)).map(([key, value]) => [
       key,
-      JSON.stringify(key === "Env" ? (value as string[] ?? []).toSorted() : value)
+      JSON.stringify(
+        UNORDERED.has(key)
+          ? (value as unknown[] ?? []).map((one) => JSON.stringify(one)).sort()
+          : value,
+      )
         .replaceAll(/[0-9a-f]{64}|CAP_|(?<=no-new-privileges)[:=]true/g, ""),
     ]).filter(([, text]) => !/^(null|false|0|""|\[\]|\{\})$/.test(text!)),
   );
@@ -36,7 +42,11 @@ async function* containersOf(lab: FleetLab, project: string) {
         result,
         isSettled: hasResult && health !== "starting",
         mounts: Mounts.map(({ Destination, RW }: Record<string, unknown>) => `${Destination} ${RW}`)
-          .sort(),
+          .concat(
+            Object.entries(HostConfig.Tmpfs ?? {}).map(([path, options]) =>
+              `${path} true${options}`
+            ),
+          ).sort(),
         settings: settings({ ...Config, ...HostConfig }),
       };
     }
