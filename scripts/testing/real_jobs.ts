@@ -34,6 +34,7 @@ const MAY_RETRY: readonly string[] = [
   ...["services/bad_input", "services/everyday", "services/logs", "services/remote_exec"],
   ...["services/scaling", "services/tracing", "stacks/import", "stacks/stack_client"],
   ...["networks/data_path", "networks/overlay_trouble", "networks/kernel_changes"],
+  "networks/silent_peers",
 ];
 
 /** Compares two durations, which the changing load of other jobs would distort. */

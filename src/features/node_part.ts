@@ -5,6 +5,7 @@ import type { TaskFolders } from "../adapters/docker/task_files.ts";
 import type { Backend } from "../api/backend.ts";
 import type { Duplex } from "../base/duplex.ts";
 import type { Logger } from "../base/log.ts";
+import type { SilentPeers } from "../core/network/peers/detector.ts";
 import type { RouteTable } from "../model/rpc.ts";
 import type { Agent, AgentProxy } from "../roles/agent/agent.ts";
 import type { WitnessDoor } from "../roles/agent/lease_ports.ts";
@@ -42,7 +43,10 @@ export interface Ports
   readonly listVolumes?: ListVolumes;
   readonly witnessDoor?: () => WitnessDoor;
   readonly beginProxy?: (taskFolder: string) => {
-    readonly proxy: AgentProxy & { readonly problems: ReadonlyMap<string, string> };
+    readonly proxy: AgentProxy & {
+      readonly problems: ReadonlyMap<string, string>;
+      avoid(silent: SilentPeers): void;
+    };
     readonly folders: TaskFolders;
   };
 }

@@ -53,6 +53,7 @@ export async function startAgent(
     [new ProjectMounts(options.dataDir, logger), sockets],
   );
   const networks = overlayNetworks(host, options, engine, logger, () => proxy?.problems);
+  networks.peers.onChange((silent) => proxy?.avoid(silent));
   local.networks = networks.sync;
   local.figures.agent = networks.facts;
   local.support = networks.support;

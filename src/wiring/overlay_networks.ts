@@ -8,6 +8,7 @@ import type { Engine } from "../adapters/docker/engine.ts";
 import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { IpvsHost } from "../adapters/network/ipvs_host.ts";
 import { KernelChanges } from "../adapters/network/kernel_changes.ts";
+import { KernelProbes } from "../adapters/network/kernel_probes.ts";
 import { BridgePortHost } from "../adapters/network/bridge_port_host.ts";
 import { HardwareAddressHost } from "../adapters/network/hardware_addresses.ts";
 import { OverlayHost } from "../adapters/network/overlay_host.ts";
@@ -21,6 +22,7 @@ import { NetworkSync } from "../roles/agent/network_sync.ts";
 import type { NetworkSyncOptions } from "../roles/agent/network_sync.ts";
 import { BridgePorts } from "../roles/agent/bridge_ports.ts";
 import { HardwareAddresses } from "../roles/agent/hardware_addresses.ts";
+import { PeerWatch } from "../roles/agent/peer_watch.ts";
 import { OffloadProbe } from "../roles/agent/offload_probe.ts";
 import type { OverlaySupport } from "../model/node.ts";
 import { engineNetworkNames } from "../adapters/docker/node_networks.ts";
@@ -54,6 +56,7 @@ export function overlayNetworks(
     esp,
   );
   const check = new OverlaySupportCheck(esp, realClock);
+  const peers = new PeerWatch({ probes: new KernelProbes(), clock: realClock, logger });
   const sync = new NetworkSync({
     nodeId: host.nodeId,
     dataPathAddr: host.dataPathAddr,
@@ -69,6 +72,7 @@ export function overlayNetworks(
       logger,
     }),
     others,
+    peers,
     watchChanges: () => KernelChanges.watch(),
     clock: realClock,
     logger,
@@ -85,6 +89,7 @@ export function overlayNetworks(
   };
   return {
     sync,
+    peers,
     facts: () => ({ networks: sync.state(), dns: { ...names.stats } }),
     /**
      * Checks this machine's support for overlay networks without using a cached result. Used when a

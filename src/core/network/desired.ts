@@ -37,6 +37,8 @@ export interface DesiredState {
   readonly companions?: readonly (readonly string[])[];
   /** Data path addresses of the nodes that share a network with this node, sorted. */
   readonly peers: readonly string[];
+  /** See {@link Picture.avoided}. */
+  readonly avoided?: ReadonlySet<string>;
   readonly facts: NodeFacts;
 }
 
@@ -93,6 +95,7 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
     ...(mesh ? { openings: openingsOn(picture, mesh.id) } : {}),
     ...(mesh ? { companions: companionsOn(picture, mesh.id, facts.nodeId) } : {}),
     peers: [...peers].sort(),
+    ...(told.avoided ? { avoided: told.avoided } : {}),
     facts,
   };
 }

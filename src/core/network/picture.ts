@@ -13,6 +13,8 @@ export interface Picture {
   readonly endpoints: ReadonlyMap<string, EndpointAssignment>;
   readonly services: ReadonlyMap<string, ServiceAssignment>;
   readonly declared?: DeclaredPorts;
+  /** Addresses of the tasks that this node avoids, because their nodes are silent. */
+  readonly avoided?: ReadonlySet<string>;
 }
 
 export const EMPTY_PICTURE: Picture = {

@@ -227,15 +227,17 @@ export class MeshRules {
    * Deletes the conntrack entries of clients that are waiting for a reply from a removed task. A
    * client retransmits its packet after a few seconds, and the stale entry would route that packet
    * to the removed task again instead of to another task. Entries of draining tasks are kept:
-   * without these entries, the rest of a response would not reach its client.
+   * without these entries, the rest of a response would not reach its client. The tasks of a silent
+   * node count as removed.
    */
   async letGo(
-    { networks, balancers, published }: DesiredState,
+    { networks, balancers, published, avoided }: DesiredState,
     audit: boolean,
     signal: AbortSignal,
   ): Promise<void> {
     const now = new Set(
-      [...balancers, ...published].flatMap(({ reals }) => reals.map(({ address }) => address)),
+      [...balancers, ...published].flatMap(({ reals }) => reals.map(({ address }) => address))
+        .filter((address) => !avoided?.has(address)),
     );
     const known = this.#balanced;
     this.#balanced = now;

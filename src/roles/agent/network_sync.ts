@@ -3,6 +3,8 @@ import { messageOf } from "../../base/errors.ts";
 import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { Balancing } from "../../core/network/balancing/balancing.ts";
 import { nameTable } from "../../core/network/names/name_table.ts";
+import { avoiding, watchedPeers } from "../../core/network/peers/avoidance.ts";
+import { NO_SILENT_PEERS } from "../../core/network/peers/detector.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../core/network/picture.ts";
 import type { Picture } from "../../core/network/picture.ts";
 import type { Assignments } from "../../model/session.ts";
@@ -11,6 +13,7 @@ import type { ChangeWatch } from "./audit_need.ts";
 import { NetworkPasses } from "./network_passes.ts";
 import type { PassOptions } from "./network_passes.ts";
 import { NetworkWaiters } from "./network_waiters.ts";
+import type { PeerWatch } from "./peer_watch.ts";
 
 export interface NetworkSyncOptions extends PassOptions {
   /**
@@ -20,6 +23,8 @@ export interface NetworkSyncOptions extends PassOptions {
   readonly others?: (() => ReadonlyMap<string, string> | undefined) | undefined;
   /** Starts watching the kernel, so that idle nodes can skip audits (`audit_need.ts`). */
   readonly watchChanges?: () => ChangeWatch | undefined;
+  /** Finds the silent nodes, whose tasks this node avoids. */
+  readonly peers?: PeerWatch;
 }
 
 /** The current state of a node's overlay networks, as shown to users. */
@@ -63,6 +68,9 @@ export class NetworkSync {
   readonly #waiters: NetworkWaiters;
   readonly #need: AuditNeed;
   #skippedAudits = 0;
+  #assigned: Picture = EMPTY_PICTURE;
+  #silent = NO_SILENT_PEERS;
+  /** The assigned picture, changed to avoid the silent peers. */
   #picture: Picture = EMPTY_PICTURE;
   /**
    * False until the managers have sent the desired state. Until then, the node's networks stay as
@@ -72,6 +80,8 @@ export class NetworkSync {
   /** Why the last pass failed. */
   #trouble: string | undefined;
   #changed = false;
+  /** Requests fail until the next pass, so an audit that is due must wait. */
+  #isUrgent = false;
   /** The networks and services that the kernel was last set up for. */
   #inForce: Picture | undefined;
   /** Callback to run when the kernel is set up for the newest state; cleared once it has run. */
@@ -99,6 +109,13 @@ export class NetworkSync {
       picture: this.#picture,
       trouble: this.#trouble,
     }));
+    options.peers?.onChange((silent) => {
+      this.#silent = silent;
+      this.#picture = avoiding(this.#assigned, silent);
+      this.#tellNames();
+      this.#changed = this.#isUrgent = true;
+      this.#wake();
+    });
   }
 
   /**
@@ -109,7 +126,9 @@ export class NetworkSync {
     this.#done = done;
     this.#passingLooks = 0;
     const before = this.#picture;
-    this.#picture = applyToPicture(before, assignments);
+    const assigned = applyToPicture(this.#assigned, assignments);
+    if (assigned !== this.#assigned) this.#picture = avoiding(assigned, this.#silent);
+    this.#assigned = assigned;
     // Networks that are no longer wanted are about to be removed, so stop treating them as ready.
     // If a task needs such a network again, the task must wait for the next pass.
     this.#passes.dropUnwanted();
@@ -126,6 +145,11 @@ export class NetworkSync {
   #tellNames(): void {
     const picture = this.#picture;
     this.#options.names.setTable(() => nameTable(picture));
+  }
+
+  #watchPeers(): void {
+    const { ready } = this.#passes.results();
+    this.#options.peers?.watch(watchedPeers(this.#assigned, (id) => ready.has(id)));
   }
 
   state(): NetworkState {
@@ -163,7 +187,7 @@ export class NetworkSync {
   async run(signal: AbortSignal): Promise<void> {
     const { hardware, bridgePorts } = this.#options;
     await Promise.all([
-      this.#run(signal),
+      this.#run(signal).finally(() => this.#options.peers?.stop()),
       hardware?.run(signal),
       bridgePorts?.run(signal, () => {
         this.#changed = true;
@@ -179,7 +203,7 @@ export class NetworkSync {
    * ended.
    */
   async removeAll(signal: AbortSignal): Promise<void> {
-    this.#picture = EMPTY_PICTURE;
+    this.#picture = this.#assigned = EMPTY_PICTURE;
     this.#tellNames();
     const removed = await this.#passes.runLast(signal);
     if (removed) return;
@@ -196,7 +220,9 @@ export class NetworkSync {
     let failures = 0;
     for (;;) {
       if (signal.aborted) return;
-      const audit = this.#passes.observed === undefined || clock.monotonic() >= nextAudit;
+      const audit = this.#passes.observed === undefined ||
+        (!this.#isUrgent && clock.monotonic() >= nextAudit);
+      this.#isUrgent = false;
       let retry = false;
       const isDue = this.#told && (this.#changed || (audit && this.#isUsed()));
       if (isDue && audit) nextAudit = clock.monotonic() + untilBeat(clock, AUDIT_EVERY_MS);
@@ -224,6 +250,7 @@ export class NetworkSync {
           this.#trouble = trouble;
         }
         this.#waiters.look();
+        this.#watchPeers();
       }
       if (retry) this.#passes.forgetObserved();
       if (this.#changed) continue;

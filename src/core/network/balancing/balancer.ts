@@ -171,6 +171,9 @@ export function desiredPublished(
       if (port.protocol === "tcp" && port.published === apiPort) continue;
       const behind = (reals.get(serviceId) ?? []).filter(({ nodeId }) =>
         port.source !== "node-local" || nodeId === here
+      ).filter(({ address }) =>
+        // IPVS and the relay keep a UDP client with a draining task.
+        port.protocol !== "udp" || !picture.avoided?.has(address)
       ).map(({ address, weight }) => ({ address, weight })).sort((a, b) =>
         a.address < b.address ? -1 : 1
       );

@@ -1,6 +1,9 @@
 import type { Clock } from "../../../base/clock.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
+import { avoiding } from "../../../core/network/peers/avoidance.ts";
+import { NO_SILENT_PEERS } from "../../../core/network/peers/detector.ts";
+import type { SilentPeers } from "../../../core/network/peers/detector.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../../core/network/picture.ts";
 import type { Picture } from "../../../core/network/picture.ts";
 import { TemporaryError } from "../../../core/task/controller.ts";
@@ -43,6 +46,7 @@ const APPLY_TIMEOUT_MS = 60_000;
 export class WebProxy {
   readonly #options: WebProxyOptions;
   #picture: Picture = EMPTY_PICTURE;
+  #silent = NO_SILENT_PEERS;
   #web: WebAssignment | undefined;
   #certificates = new Map<string, string>();
   #isTold = false;
@@ -91,6 +95,13 @@ export class WebProxy {
       else if (what === "certificate") this.#certificates.delete(id);
     }
     if (!isNew) return;
+    this.#wanted++;
+    if (this.#web) this.#wake();
+  }
+
+  /** Sends new requests past the tasks of these nodes. */
+  avoid(silent: SilentPeers): void {
+    this.#silent = silent;
     this.#wanted++;
     if (this.#web) this.#wake();
   }
@@ -196,7 +207,7 @@ export class WebProxy {
     if (services.has(DASHBOARD_ID)) {
       servers.set(DASHBOARD_ID, [{ name: DASHBOARD_ID, address: "127.0.0.1", drains: false }]);
     }
-    for (const [name, endpoint] of this.#picture.endpoints) {
+    for (const [name, endpoint] of avoiding(this.#picture, this.#silent).endpoints) {
       const { serviceId = "", addresses, serving, draining } = endpoint;
       const address = addresses.find(({ networkId }) => networkId === mesh)?.address;
       if (!services.has(serviceId) || address === undefined || !(serving || draining)) continue;
