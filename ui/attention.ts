@@ -1,4 +1,8 @@
-import type { Action, Problem } from "../src/model/problem.ts";
+import type { Action, Problem, ProblemList } from "../src/model/problem.ts";
+import { counted } from "./format.ts";
+import type { Loaded } from "./loading.ts";
+import { state, toneOfProblems } from "./states.ts";
+import type { State } from "./states.ts";
 
 /** Matches ids in error messages. These ids differ between tasks that fail for the same cause. */
 const IDS = /\b[0-9a-f]{12,64}\b|\b[0-9a-z]{25}\b/g;
@@ -28,4 +32,20 @@ export function needsAttention(all: readonly Problem[]): Cause[] {
       problems.every(({ Actions }) => Actions?.some((other) => other.Page === Page))
     ),
   })).sort((a, b) => rank(b) - rank(a));
+}
+
+/** The cluster's state in the header. It is green only if a current list has no problem. */
+export function clusterState(
+  list: Loaded<ProblemList>,
+  isLive: boolean,
+  hasQuorum: boolean,
+): State {
+  if (isLive && !hasQuorum) return state("bad", "No leader");
+  if (!isLive || list.kind !== "there") return state("idle", "State unknown");
+  const { Problems } = list.value;
+  const causes = needsAttention(Problems).length;
+  if (causes > 0) return state(toneOfProblems(Problems), counted(causes, "problem"));
+  const has = (kind: string) => Problems.some(({ Kind }) => Kind === kind);
+  if (has("node-unknown")) return state("busy", "Nodes missing");
+  return has("tasks-missing") ? state("busy", "Tasks missing") : state("ok", "No problems");
 }

@@ -65,24 +65,8 @@ export function preciseTime(text: string): string {
   return Number.isNaN(ms) ? text : `${clockTime(ms)}.${String(ms % 1000).padStart(3, "0")}`;
 }
 
-/**
- * Derives a colour hue, in degrees, from a name. A name has the same hue on every page and in every
- * browser.
- */
-export function hueOf(name: string): number {
-  let hash = 2166136261;
-  for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 16777619);
-  return Math.round(((hash >>> 0) * 137.508) % 360);
-}
-
-/** Maps a task's state to the tone that determines its colour. */
-export function toneOf(state: string, desired: string): "ok" | "busy" | "bad" | "idle" {
-  // `complete` is fine too: it is the desired state of a job's task while the task runs.
-  if (state === "running") return desired === "running" || desired === "complete" ? "ok" : "busy";
-  if (state === "failed" || state === "rejected" || state === "orphaned") return "bad";
-  if (state === "complete" || state === "shutdown" || state === "remove") return "idle";
-  return "busy";
-}
+/** `1 node`, `2 nodes`. */
+export const counted = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
 
 /**
  * Removes escape sequences and other control characters except tabs and line feeds, because logs

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { clockTime, dateTime, inLocalTime, plain, preciseTime, toneOf } from "./format.ts";
+import { clockTime, dateTime, inLocalTime, plain, preciseTime } from "./format.ts";
 
 Deno.test("every time is shown in the browser's time zone", () => {
   const at = new Date(2026, 0, 2, 3, 4, 5, 6);
@@ -18,9 +18,4 @@ Deno.test("logs are shown without the escape sequences of terminals", () => {
   // with colons, and a sequence that sets the window title.
   assert.equal(plain("\x1b[31mfailed\x1b(B\x1b[m to start"), "failed to start");
   assert.equal(plain("\x1b[38:2::255:0:0mred\x1b[0m \x1b]0;title\x07text"), "red text");
-});
-
-Deno.test("a running task is well if it should run, or complete", () => {
-  const tones = ["running", "complete", "shutdown"].map((desired) => toneOf("running", desired));
-  assert.deepEqual(tones, ["ok", "ok", "busy"]);
 });

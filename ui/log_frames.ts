@@ -12,6 +12,8 @@ export interface LogLine {
   readonly time: string;
   readonly task: string;
   readonly node: string;
+  /** The name of the service, in the log of a stack. */
+  readonly service?: string | undefined;
   readonly text: string;
 }
 

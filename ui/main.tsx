@@ -1,42 +1,41 @@
 import "@xterm/xterm/css/xterm.css";
 import "./style.css";
+import "./styles/shell.css";
+import "./styles/parts.css";
+import "./styles/tables.css";
+import "./styles/cluster.css";
+import "./styles/streams.css";
+import { CircleUser, LogOut, Menu as Bars } from "lucide";
 import { Component, render } from "preact";
 import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import {
   closeSession,
   currentSession,
+  getJson,
   hasLink,
   hasSecret,
-  isOperator,
   isReadOnly,
   onOtherTab,
   openSession,
 } from "./api.ts";
 import { keepLinks, MOVE_AFTER_MS, moveOn, othersKnown } from "./elsewhere.ts";
-import { useNow, useRoute, useStore } from "./hooks.ts";
+import { useLoaded, useNow, useRoute, useStore } from "./hooks.ts";
+import type { ProblemList } from "../src/model/problem.ts";
+import { clusterState } from "./attention.ts";
+import { KnownProblems } from "./problems.ts";
+import { Icon } from "./parts/icon.tsx";
+import { Menu, pageName } from "./parts/menu.tsx";
+import { Overview } from "./pages/overview.tsx";
 import { Topology } from "./pages/topology.tsx";
-import { Empty, Failure, Skeleton } from "./parts/basics.tsx";
+import { Badge, Empty, Failure, Skeleton } from "./parts/basics.tsx";
 import { Finder } from "./parts/finder.tsx";
 import { Lazy, preload } from "./parts/lazy.tsx";
 import { span } from "./format.ts";
 import { store } from "./store.ts";
 
-const PAGES = [
-  ["", "Topology"],
-  ["services", "Services"],
-  ["stacks", "Stacks"],
-  ["nodes", "Nodes"],
-  ["networks", "Networks"],
-  ["domains", "Domains"],
-  ["volumes", "Volumes"],
-  ["images", "Images"],
-  ["files", "Secrets"],
-  ["logs", "Logs"],
-  ["events", "Events"],
-  ["audit", "Audit"],
-  ["people", "People"],
-] as const;
+/** Time alone begins and ends some problems, so the feed cannot announce them. */
+const PROBLEMS_EVERY_MS = 2_000;
 
 /** Maps each subpage to the menu entry that it belongs to. */
 const BELONGS: Readonly<Record<string, string>> = {
@@ -46,10 +45,7 @@ const BELONGS: Readonly<Record<string, string>> = {
   terminal: "services",
 };
 
-/**
- * Loads the code of all pages except the topology page. The topology page opens first, so it is
- * bundled with this file.
- */
+/** Loads the code of all pages except the overview and the topology. */
 const loadPages = () => import("./pages/all.tsx");
 const loadLogIn = () => import("./pages/log_in.tsx");
 
@@ -86,7 +82,16 @@ function useAnotherManager(kind: string): void {
 function Shell() {
   const { link, cluster } = useStore();
   const route = useRoute();
-  const current = BELONGS[route[0] ?? ""] ?? route[0] ?? "";
+  const page = route[0] ?? "";
+  const current = BELONGS[page] ?? page;
+  const [isMenuOpen, setMenuOpen] = useState(false);
+  const isOver = link.kind === "expired";
+  const problems = useLoaded<ProblemList>(
+    `${page} ${isOver}`,
+    async (signal) =>
+      isOver ? { Problems: [], Fine: [] } : await getJson("/api/fleet/problems", signal),
+    PROBLEMS_EVERY_MS,
+  );
   const session = currentSession();
   useEffect(() => {
     store.start();
@@ -102,28 +107,27 @@ function Shell() {
     loadLogIn().catch(() => {});
   }, [link.kind]);
   useEffect(() => {
-    const name = PAGES.find(([path]) => path === current)?.[1] ?? "fleet";
-    document.title = `${name} – fleet`;
-    // On a phone, the menu is wider than the window, so scroll to the current entry.
-    document.querySelector("nav [aria-current]")?.scrollIntoView({ block: "nearest" });
-  }, [current]);
-  if (link.kind === "expired") return <LoggedOut message="Your session has ended." />;
-  const leader = cluster && store.tables.node.get(cluster.leader);
+    document.title = [pageName(current), "fleet"].filter(Boolean).join(" – ");
+    scrollTo(0, 0);
+  }, [page]);
+  if (isOver) return <LoggedOut message="Your session has ended." />;
   return (
     <div class="shell">
       <a class="skip" href="#main" onClick={focusMain}>To the content</a>
       <header class="top">
-        <a class="brand" href="#/">fleet</a>
-        <p class="tolerance" data-tolerance>
-          {cluster
-            ? (
-              <>
-                <span class={`dot tone-${cluster.quorum ? "ok" : "bad"}`} />
-                {leader ? `Leader ${leader.name}. ` : "No leader. "}
-                {cluster.tolerance}
-              </>
-            )
-            : "…"}
+        <button
+          type="button"
+          class="quiet fold"
+          aria-controls="menu"
+          aria-expanded={isMenuOpen}
+          onClick={() => setMenuOpen(!isMenuOpen)}
+        >
+          <Icon of={Bars} />Menu
+        </button>
+        <p class="health">
+          <a href="#/">
+            <Badge {...clusterState(problems, link.kind === "live", cluster?.quorum ?? false)} />
+          </a>
         </p>
         <span class="live" role="status" data-link={link.kind}>
           {link.kind === "live" ? "live" : link.kind === "loading" ? "loading" : "offline"}
@@ -134,23 +138,17 @@ function Shell() {
           </span>
         )}
         <Finder />
-        <ThemeButton />
         {session?.person && (
-          <a class="button" href="#/account" title={`Your account: ${session.person.role}`}>
+          <a class="button quiet" href="#/account" title={`Your account: ${session.person.role}`}>
+            <Icon of={CircleUser} />
             {session.person.name}
           </a>
         )}
-        <button type="button" title={session?.user} onClick={() => void logOut()}>
-          Log out <span class="hidden-text">({session?.user})</span>
+        <button type="button" class="quiet" title={session?.user} onClick={() => void logOut()}>
+          <Icon of={LogOut} />Log out <span class="hidden-text">({session?.user})</span>
         </button>
       </header>
-      <nav aria-label="Pages">
-        {PAGES.filter(([path]) => path !== "people" || isOperator()).map(([path, name]) => (
-          <a key={path} href={`#/${path}`} aria-current={current === path ? "page" : undefined}>
-            {name}
-          </a>
-        ))}
-      </nav>
+      <Menu current={current} isOpen={isMenuOpen} onChosen={() => setMenuOpen(false)} />
       <main id="main" tabIndex={-1}>
         <Banner />
         {store.cluster === undefined && link.kind !== "refused"
@@ -163,7 +161,13 @@ function Shell() {
           )
           : (
             <Guarded key={route.slice(0, BELONGS[route[0] ?? ""] ? 2 : 1).join("/")}>
-              {current === "" ? <Topology /> : <Lazy load={loadPages} route={route} />}
+              <KnownProblems.Provider value={problems}>
+                {page === ""
+                  ? <Overview />
+                  : page === "topology"
+                  ? <Topology />
+                  : <Lazy load={loadPages} route={route} />}
+              </KnownProblems.Provider>
             </Guarded>
           )}
       </main>
@@ -181,22 +185,6 @@ async function logOut(): Promise<void> {
   await closeSession().catch(() => {});
   location.assign("/");
   location.reload();
-}
-
-function ThemeButton() {
-  const [theme, setTheme] = useState(() => localStorage.getItem("theme") ?? "");
-  useEffect(() => {
-    if (theme) document.documentElement.dataset["theme"] = theme;
-    else delete document.documentElement.dataset["theme"];
-    localStorage.setItem("theme", theme);
-  }, [theme]);
-  const next = theme === "" ? "dark" : theme === "dark" ? "light" : "";
-  return (
-    <button type="button" class="theme" onClick={() => setTheme(next)}>
-      {theme === "" ? "Auto" : theme === "dark" ? "Dark" : "Light"}
-      <span class="hidden-text">colours; change to {next || "those of the system"}</span>
-    </button>
-  );
 }
 
 /** An error boundary. It shows a page's error, and keeps the rest of the dashboard working. */
@@ -220,7 +208,9 @@ function LoggedOut({ message }: { message: string }) {
   }, []);
   return (
     <main class="login">
-      <h1>fleet</h1>
+      <h1 class="brand">
+        <img src="icon.svg" alt="" width={36} height={36} />fleet
+      </h1>
       <p role="alert">{message}</p>
       {Form && <Form onDone={() => void open()} />}
       <p>

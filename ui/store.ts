@@ -1,4 +1,5 @@
-import type { Batch, ClusterRow, Rows, RowTable, TaskRow } from "../src/api/ui/rows.ts";
+import type { Batch, ClusterRow, Counts, Rows, RowTable, TaskRow } from "../src/api/ui/rows.ts";
+import type { ReplicaCount } from "../src/model/service_status.ts";
 import { ApiFailure, getJson, isLoggedOut } from "./api.ts";
 import { logInAgain } from "./elsewhere.ts";
 import { readEvents } from "./server_events.ts";
@@ -20,6 +21,7 @@ interface Snapshot {
   readonly at: string;
   readonly rows: { readonly [T in RowTable]: readonly Rows[T][] };
   readonly cluster: ClusterRow;
+  readonly counts: Counts;
 }
 
 /**
@@ -65,6 +67,7 @@ export class Store {
   readonly tasksByService: ReadonlyMap<string, readonly TaskRow[]> = this.#tasks.byService;
   #lists: { [T in RowTable]?: readonly Rows[T][] } = {};
   readonly #listeners = new Set<() => void>();
+  #counts: Record<string, ReplicaCount> = {};
   #framePlanned = false;
   #drawnAt = -Infinity;
   #at = "";
@@ -85,6 +88,11 @@ export class Store {
     rows.sort((a, b) => natural(key(a), key(b)));
     (this.#lists as Record<string, unknown>)[table] = rows;
     return rows;
+  }
+
+  /** A service's replicas, as the agent counts them for the command line too. */
+  count(serviceId: string): ReplicaCount {
+    return this.#counts[serviceId] ?? { running: 0, wanted: 0, finished: 0 };
   }
 
   subscribe(listener: () => void): () => void {
@@ -132,6 +140,7 @@ export class Store {
         (this.tables as Record<string, unknown>)[table] = rows;
       }
       this.cluster = snapshot.cluster;
+      this.#counts = { ...snapshot.counts };
       this.#at = snapshot.at;
       this.#lists = {};
       this.#tasks.reset(this.tables.task.values());
@@ -232,6 +241,8 @@ export class Store {
 
   #apply(batch: Batch): void {
     if (batch.cluster) this.cluster = batch.cluster;
+    Object.assign(this.#counts, batch.counts);
+    for (const id of batch.gone.service ?? []) delete this.#counts[id];
     const tasks: TaskChange[] = [];
     for (const table of Object.keys(this.tables) as RowTable[]) {
       const put = batch.put[table] ?? [];

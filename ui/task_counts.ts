@@ -1,31 +1,20 @@
-import type { ServiceRow, TaskRow } from "../src/api/ui/rows.ts";
+import type { TaskRow } from "../src/api/ui/rows.ts";
 import { isTerminal } from "../src/model/task_state.ts";
 import type { TaskState } from "../src/model/task_state.ts";
-
-/** The numbers of running and of desired tasks. Tasks that have done their work do not count. */
-export function counts(
-  { mode, replicas }: Pick<ServiceRow, "mode" | "replicas">,
-  tasks: readonly (Pick<TaskRow, "state" | "desired"> & { readonly created?: number })[],
-): { readonly running: number; readonly wanted: number } {
-  const current = tasks.filter(({ state, desired }) =>
-    desired === "running" || (desired === "complete" && state !== "complete")
-  );
-  const running = current.filter(({ state }) => state === "running").length;
-  const isFinished = tasks.every(({ desired }) => desired === "shutdown") &&
-    tasks.toSorted((a, b) => (b.created ?? 0) - (a.created ?? 0))[0]?.state === "complete";
-  return { running, wanted: mode === "replicated" && !isFinished ? replicas : current.length };
-}
 
 /** Whether a task still occupies its addresses and its resources on the node. */
 const isAlive = ({ state }: Pick<TaskRow, "state">) => !isTerminal(state as TaskState);
 
 /** The resources that tasks have reserved on their node, and the number of running tasks. */
-export function reserved(tasks: readonly Pick<TaskRow, "state" | "cpus" | "memory">[]) {
+export function reserved(
+  tasks: readonly Pick<TaskRow, "state" | "cpus" | "memory">[],
+  nodeState = "ready",
+) {
   const there = tasks.filter(isAlive);
   return {
     cpus: there.reduce((sum, task) => sum + task.cpus, 0),
     memory: there.reduce((sum, task) => sum + task.memory, 0),
-    running: there.filter((task) => task.state === "running").length,
+    running: nodeState === "down" ? 0 : there.filter((task) => task.state === "running").length,
   };
 }
 

@@ -5,29 +5,9 @@ import type { ApiClient } from "../client.ts";
 import { ownNodeId } from "../fleet_info.ts";
 import { filtersText } from "../query.ts";
 import { stackFilter } from "../stack/observe.ts";
+import { portUrl } from "../../src/model/port_url.ts";
 import { portAddresses } from "../../src/model/port_addresses.ts";
 
-/** Well-known container ports that no browser opens: SSH, mail, DNS, databases, brokers. */
-const NOT_WEB = [
-  21,
-  22,
-  25,
-  53,
-  110,
-  143,
-  445,
-  465,
-  587,
-  993,
-  995,
-  1883,
-  3306,
-  5432,
-  5672,
-  6379,
-  27017,
-];
-const SECURE = [443, 8443, 9443];
 /** A range of ports would fill the screen. */
 const MAX_PER_SERVICE = 8;
 
@@ -48,7 +28,7 @@ export async function addressLines(client: ApiClient, stack: string): Promise<st
     );
     const boundTo = portAddresses(Spec);
     const at = (port: PortConfig, nodeId?: string): string[] =>
-      (boundTo(port) ?? [hostOf(nodeId)]).map((host) => address(host, port));
+      (boundTo(port) ?? [hostOf(nodeId)]).map((host) => portUrl(host, port));
     const all = [
       ...new Set([
         ...domains.filter(({ ServiceID }) => ServiceID === ID).map(({ Name, Signer, Problem }) =>
@@ -70,14 +50,4 @@ export async function addressLines(client: ApiClient, stack: string): Promise<st
   }).sort((a, b) => a.name === b.name ? 0 : a.name < b.name ? -1 : 1);
   const width = Math.max(0, ...rows.map(({ name }) => name.length));
   return rows.map(({ name, text }) => `  ${name.padEnd(width)}  ${text}`);
-}
-
-function address(
-  host: string,
-  { PublishedPort, TargetPort = 0, Protocol = "tcp" }: PortConfig,
-): string {
-  const place = `${host.includes(":") ? `[${host}]` : host}:${PublishedPort}`;
-  if (Protocol !== "tcp") return `${place}/${Protocol}`;
-  if (NOT_WEB.includes(TargetPort)) return place;
-  return `${SECURE.includes(TargetPort) ? "https" : "http"}://${place}`;
 }

@@ -1,3 +1,4 @@
+import type { Node } from "./node.ts";
 import type { Service } from "./service.ts";
 import { modeOf, replicasOf } from "./service.ts";
 import { compareStates } from "./task_state.ts";
@@ -5,9 +6,21 @@ import type { Task } from "./task.ts";
 import type { View } from "./view.ts";
 import { finishedTasks, resumes } from "./task_endings.ts";
 
+/** The part of the cluster's state that the counts depend on. */
+export interface CountedView extends Pick<View, "tasksOfService"> {
+  get(table: "node", id: string): Node | undefined;
+}
+
+export interface ReplicaCount {
+  readonly running: number;
+  readonly wanted: number;
+  /** How many of the wanted tasks have done their work, and need not run. */
+  readonly finished: number;
+}
+
 /** Running, desired and completed tasks, counted as Docker does for `service ls`. */
 export function serviceStatus(
-  view: View,
+  view: CountedView,
   service: Service,
 ): Record<"RunningTasks" | "DesiredTasks" | "CompletedTasks", number> {
   const tasks = [...view.tasksOfService(service.ID)];
@@ -16,8 +29,7 @@ export function serviceStatus(
   const current = tasks.filter((task) =>
     iteration === undefined || task.JobIteration?.Index === iteration
   );
-  const running =
-    tasks.filter((task) => task.Status.State === "running" && onLiveNode(view, task)).length;
+  const running = tasks.filter((task) => isRunning(view, task)).length;
   const completed = current.filter((task) => task.Status.State === "complete").length;
   const wanted = mode === "replicated"
     ? replicasOf(service.Spec)
@@ -38,8 +50,24 @@ export function serviceStatus(
 }
 
 /**
- * Returns false if the task's node is down. The last reported status of such a task is stale.
+ * The tasks that run, and that should run now. Docker's `DesiredTasks` is too high for a finished
+ * job, and omits the nodes where the task of a global service waits for its restart.
  */
-function onLiveNode(view: View, task: Task): boolean {
-  return view.get("node", task.NodeID ?? "")?.Status.State !== "down";
+export function replicaCount(view: CountedView, service: Service): ReplicaCount {
+  const { RunningTasks, DesiredTasks, CompletedTasks } = serviceStatus(view, service);
+  const tasks = [...view.tasksOfService(service.ID)];
+  const { Global, ReplicatedJob: job } = service.Spec.Mode ?? {};
+  const left = job ? (job.TotalCompletions ?? job.MaxConcurrent ?? 1) - CompletedTasks : Infinity;
+  const isWanted = (task: Task) => compareStates(task.DesiredState, "complete") <= 0;
+  const nodes = Global ? new Set(tasks.filter(isWanted).map(({ NodeID }) => NodeID)).size : 0;
+  return {
+    running: RunningTasks,
+    wanted: Math.max(nodes, Math.min(DesiredTasks, left)),
+    finished: finishedTasks(service.Spec, tasks).length,
+  };
+}
+
+/** A task on a node that is down does not count, because its last reported status is stale. */
+export function isRunning(view: CountedView, { Status, NodeID = "" }: Task): boolean {
+  return Status.State === "running" && view.get("node", NodeID)?.Status.State !== "down";
 }

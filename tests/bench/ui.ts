@@ -84,12 +84,12 @@ async function measureUi(tasks = TASKS, measureMs = MEASURE_MS): Promise<UiFigur
   const browser = await launchBrowser();
   try {
     const page = await browser.newPage({ viewport: { width: 1280, height: 860 } });
-    await page.goto(served.link());
+    await page.goto(`${served.link()}/topology`);
     await page.waitForSelector(".box");
     const times: number[] = [];
     for (let i = 0; i < ROUNDS; i++) {
       await page.goto("about:blank");
-      await page.goto(`${served.url}/#/`);
+      await page.goto(`${served.url}/#/topology`);
       await page.waitForSelector(".box");
       times.push(await page.evaluate(() => performance.now()));
     }

@@ -199,7 +199,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.keyboard.press("Escape");
       await page.waitForSelector("dialog[open]", { state: "detached" });
       await page.waitForFunction((hash) => location.hash === hash, `#/service/${id}`);
-      await openPage(page, world, "#/");
+      await openPage(page, world, "#/topology");
       await page.fill("input[type=search]", "node:h2");
       const link = await page.evaluate(() => location.href);
       await page.goto("about:blank");

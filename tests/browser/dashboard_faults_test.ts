@@ -261,7 +261,7 @@ Deno.test("tasks of nodes out of view are drawn soon", async () => {
     await world.send("POST", "/services/create", service("web", { Mode: { Global: {} } }));
     const { page, complaints } = await newPage(await browser.newContext());
     page.setDefaultTimeout(60_000);
-    await page.goto(world.link());
+    await page.goto(`${world.link()}/topology`);
     await page.waitForFunction(() => document.querySelectorAll(".box").length === 60);
     world.write((tx) => {
       for (const task of [...tx.all("task")]) {

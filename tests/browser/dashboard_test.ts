@@ -190,17 +190,19 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
       await t.step(
         "a service is scaled after a preview, with its progress shown",
         async () => {
-          await open(page, "#/");
+          await open(page, "#/topology");
           await boxes(page, "web").nth(2).waitFor();
+          await open(page, "#/");
           assert.match((await page.textContent(".problems"))!, /too-big.*no suitable node/s);
-          assert.match((await page.textContent("[data-tolerance]"))!, /Leader h1.*1 manager/);
+          await page.waitForSelector(".health .tone-bad");
+          await page.waitForSelector(`[data-app=web] a[href="http://${h1.address}:8080"]`);
           await open(page, `#/service/${web}`);
           await page.click("text=Scale…");
           await page.fill("dialog input", "5");
           assert.match((await page.textContent(".plan"))!, /2 more tasks will start; 3 run now/);
           await page.click("text=Scale to 5");
           await page.waitForSelector("text=5 of 5 running");
-          await open(page, "#/");
+          await open(page, "#/topology");
           await boxes(page, "web").nth(4).waitFor();
         },
       );
@@ -360,7 +362,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
       });
 
       await t.step("the keyboard alone is enough for everything", async () => {
-        await open(page, "#/");
+        await open(page, "#/topology");
         // Reload the page to reset the focus. Otherwise the Tab key would continue from the last
         // focused element.
         await page.reload();
@@ -400,7 +402,8 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
           node: "dd:text('days left')",
         };
         const pages = {
-          topology: "#/",
+          overview: "#/",
+          topology: "#/topology",
           services: "#/services",
           service: `#/service/${web}`,
           stacks: "#/stacks",
@@ -552,7 +555,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
       // This step kills only the agent. If the whole machine lost power, the page would show it as
       // down only after three missed heartbeats.
       await t.step("the page shows a killed agent within 2 s", async () => {
-        await open(page, "#/");
+        await open(page, "#/topology");
         const times: number[] = [];
         // Try up to three times, because a busy test machine may miss the limit.
         for (let i = 0; i < 3 && !times.some((ms) => ms < 2_000); i++) {

@@ -20,8 +20,8 @@ import { Volumes } from "./volumes.tsx";
 const loadTerminal = () => import("./terminal.tsx");
 
 /**
- * Shows any page except the topology. The code of these pages is in one file, because one file
- * compresses better than many.
+ * Shows any page except the overview and the topology. The code of these pages is in one file,
+ * because one file compresses better than many.
  */
 export default function Page({ route }: PageProps) {
   const [page = "", a = "", b = "", c = ""] = route;
@@ -45,7 +45,7 @@ export default function Page({ route }: PageProps) {
     case "stack":
       return <Stack key={a} name={a} asked={b} version={c} />;
     case "logs":
-      return <Logs kind={a === "task" ? "task" : "service"} id={b} />;
+      return <Logs kind={a === "task" || a === "stack" ? a : "service"} id={b} />;
     case "terminal":
       return <Lazy key={a} load={loadTerminal} route={route} />;
     case "domains":
@@ -63,7 +63,7 @@ export default function Page({ route }: PageProps) {
     default:
       return (
         <Empty title="There is no such page">
-          <a href="#/">To the topology</a>
+          <a href="#/">To the overview</a>
         </Empty>
       );
   }

@@ -1,11 +1,12 @@
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { TaskRow } from "../../src/api/ui/rows.ts";
-import { hueOf, plain, preciseTime, shortId, taskLabel } from "../format.ts";
+import { plain, preciseTime, shortId, taskLabel } from "../format.ts";
 import { useParameter, useStore } from "../hooks.ts";
 import { readLogLines } from "../log_frames.ts";
 import type { LogLine } from "../log_frames.ts";
+import { mergeLogs } from "../log_merge.ts";
 import { isNew, resumeSince } from "../log_resume.ts";
-import { CutNote, Empty, Failure } from "../parts/basics.tsx";
+import { CutNote, Empty, Failure, Table } from "../parts/basics.tsx";
 import { nodeLabel } from "../parts/task_table.tsx";
 import { getStream, keepReading } from "../streams.ts";
 import type { Following } from "../streams.ts";
@@ -16,6 +17,8 @@ const MAX_LINES = 5_000;
 const FIRST_LINES = 500;
 /** Maximum number of tasks that the user can choose from. */
 const MAX_TASKS = 200;
+/** Maximum number of services in the log of a stack. Each needs a connection. */
+const MAX_SERVICES = 32;
 /** How long lines are collected before they are drawn together. */
 const DRAW_MS = 100;
 /** Default length of the time range, used when the user sets only an end time. */
@@ -30,6 +33,14 @@ interface Held {
   readonly dropped: number;
 }
 
+interface Source {
+  readonly path: string;
+  readonly service?: string;
+}
+
+/** Numbers the lines of all sources in the order of their arrival. */
+let nextKey = 0;
+
 const NOTHING: Held = { lines: [], dropped: 0 };
 
 export function Logs({ kind, id }: { kind: string; id: string }) {
@@ -41,16 +52,45 @@ export function Logs({ kind, id }: { kind: string; id: string }) {
         <div class="page-head">
           <h1>Logs</h1>
         </div>
-        {services.length === 0 ? <Empty title="No services yet" /> : (
-          <ul class="list">
-            {services.map((service) => (
-              <li key={service.id}>
-                <a href={`#/logs/service/${service.id}`}>{service.name}</a>
-              </li>
-            ))}
-          </ul>
-        )}
+        {services.length === 0
+          ? (
+            <Empty title="No services yet">
+              The output of your apps appears here. <a href="#/">Deploy the first one</a>
+            </Empty>
+          )
+          : (
+            <Table caption="Logs" head={["Whole stack", "One service"]}>
+              {[...Map.groupBy(services, ({ stack }) => stack)].map(([stack, own]) => (
+                <tr key={stack}>
+                  <td>
+                    {stack
+                      ? <a href={`#/logs/stack/${stack}`}>{stack}</a>
+                      : <span class="soft">no stack</span>}
+                  </td>
+                  <td class="reason">
+                    <span class="chips">
+                      {own.map(({ id, name }) => (
+                        <a class="chip" key={id} href={`#/logs/service/${id}`}>{name}</a>
+                      ))}
+                    </span>
+                  </td>
+                </tr>
+              ))}
+            </Table>
+          )}
       </>
+    );
+  }
+  if (kind === "stack") {
+    const own = services.filter(({ stack }) => stack === id);
+    const shown = own.slice(0, MAX_SERVICES);
+    return (
+      <LogView
+        key={`stack ${id}`}
+        name={own.length > shown.length ? `the first ${MAX_SERVICES} services of ${id}` : id}
+        sources={shown.map((one) => ({ path: `/api/services/${one.id}/logs`, service: one.name }))}
+        tasks={shown.flatMap((one) => store.tasksByService.get(one.id) ?? [])}
+      />
     );
   }
   const task = store.tables.task.get(id);
@@ -60,7 +100,7 @@ export function Logs({ kind, id }: { kind: string; id: string }) {
   return (
     <LogView
       key={`${kind} ${id}`}
-      path={`/api/${kind}s/${id}/logs`}
+      sources={[{ path: `/api/${kind}s/${id}/logs` }]}
       name={name}
       tasks={kind === "task" ? [] : store.tasksByService.get(id) ?? []}
     />
@@ -68,7 +108,7 @@ export function Logs({ kind, id }: { kind: string; id: string }) {
 }
 
 function LogView(
-  { path, name, tasks }: { path: string; name: string; tasks: readonly TaskRow[] },
+  { sources, name, tasks }: { sources: readonly Source[]; name: string; tasks: readonly TaskRow[] },
 ) {
   const [held, setHeld] = useState<Held>(NOTHING);
   const [following, setFollowing] = useState<Following>({ kind: "reading" });
@@ -93,8 +133,8 @@ function LogView(
   const newest = useRef(held);
   newest.current = held;
   useEffect(
-    () => follow({ path, tail, from, to }, setHeld, setFollowing),
-    [path, tail, from, to],
+    () => followAll(sources, { tail, from, to }, setHeld, setFollowing),
+    [sources.map(({ path }) => path).join(), tail, from, to],
   );
   const lines = frozen ?? held.lines;
   const found = useMemo(() => {
@@ -148,7 +188,8 @@ function LogView(
       below.current = undefined;
     }, isHeld ? DRAW_MS : SETTLE_MS);
   };
-  const missed = frozen ? (held.lines.at(-1)?.key ?? 0) - (frozen.at(-1)?.key ?? 0) : 0;
+  const lastKey = (some: readonly LogLine[]) => Math.max(0, ...some.map(({ key }) => key));
+  const missed = frozen ? lastKey(held.lines) - lastKey(frozen) : 0;
   const hasOlder = found.length > room || (tail < MAX_LINES && lines.length >= tail);
   return (
     <>
@@ -246,8 +287,8 @@ function Line({ line }: { line: LogLine }) {
     <div class={`log-line ${line.stream}`}>
       {line.time && <time dateTime={line.time} title={line.time}>{preciseTime(line.time)}</time>}
       {line.task && (
-        <span class="log-source" style={{ "--hue": String(hueOf(line.task)) }}>
-          {node} {shortId(line.task).slice(0, 6)}
+        <span class="log-source">
+          {line.service} {node} {shortId(line.task).slice(0, 6)}
         </span>
       )}
       <span class="log-text">{plain(line.text)}</span>
@@ -273,8 +314,8 @@ function dayBefore(localTime: string): string | undefined {
 
 /** Saves the lines as a text file. */
 function save(name: string, lines: readonly LogLine[]): void {
-  const text = lines.map(({ time, task, node, text }) =>
-    [time, node && nodeLabel(node), shortId(task), plain(text)].filter(Boolean).join(" ")
+  const text = lines.map(({ time, service, task, node, text }) =>
+    [time, service, node && nodeLabel(node), shortId(task), plain(text)].filter(Boolean).join(" ")
   );
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob([`${text.join("\n")}\n`], { type: "text/plain" }));
@@ -283,22 +324,56 @@ function save(name: string, lines: readonly LogLine[]): void {
   URL.revokeObjectURL(link.href);
 }
 
+interface Range {
+  readonly tail: number;
+  /** Start and end as local times, in the format of the browser's date field, or empty. */
+  readonly from: string;
+  readonly to: string;
+}
+
+/** Reads several logs as one, until the returned function is called. The worst state counts. */
+function followAll(
+  sources: readonly Source[],
+  range: Range,
+  set: (held: Held) => void,
+  setFollowing: (state: Following) => void,
+): () => void {
+  const parts = sources.map(() => NOTHING);
+  const states = sources.map((): Following => ({ kind: "reading" }));
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const merge = () => {
+    timer = undefined;
+    const lines = mergeLogs(parts.map(({ lines }) => lines)).slice(-MAX_LINES);
+    const read = parts.reduce((sum, part) => sum + part.dropped + part.lines.length, 0);
+    set({ lines, dropped: read - lines.length });
+  };
+  const stops = sources.map((source, i) =>
+    follow({ ...source, ...range }, (held) => {
+      parts[i] = held;
+      if (sources.length === 1) set(held);
+      else timer ??= setTimeout(merge, DRAW_MS);
+    }, (state) => {
+      states[i] = state;
+      const first = (wanted: Following["kind"]) => states.find(({ kind }) => kind === wanted);
+      setFollowing(first("failed") ?? first("lost") ?? first("reading") ?? state);
+    })
+  );
+  if (sources.length === 0) setFollowing({ kind: "over" });
+  return () => {
+    for (const stop of stops) stop();
+    clearTimeout(timer);
+  };
+}
+
 /** Reads the log until the returned function is called. Reconnects if the connection is lost. */
 function follow(
-  { path, tail, from, to }: {
-    readonly path: string;
-    readonly tail: number;
-    /** Start and end as local times, in the format of the browser's date field, or empty. */
-    readonly from: string;
-    readonly to: string;
-  },
+  { path, service, tail, from, to }: Source & Range,
   set: (held: Held) => void,
   setFollowing: (state: Following) => void,
 ): () => void {
   let held = NOTHING;
   let waiting: readonly LogLine[] = [];
   let timer: ReturnType<typeof setTimeout> | undefined;
-  let key = 0;
   const draw = () => {
     clearTimeout(timer);
     timer = undefined;
@@ -329,7 +404,9 @@ function follow(
       const fresh = lines.filter(wanted);
       if (fresh.length === 0) continue;
       // Cap the buffer, because lines can pile up while the tab is in the background.
-      waiting = [...waiting, ...fresh.map((line) => ({ ...line, key: key++ }))].slice(-MAX_LINES);
+      waiting = [...waiting, ...fresh.map((line) => ({ ...line, service, key: nextKey++ }))].slice(
+        -MAX_LINES,
+      );
       timer ??= setTimeout(draw, DRAW_MS);
     }
     draw();

@@ -3,9 +3,12 @@ import { ago, bytes, cpus } from "../format.ts";
 import type { Loaded } from "../loading.ts";
 import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
 import type { NodeRow } from "../../src/api/ui/rows.ts";
-import { Bar, Dot, Empty, Facts, Labels } from "../parts/basics.tsx";
+import { Bar, Dot, Empty, Facts, Labels, Title } from "../parts/basics.tsx";
 import { DayCharts } from "../parts/day_charts.tsx";
 import { TaskTable } from "../parts/task_table.tsx";
+import { Problems } from "../parts/attention.tsx";
+import { useProblems } from "../problems.ts";
+import { nodeState } from "../states.ts";
 import { reserved } from "../task_counts.ts";
 import { NODE_ACTIONS, NodeChange } from "./node_changes.tsx";
 import type { NodeAction } from "./node_changes.tsx";
@@ -48,6 +51,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
   const store = useStore();
   const node = store.tables.node.get(id);
   const action = isOperator() ? NODE_ACTIONS.find((name) => name === asked) : undefined;
+  const problems = useProblems().filter(({ Page }) => Page === `#/node/${id}`);
   const usage = useLoaded(
     id,
     (signal) => getJson<Usage>(`/live/usage/${id}`, signal),
@@ -66,13 +70,14 @@ export function Node({ id, asked }: { id: string; asked: string }) {
     );
   }
   const tasks = store.tasksByNode.get(id) ?? [];
-  const used = reserved(tasks);
+  const used = reserved(tasks, node.state);
+  const state = nodeState(node, store.cluster?.silent.includes(id));
   const days = daysLeft(node);
   const member = store.cluster?.managers.find((manager) => manager.node === id);
   return (
     <>
       <div class="page-head">
-        <h1>{node.name}</h1>
+        <Title name={node.name} state={state} above={["#/nodes", "Nodes"]} />
         {isOperator() && (
           <div class="buttons">
             {node.availability !== "drain" && <Ask id={id} action="drain">Drain…</Ask>}
@@ -85,6 +90,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
           </div>
         )}
       </div>
+      <Problems of={problems} />
       <div class="cards">
         <section class="card">
           <h2>Resources</h2>
@@ -130,8 +136,8 @@ export function Node({ id, asked }: { id: string; asked: string }) {
             rows={{
               "State": (
                 <Dot
-                  tone={node.state === "ready" ? "ok" : "bad"}
-                  label={`${node.state}${node.message ? `: ${node.message}` : ""}`}
+                  tone={state.tone}
+                  label={`${state.label}${node.message ? `: ${node.message}` : ""}`}
                 />
               ),
               "Availability": node.availability,
@@ -148,7 +154,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
               ...machineFacts(node, health),
               "Overlay networks":
                 [node.overlayProblem, ...node.problems].filter(Boolean).join("; ") ||
-                "ready",
+                (state.tone === "bad" ? "not known" : "ready"),
               "Routing mesh": node.mesh || "none yet",
               "Drift": driftOf(health),
               "Certificate": days === undefined

@@ -1,7 +1,8 @@
 import { isOperator } from "../api.ts";
 import { backTo, showPage, useStore } from "../hooks.ts";
 import { bytes, cpus } from "../format.ts";
-import { Bar, Dot, Empty, Table } from "../parts/basics.tsx";
+import { Badge, Bar, Empty, Table } from "../parts/basics.tsx";
+import { nodeState } from "../states.ts";
 import { reserved } from "../task_counts.ts";
 import { AddNode } from "./node_changes.tsx";
 import type { NodeRow } from "../../src/api/ui/rows.ts";
@@ -49,7 +50,7 @@ export function Nodes({ asked }: { asked: string }) {
         ]}
       >
         {nodes.map((node) => {
-          const used = reserved(store.tasksByNode.get(node.id) ?? []);
+          const used = reserved(store.tasksByNode.get(node.id) ?? [], node.state);
           const member = members.get(node.id);
           return (
             <tr key={node.id}>
@@ -57,7 +58,7 @@ export function Nodes({ asked }: { asked: string }) {
                 <a href={`#/node/${node.id}`}>{node.name}</a> <span class="soft">{node.addr}</span>
               </td>
               <td>
-                <Dot tone={node.state === "ready" ? "ok" : "bad"} label={node.state} />
+                <Badge {...nodeState(node, store.cluster?.silent.includes(node.id))} />
               </td>
               <td>{node.availability}</td>
               <td>
@@ -87,6 +88,11 @@ export function Nodes({ asked }: { asked: string }) {
           );
         })}
       </Table>
+      <p class="soft" data-tolerance>
+        {members.size === 1
+          ? "1 manager. With three, the cluster can still be changed while one is down."
+          : store.cluster?.tolerance}
+      </p>
     </>
   );
 }

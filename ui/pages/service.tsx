@@ -1,13 +1,16 @@
 import { getJson, mayDeploy, mayMaintain } from "../api.ts";
 import { ago, bytes, cpus, shortId } from "../format.ts";
 import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
-import { Bar, Empty, Facts, Labels, Name, WhenLoaded } from "../parts/basics.tsx";
+import { Bar, Empty, Facts, Labels, Title, WhenLoaded } from "../parts/basics.tsx";
 import { Chart } from "../parts/chart.tsx";
 import { DayCharts } from "../parts/day_charts.tsx";
 import { TaskTable } from "../parts/task_table.tsx";
 import { Variables } from "../parts/variables.tsx";
 import { store } from "../store.ts";
-import { counts } from "../task_counts.ts";
+import { Addresses } from "../parts/app_facts.tsx";
+import { Problems } from "../parts/attention.tsx";
+import { useProblems } from "../problems.ts";
+import { isAbout, serviceState } from "../states.ts";
 import { SERVICE_ACTIONS, ServiceChange } from "./service_changes.tsx";
 import type { FullService, ServiceAction } from "./service_changes.tsx";
 import { isHostPort, Running, UpdateWord } from "./services.tsx";
@@ -34,6 +37,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
     (signal) => getJson<FullService>(`/api/services/${id}`, signal),
   );
   const tasks = live.tasksByService.get(id) ?? [];
+  const problems = useProblems().filter((problem) => isAbout(problem, { id }));
   const history = useHistory(id);
   const points = history ?? [];
   if (!service) {
@@ -43,14 +47,19 @@ export function Service({ id, asked }: { id: string; asked: string }) {
       </Empty>
     );
   }
-  const { running, wanted } = counts(service, tasks);
+  const { running, wanted } = live.count(id);
+  const state = serviceState(service, live.count(id), problems);
   const ready = live.list("node").filter(({ state }) => state === "ready");
   return (
     <>
       <div class="page-head">
-        <h1>
-          <Name of={service.name} />
-        </h1>
+        <Title
+          name={service.name}
+          state={state}
+          above={service.stack
+            ? [`#/stack/${service.stack}`, service.stack]
+            : ["#/services", "Services"]}
+        />
         {may("restart") && (
           <div class="buttons">
             {may("change") && <Ask id={id} action="change">Change…</Ask>}
@@ -67,10 +76,11 @@ export function Service({ id, asked }: { id: string; asked: string }) {
           </div>
         )}
       </div>
+      <Problems of={problems} />
       <div class="cards">
         <section class="card">
           <h2>Replicas</h2>
-          <Running running={running} wanted={wanted} more=" running" />
+          <Running running={running} wanted={wanted} tone={state.tone} more=" running" />
           <Chart
             times={points.map(([time]) => time)}
             lines={[points.map(([, has]) => has), points.map(([, , wants]) => wants)]}
@@ -86,6 +96,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
           <Facts
             rows={{
               "Image": <code>{service.image}</code>,
+              "Addresses": <Addresses of={[service]} />,
               "Mode": service.mode,
               "Reserved": service.cpus + service.memory === 0
                 ? "nothing"
@@ -194,11 +205,9 @@ type Point = readonly [number, number, number];
  * desired count changes. Undefined until the first response arrives.
  */
 function useHistory(id: string): readonly Point[] | undefined {
-  const service = store.tables.service.get(id);
-  const tasks = store.tasksByService.get(id) ?? [];
-  const running = tasks.filter(({ state }) => state === "running").length;
+  const { running, wanted } = store.count(id);
   const loaded = useLoaded(
-    `${id} ${running} ${service?.replicas}`,
+    `${id} ${running} ${wanted}`,
     (signal) => getJson<Point[]>(`/live/history/${id}`, signal),
   );
   if (loaded.kind === "loading") return undefined;
@@ -218,7 +227,7 @@ function UpdateProgress({ service }: { service: ServiceRow }) {
   const tasks = store.tasksByService.get(service.id) ?? [];
   const current = tasks.filter((task) => task.desired === "running" || task.desired === "ready");
   const updated = current.filter((task) => task.spec === service.spec && task.state === "running");
-  const { wanted } = counts(service, tasks);
+  const { wanted } = store.count(service.id);
   return (
     <div class="update">
       <h3>
@@ -237,11 +246,12 @@ function UpdateProgress({ service }: { service: ServiceRow }) {
 
 function Container({ spec }: { spec: ServiceSpec }) {
   const container = spec.TaskTemplate?.ContainerSpec;
+  const command = [...container?.Command ?? [], ...container?.Args ?? []].join(" ");
   const mounts = container?.Mounts ?? [];
   return (
     <Facts
       rows={{
-        "Command": <code>{[...container?.Command ?? [], ...container?.Args ?? []].join(" ")}</code>,
+        "Command": command ? <code>{command}</code> : "that of the image",
         "Environment": container?.Env?.length
           ? <Variables key={spec.Name} of={container.Env} />
           : "",

@@ -133,13 +133,15 @@ function Start(props: Props) {
   );
 }
 
+/** The same spec, marked so that all tasks are replaced. */
+export function forced(spec: ServiceSpec): ServiceSpec {
+  const template = spec.TaskTemplate ?? {};
+  return { ...spec, TaskTemplate: { ...template, ForceUpdate: (template.ForceUpdate ?? 0) + 1 } };
+}
+
 function Restart(props: Props) {
   const { service, full, running, onClose } = props;
-  const template = full.Spec.TaskTemplate ?? {};
-  const next = {
-    ...full.Spec,
-    TaskTemplate: { ...template, ForceUpdate: (template.ForceUpdate ?? 0) + 1 },
-  };
+  const next = forced(full.Spec);
   return (
     <Dialog
       title={`Restart ${service.name}`}

@@ -1,8 +1,11 @@
-import { getJson } from "../api.ts";
+import type { ServiceRow } from "../../src/api/ui/rows.ts";
+import { getJson, mayDeploy } from "../api.ts";
 import { useLoaded, useStore } from "../hooks.ts";
-import { Bar, Dot, Empty, Name, Table } from "../parts/basics.tsx";
-import { ago, hueOf } from "../format.ts";
-import { counts } from "../task_counts.ts";
+import { Badge, Bar, Dot, Empty, Name, Table } from "../parts/basics.tsx";
+import { ago } from "../format.ts";
+import { useProblems } from "../problems.ts";
+import { serviceState } from "../states.ts";
+import { store } from "../store.ts";
 
 /**
  * Whether a port is published in host mode: only on the nodes that run the service's tasks, rather
@@ -24,61 +27,77 @@ export function Services() {
       </div>
       {services.length === 0
         ? (
-          <Empty title="No services yet">
-            Create one: fleet run nginx, or docker service create.
+          <Empty
+            title="No services yet"
+            action={mayDeploy() && (
+              <a class="button primary" href="#/stacks/new">
+                Deploy a stack…
+              </a>
+            )}
+          >
+            A service runs one image. A stack brings its services, and <code>fleet run nginx</code>
+            {" "}
+            starts a single one.
           </Empty>
         )
         : (
           <Table
             caption="Services"
-            head={["Service", "Running", "Image", "Ports", "Stack", "Update", "Mode", "Changed"]}
+            head={["Service", "State", "Running", "Image", "Ports", "Stack", "Mode", "Changed"]}
           >
-            {services.map((service) => {
-              const { running, wanted } = counts(
-                service,
-                store.tasksByService.get(service.id) ?? [],
-              );
-              return (
-                <tr key={service.id}>
-                  <td>
-                    <a class="named" href={`#/service/${service.id}`}>
-                      <span class="swatch" style={{ "--hue": String(hueOf(service.name)) }} />
-                      <span>
-                        <Name of={service.name} />
-                      </span>
-                    </a>
-                  </td>
-                  <td>
-                    <Running running={running} wanted={wanted} />
-                  </td>
-                  <td class="wide">
-                    <Name of={service.image} />
-                    {hasNewer.has(service.id) && (
-                      <>
-                        {" "}
-                        <a class="chip" href={`#/service/${service.id}`}>newer image</a>
-                      </>
-                    )}
-                  </td>
-                  <td>{service.ports.join(", ")}</td>
-                  <td>{service.stack}</td>
-                  <td>{service.update && <UpdateWord state={service.update} />}</td>
-                  <td>{service.mode}</td>
-                  <td class="number">{ago(service.updated)}</td>
-                </tr>
-              );
-            })}
+            {services.map((service) => (
+              <tr key={service.id}>
+                <ServiceCells service={service} />
+                <td class="wide">
+                  <Name of={service.image} />
+                  {hasNewer.has(service.id) && (
+                    <>
+                      {" "}
+                      <a class="chip" href={`#/service/${service.id}`}>newer image</a>
+                    </>
+                  )}
+                </td>
+                <td>{service.ports.join(", ")}</td>
+                <td>{service.stack && <a href={`#/stack/${service.stack}`}>{service.stack}</a>}</td>
+                <td>{service.mode}</td>
+                <td class="number">{ago(service.updated)} ago</td>
+              </tr>
+            ))}
           </Table>
         )}
     </>
   );
 }
 
-/** The number of running tasks, shown in red if it is 0 but should be higher. */
+/** The first three cells of a service's row: name, state and running tasks. */
+export function ServiceCells({ service }: { service: ServiceRow }) {
+  const count = store.count(service.id);
+  const state = serviceState(service, count, useProblems());
+  return (
+    <>
+      <td>
+        <a href={`#/service/${service.id}`}>
+          <Name of={service.name} />
+        </a>
+      </td>
+      <td>
+        <Badge {...state} />
+      </td>
+      <td>
+        <Running {...count} tone={state.tone} />
+      </td>
+    </>
+  );
+}
+
 export function Running(
-  { running, wanted, more = "" }: { running: number; wanted: number; more?: string },
+  { running, wanted, tone, more = "" }: {
+    running: number;
+    wanted: number;
+    tone: string;
+    more?: string;
+  },
 ) {
-  const tone = running >= wanted ? "ok" : running === 0 ? "bad" : "busy";
   return <Bar value={running} of={wanted} label={`${running} of ${wanted}${more}`} tone={tone} />;
 }
 

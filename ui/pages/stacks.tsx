@@ -1,12 +1,14 @@
-import { mayDeploy, send } from "../api.ts";
+import { mayDeploy, mayMaintain, send } from "../api.ts";
 import { ago, dateTime } from "../format.ts";
-import { backTo, showPage, useStore } from "../hooks.ts";
-import { Dialog, Empty, Name, Table } from "../parts/basics.tsx";
-import { currentFile, stackRows } from "../stack_rows.ts";
+import { backTo, showPage } from "../hooks.ts";
+import { Badge, Dialog, Empty, Facts, Name, Table, Title } from "../parts/basics.tsx";
+import { currentFile } from "../stack_rows.ts";
 import type { StackRow } from "../stack_rows.ts";
 import { Repos } from "../repos/repos.tsx";
-import { counts } from "../task_counts.ts";
-import { Running } from "./services.tsx";
+import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
+import { Problems } from "../parts/attention.tsx";
+import { StackChange } from "./stack_changes.tsx";
+import { ServiceCells } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
 import { Deployment } from "./deployment.tsx";
 
@@ -16,9 +18,9 @@ import { Deployment } from "./deployment.tsx";
  * prop.
  */
 export function Stacks({ asked, name }: { asked: string; name: string }) {
-  const store = useStore();
+  const { apps } = useApps();
   if (asked === "new" && mayDeploy()) return <StackEditor key="new" />;
-  const stacks = stackRows(store);
+  const stacks = apps.filter(({ path }) => path.startsWith("stack/"));
   return (
     <>
       <div class="page-head">
@@ -33,7 +35,10 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
           </Empty>
         )
         : (
-          <Table caption="Stacks" head={["Stack", "Running", "Services", "Deployed", "By"]}>
+          <Table
+            caption="Stacks"
+            head={["Stack", "State", "Addresses", "Services", "Deployed", "By"]}
+          >
             {stacks.map((stack) => {
               const file = currentFile(stack);
               return (
@@ -44,7 +49,10 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
                     </a>
                   </td>
                   <td>
-                    <Running {...sum(store, stack)} />
+                    <Badge {...stack.state} />
+                  </td>
+                  <td class="reason">
+                    <Addresses of={stack.services} most={2} />
                   </td>
                   <td class="number">{stack.services.length}</td>
                   <td class="number">{file ? `${ago(file.time)} ago` : ""}</td>
@@ -59,27 +67,16 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
   );
 }
 
-/** The numbers of running and of desired tasks in a stack. */
-function sum(store: ReturnType<typeof useStore>, { services }: StackRow) {
-  let [running, wanted] = [0, 0];
-  for (const service of services) {
-    const count = counts(service, store.tasksByService.get(service.id) ?? []);
-    running += count.running;
-    wanted += count.wanted;
-  }
-  return { running, wanted };
-}
-
 /**
- * A stack's page. The `asked` prop says which form is open: `edit` or `remove`. The `version` prop
+ * A stack's page. The `asked` prop names the editor or the dialog that is open. The `version` prop
  * selects which version of the compose file the editor loads. If it is empty, the editor loads the
  * newest version. Without the editor, the page shows the record of that version.
  */
 export function Stack(
   { name, asked, version }: { name: string; asked: string; version: string },
 ) {
-  const store = useStore();
-  const stack = stackRows(store).find((each) => each.name === name);
+  const { apps, knowsData } = useApps();
+  const stack = apps.find(({ path }) => path === `stack/${name}`);
   if (!stack) {
     return (
       <Empty title="No such stack">
@@ -94,31 +91,34 @@ export function Stack(
   return (
     <>
       <div class="page-head">
-        <h1>
-          <Name of={name} />
-        </h1>
-        {mayDeploy(name) && (
-          <div class="buttons">
-            <a class="button primary" href={`#/stack/${name}/edit`}>Edit…</a>
-            <button type="button" onClick={() => showPage(`#/stack/${name}/remove`)}>
-              Remove…
-            </button>
-          </div>
-        )}
+        <Title name={name} state={stack.state} above={["#/stacks", "Stacks"]} />
+        <div class="buttons">
+          <AppActions app={stack} />
+          {mayDeploy(name) && (
+            <>
+              <a class="button primary" href={`#/stack/${name}/edit`}>Edit…</a>
+              <button type="button" onClick={() => showPage(`#/stack/${name}/remove`)}>
+                Remove…
+              </button>
+            </>
+          )}
+        </div>
       </div>
+      <Problems of={stack.problems} />
+      <section class="card">
+        <Facts
+          rows={{ Addresses: <Addresses of={stack.services} />, ...appFacts(stack, knowsData) }}
+        />
+      </section>
       <section class="card">
         <h2>Services</h2>
-        <Table caption={`Services of the stack ${name}`} head={["Service", "Running", "Image"]}>
+        <Table
+          caption={`Services of the stack ${name}`}
+          head={["Service", "State", "Running", "Image"]}
+        >
           {stack.services.map((service) => (
             <tr key={service.id}>
-              <td>
-                <a href={`#/service/${service.id}`}>
-                  <Name of={service.name} />
-                </a>
-              </td>
-              <td>
-                <Running {...counts(service, store.tasksByService.get(service.id) ?? [])} />
-              </td>
+              <ServiceCells service={service} />
               <td class="wide">
                 <Name of={service.image} />
               </td>
@@ -138,6 +138,9 @@ export function Stack(
           )
           : <History stack={stack} />}
       </section>
+      {(asked === "stop" || asked === "start" || asked === "restart") && mayMaintain(name) && (
+        <StackChange key={asked} stack={stack} action={asked} />
+      )}
       {asked === "remove" && mayDeploy(name) && <Remove stack={stack} />}
     </>
   );
@@ -164,7 +167,7 @@ function History({ stack }: { stack: StackRow }) {
           </td>
           <td class="actions">
             {mayDeploy(name) && i > 0 && result !== "aborted" && (
-              <a href={`#/stack/${name}/edit/${version}`}>Roll back to this…</a>
+              <a class="button" href={`#/stack/${name}/edit/${version}`}>Roll back to this…</a>
             )}
           </td>
         </tr>

@@ -1,8 +1,6 @@
 import { useLayoutEffect, useMemo } from "preact/hooks";
 import type { NodeRow, TaskRow } from "../../src/api/ui/rows.ts";
-import { isOperator, mayDeploy } from "../api.ts";
 import { useParameter, useStore } from "../hooks.ts";
-import { NeedsAttention } from "../parts/attention.tsx";
 import { Empty } from "../parts/basics.tsx";
 import { drawSome } from "../parts/later.ts";
 import { NodeColumn } from "../parts/node_column.tsx";
@@ -103,66 +101,42 @@ export function Topology() {
           />
         </label>
       </div>
-      <NeedsAttention>
-        {store.tables.service.size === 0 && <FirstSteps />}
-        {nodes.length === 0
-          ? (
-            <Empty title={text ? "No node matches" : "No nodes yet"}>
-              Change the filter to see more.
-            </Empty>
-          )
-          : (
-            <div class="columns">
-              {homeless.some(isShown) && (
-                <NodeColumn
-                  node={NOWHERE}
-                  tasks={homeless}
-                  isShown={filter.tasks}
-                  small={small}
-                  first
-                  leader={false}
-                  reachable={undefined}
-                  silent={false}
-                />
-              )}
-              {nodes.map((node, i) => (
-                <NodeColumn
-                  key={node.id}
-                  node={node}
-                  tasks={store.tasksByNode.get(node.id) ?? NO_TASKS}
-                  isShown={filter.tasks}
-                  small={small}
-                  first={i < FIRST_NODES}
-                  leader={store.cluster?.leader === node.id}
-                  reachable={members.get(node.id)}
-                  silent={store.cluster?.silent.includes(node.id) ?? false}
-                />
-              ))}
-            </div>
-          )}
-      </NeedsAttention>
+      {nodes.length === 0
+        ? (
+          <Empty title={text ? "No node matches" : "No nodes yet"}>
+            Change the filter to see more.
+          </Empty>
+        )
+        : (
+          <div class="columns">
+            {homeless.some(isShown) && (
+              <NodeColumn
+                node={NOWHERE}
+                tasks={homeless}
+                isShown={filter.tasks}
+                small={small}
+                first
+                leader={false}
+                reachable={undefined}
+                silent={false}
+              />
+            )}
+            {nodes.map((node, i) => (
+              <NodeColumn
+                key={node.id}
+                node={node}
+                tasks={store.tasksByNode.get(node.id) ?? NO_TASKS}
+                isShown={filter.tasks}
+                small={small}
+                first={i < FIRST_NODES}
+                leader={store.cluster?.leader === node.id}
+                reachable={members.get(node.id)}
+                silent={store.cluster?.silent.includes(node.id) ?? false}
+              />
+            ))}
+          </div>
+        )}
     </>
-  );
-}
-
-function FirstSteps() {
-  return (
-    <section class="card">
-      <h2>Nothing runs here yet</h2>
-      <p>
-        {isOperator()
-          ? "Deploy a compose file, or let more machines join first."
-          : mayDeploy()
-          ? "Deploy a compose file."
-          : "Deploy something with fleet run nginx, or fleet stack deploy."}
-      </p>
-      {mayDeploy() && (
-        <p class="buttons">
-          <a class="button primary" href="#/stacks/new">Deploy a stack…</a>
-          {isOperator() && <a class="button" href="#/nodes/add">Add a node…</a>}
-        </p>
-      )}
-    </section>
   );
 }
 

@@ -1,13 +1,16 @@
+import { TriangleAlert } from "lucide";
 import type { Role } from "../../src/model/roles.ts";
-import { get, getJson, isOperator, mayDeploy, mayMaintain } from "../api.ts";
+import { get, isOperator, mayDeploy, mayMaintain } from "../api.ts";
 import { needsAttention } from "../attention.ts";
 import type { Cause } from "../attention.ts";
 import { inLocalTime, plain } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
 import { readLogLines } from "../log_frames.ts";
-import type { ProblemList } from "../../src/model/problem.ts";
-import type { Loaded } from "../loading.ts";
-import { useEffect, useState } from "preact/hooks";
+import type { Problem } from "../../src/model/problem.ts";
+import { KnownProblems } from "../problems.ts";
+import { toneOfProblems } from "../states.ts";
+import { Icon } from "./icon.tsx";
+import { useContext, useEffect, useState } from "preact/hooks";
 import type { ComponentChildren } from "preact";
 
 /** Maximum number of problems shown at once. */
@@ -17,7 +20,6 @@ const MAX_PLACES = 12;
 /** Maximum number of problems that include a task's last log lines. */
 const MAX_LOGS = 4;
 const MAX_WAYS = 3;
-const EVERY_MS = 2_000;
 const MAX_WAIT_MS = 1_500;
 const LAST_LINES = 5;
 /**
@@ -33,8 +35,7 @@ const MAY: Readonly<Record<Role, (stack: string) => boolean>> = {
 
 /** Shows the current problems above `children`. These wait a moment, or they would jump down. */
 export function NeedsAttention({ children }: { children: ComponentChildren }) {
-  const load = (signal: AbortSignal) => getJson<ProblemList>("/api/fleet/problems", signal);
-  const list = useLoaded("", load, EVERY_MS);
+  const list = useContext(KnownProblems);
   const [isLate, setLate] = useState(false);
   useEffect(() => {
     const timer = setTimeout(() => setLate(true), MAX_WAIT_MS);
@@ -43,20 +44,22 @@ export function NeedsAttention({ children }: { children: ComponentChildren }) {
   if (list.kind === "loading" && !isLate) return null;
   return (
     <>
-      <Problems list={list} />
+      {list.kind === "failed" && <p class="banner">Problems are not checked: {list.message}</p>}
+      {list.kind === "there" && <Problems of={list.value.Problems} />}
       {children}
     </>
   );
 }
 
-function Problems({ list }: { list: Loaded<ProblemList> }) {
-  if (list.kind === "failed") return <p class="soft">Problems are not checked: {list.message}</p>;
-  const problems = needsAttention(list.kind === "there" ? list.value.Problems : []);
+export function Problems({ of }: { of: readonly Problem[] }) {
+  const problems = needsAttention(of);
   if (problems.length === 0) return null;
   const withLog = problems.filter((cause) => cause.problems[0]!.LogOf).slice(0, MAX_LOGS);
   return (
-    <section class="problems" aria-label="What needs attention">
-      <h2>Needs attention</h2>
+    <section class={`problems tone-${toneOfProblems(of)}`} aria-label="What needs attention">
+      <h2>
+        <Icon of={TriangleAlert} />Needs attention
+      </h2>
       <ul class="plain">
         {problems.slice(0, MAX_PROBLEMS).map((problem) => (
           <Item key={problem.key} problem={problem} log={withLog.includes(problem)} />
@@ -105,5 +108,12 @@ function LastLines({ task }: { task: string }) {
     return found.slice(-LAST_LINES);
   });
   if (lines.kind !== "there" || lines.value.length === 0) return null;
-  return <pre class="last-lines" aria-label="Its last lines">{lines.value.join("\n")}</pre>;
+  return (
+    <pre
+      class="last-lines"
+      role="group"
+      tabIndex={0}
+      aria-label="Its last lines"
+    >{lines.value.join("\n")}</pre>
+  );
 }

@@ -1,12 +1,43 @@
+import { Inbox } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Loaded } from "../loading.ts";
+import type { State } from "../states.ts";
+import { Icon } from "./icon.tsx";
 
-export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
+/** `children` say what to do, and `action` is the button that does it. */
+export function Empty(
+  { title, children, action }: {
+    title: string;
+    children?: ComponentChildren;
+    action?: ComponentChildren;
+  },
+) {
   return (
     <div class="empty">
+      <Icon of={Inbox} />
       <p class="empty-title">{title}</p>
       {children && <p>{children}</p>}
+      {action && <div class="buttons">{action}</div>}
+    </div>
+  );
+}
+
+export function Badge({ tone, label }: State) {
+  return <span class={`dot badge tone-${tone}`}>{label}</span>;
+}
+
+/** The heading of an object's page, with the link and the name of the page above it. */
+export function Title(
+  { name, state, above }: { name: string; state: State; above: readonly [string, string] },
+) {
+  return (
+    <div class="title">
+      <a href={above[0]}>{above[1]}</a>
+      <h1>
+        <Name of={name} />
+      </h1>
+      <Badge {...state} />
     </div>
   );
 }
@@ -59,7 +90,7 @@ export function Dot({ tone, label }: { tone: string; label?: string }) {
 
 /** A bar that is filled to the fraction `value / of`, with a text label. */
 export function Bar(
-  { value, of, label, tone = "ok" }: { value: number; of: number; label: string; tone?: string },
+  { value, of, label, tone = "idle" }: { value: number; of: number; label: string; tone?: string },
 ) {
   const share = of > 0 ? Math.min(1, value / of) : 0;
   return (
@@ -105,7 +136,7 @@ export function Labels({ of }: { of: Readonly<Record<string, string>> }) {
   );
 }
 
-/** A table that scrolls horizontally on narrow screens, while the rest of the page stays put. */
+/** Where a table is narrow, each row becomes a block of labelled values. */
 export function Table(
   { caption, head, children }: {
     caption: string;
@@ -113,12 +144,21 @@ export function Table(
     children: ComponentChildren;
   },
 ) {
+  const labels = head.map((name, i) => [`--head-${i + 1}`, name ? JSON.stringify(name) : "none"]);
   return (
-    <div class="table-scroll" tabIndex={0} role="region" aria-label={caption}>
-      <table>
+    <div class="table-scroll" tabIndex={0} role="group" aria-label={caption}>
+      <table style={Object.fromEntries(labels)}>
         <caption class="hidden-text">{caption}</caption>
         <thead>
-          <tr>{head.map((name) => <th key={name} scope="col">{name}</th>)}</tr>
+          <tr>
+            {head.map((name, i) => (
+              <th key={i} scope="col">
+                {name || (
+                  <span class="hidden-text">{i === head.length - 1 ? "Actions" : "Notes"}</span>
+                )}
+              </th>
+            ))}
+          </tr>
         </thead>
         <tbody>{children}</tbody>
       </table>

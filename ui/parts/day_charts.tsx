@@ -54,16 +54,22 @@ function DayChart({ title, kinds, format, figures }: DayChartProps) {
   const now = kinds.map((kind) => figures[kind].findLast((n) => n >= 0) ?? 0);
   const last = now.map(format).join(", ");
   const first = figures.Step - figures.Memory.length + 1;
+  // The axis begins with the first figure, so that the first hour is not a sliver of a day.
+  const start = figures.Memory.findIndex((n) => n >= 0);
   return (
     <div>
       <h3>{title}: {last}</h3>
-      <Chart
-        times={figures.Memory.map((_, i) => (first + i) * DAY_STEP_MS / 1000)}
-        lines={kinds.map((kind) => figures[kind].map((n) => n < 0 ? null : n))}
-        format={format}
-        counting={format === cpus ? "parts" : "bytes"}
-        label={`${title} over the last day, now ${last}`}
-      />
+      {figures.Memory.filter((n) => n >= 0).length < 2
+        ? <p class="soft">A chart needs a second figure.</p>
+        : (
+          <Chart
+            times={figures.Memory.map((_, i) => (first + i) * DAY_STEP_MS / 1000).slice(start)}
+            lines={kinds.map((kind) => figures[kind].slice(start).map((n) => n < 0 ? null : n))}
+            format={format}
+            counting={format === cpus ? "parts" : "bytes"}
+            label={`${title} over the last day, now ${last}`}
+          />
+        )}
     </div>
   );
 }

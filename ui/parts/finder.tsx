@@ -1,6 +1,8 @@
+import { Search } from "lucide";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { findAll } from "../found.ts";
 import { store } from "../store.ts";
+import { Icon } from "./icon.tsx";
 
 /**
  * The search dialog for services, stacks, nodes, networks and secrets. Pressing `/` opens it on any
@@ -18,7 +20,8 @@ export function Finder() {
   useEffect(() => {
     const onKey = (event: KeyboardEvent) => {
       const { target } = event;
-      const types = target instanceof HTMLElement && target.closest("input, textarea, .xterm");
+      const types = target instanceof HTMLElement &&
+        target.closest("input, textarea, [contenteditable], .xterm");
       if (event.key !== "/" || types || document.querySelector("dialog[open]")) return;
       event.preventDefault();
       setOpen(true);
@@ -33,7 +36,9 @@ export function Finder() {
   };
   return (
     <>
-      <button type="button" onClick={() => setOpen(true)} title="Key: /">Find…</button>
+      <button type="button" onClick={() => setOpen(true)} class="find">
+        <Icon of={Search} />Find…<kbd aria-hidden="true">/</kbd>
+      </button>
       {isOpen && (
         <dialog ref={element} aria-label="Find" onClose={() => setOpen(false)}>
           <label class="field">

@@ -1,6 +1,7 @@
 import { Component, createRef } from "preact";
 import type { NodeRow, TaskRow } from "../../src/api/ui/rows.ts";
-import { hueOf, inLocalTime, taskLabel, toneOf } from "../format.ts";
+import { inLocalTime, taskLabel } from "../format.ts";
+import { nodeState, taskState } from "../states.ts";
 import { Dot, Name } from "./basics.tsx";
 import { drawLater, drawNow, stopWaiting } from "./later.ts";
 import { isSame, memo } from "./memo.tsx";
@@ -67,7 +68,9 @@ export class NodeColumn extends Component<ColumnProps> {
       >
         <Head {...this.props} />
         <div class={small ? "boxes small" : "boxes"}>
-          {shown?.map((task) => <TaskBox key={task.id} task={task} small={small} />)}
+          {shown?.map((task) => (
+            <TaskBox key={task.id} task={task} small={small} lost={node.state === "down"} />
+          ))}
           {shown?.length === 0 && <span class="soft">no tasks</span>}
         </div>
       </section>
@@ -93,18 +96,13 @@ function Head(props: ColumnProps) {
       </header>
     );
   }
-  const up = isUp(props);
-  const tone = !up ? "bad" : node.availability !== "active" ? "busy" : "ok";
   return (
     <header>
       <h2>
         <a href={`#/node/${node.id}`}>{node.name}</a>
       </h2>
       <p>
-        <Dot
-          tone={tone}
-          label={up ? node.availability : silent ? "not connected" : node.state}
-        />
+        <Dot {...nodeState(node, silent)} />
         {leader && <span class="chip strong">leader</span>}
         {!leader && reachable !== undefined && (
           <span class={`chip${reachable ? "" : " bad"}`}>
@@ -116,29 +114,31 @@ function Head(props: ColumnProps) {
   );
 }
 
-const TaskBox = memo(function TaskBox({ task, small }: { task: TaskRow; small: boolean }) {
-  const label = taskLabel(task);
-  const reason = inLocalTime(task.error || (task.state === "pending" ? task.message : ""));
-  const title = `${label}: ${task.state}${reason ? ` – ${reason}` : ""}`;
-  return (
-    <a
-      class={`box tone-${toneOf(task.state, task.desired)}${small ? " small" : ""}`}
-      href={`#/service/${task.service}`}
-      style={{ "--hue": String(hueOf(task.serviceName)) }}
-      title={title}
-      // Small boxes get an aria-label instead of text, so that a state change needs no reflow. With
-      // thousands of boxes, layout is the main cost.
-      aria-label={small ? title : undefined}
-      data-state={task.state}
-    >
-      {!small && (
-        <>
-          <span class="box-name">
-            <Name of={label} />
-          </span>
-          <span class={task.state === "running" ? "hidden-text" : "box-state"}>{task.state}</span>
-        </>
-      )}
-    </a>
-  );
-});
+const TaskBox = memo(
+  function TaskBox({ task, small, lost }: { task: TaskRow; small: boolean; lost: boolean }) {
+    const state = taskState(task, lost);
+    const label = taskLabel(task);
+    const reason = inLocalTime(task.error || (task.state === "pending" ? task.message : ""));
+    const title = `${label}: ${state.label}${reason ? ` – ${reason}` : ""}`;
+    return (
+      <a
+        class={`box tone-${state.tone}${small ? " small" : ""}`}
+        href={`#/service/${task.service}`}
+        title={title}
+        // Small boxes get an aria-label instead of text, so that a state change needs no reflow. With
+        // thousands of boxes, layout is the main cost.
+        aria-label={small ? title : undefined}
+        data-state={task.state}
+      >
+        {!small && (
+          <>
+            <span class="box-name">
+              <Name of={label} />
+            </span>
+            <span class={state.tone === "ok" ? "hidden-text" : "box-state"}>{state.label}</span>
+          </>
+        )}
+      </a>
+    );
+  },
+);

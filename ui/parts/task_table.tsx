@@ -1,6 +1,7 @@
 import type { TaskRow } from "../../src/api/ui/rows.ts";
-import { ago, inLocalTime, shortId, taskLabel, toneOf } from "../format.ts";
+import { ago, inLocalTime, shortId, taskLabel } from "../format.ts";
 import { useNow } from "../hooks.ts";
+import { taskState } from "../states.ts";
 import { store } from "../store.ts";
 import { isOperator } from "../api.ts";
 import { Dot, Empty, Table } from "./basics.tsx";
@@ -33,6 +34,7 @@ export function TaskTable(
         {shown.map((task, i) => {
           const older = i > 0 && shown[i - 1]!.service === task.service && task.slot > 0 &&
             shown[i - 1]!.slot === task.slot;
+          const isLost = store.tables.node.get(task.node)?.state === "down";
           return (
             <tr key={task.id} class={older ? "older" : ""} data-task={task.id}>
               <td>
@@ -44,7 +46,7 @@ export function TaskTable(
                 </td>
               )}
               <td>
-                <Dot tone={toneOf(task.state, task.desired)} label={task.state} />
+                <Dot {...taskState(task, isLost)} />
               </td>
               <td>{task.desired}</td>
               <td class="number">{ago(task.since, now)}</td>
@@ -54,9 +56,9 @@ export function TaskTable(
                   !task.error.includes(`(${task.exit})`) && ` (exit code ${task.exit})`}
               </td>
               <td class="actions">
-                {task.container && <a href={`#/logs/task/${task.id}`}>logs</a>}
-                {isOperator() && task.state === "running" && (
-                  <a href={`#/terminal/${task.id}`}>terminal</a>
+                {task.container && <a class="button" href={`#/logs/task/${task.id}`}>Logs</a>}
+                {isOperator() && !isLost && task.state === "running" && (
+                  <a class="button" href={`#/terminal/${task.id}`}>Terminal</a>
                 )}
               </td>
             </tr>

@@ -10,6 +10,7 @@ import { refusalReason } from "./refusal_reason.ts";
 import { PREFIX } from "./registry.ts";
 import { listProblems } from "../../core/problems/list.ts";
 import type { WatchedFeature } from "../../core/problems/list.ts";
+import { isRunning } from "../../model/service_status.ts";
 import type { Managers } from "../../model/tolerance.ts";
 
 /** Maximum number of services with their own time series; the rest share {@link OTHERS}. */
@@ -145,7 +146,7 @@ function setTasks(
     const count = replicas.get(service) ?? { wanted: 0, running: 0 };
     replicas.set(service, count);
     if (!isTerminal(task.DesiredState)) count.wanted++;
-    if (task.Status.State === "running") count.running++;
+    if (isRunning(view, task)) count.running++;
   }
   for (const { labels, count } of counts.values()) gauges.tasks.set(labels, count);
   for (const [service, count] of replicas) {

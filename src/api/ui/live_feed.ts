@@ -3,8 +3,10 @@ import { clusterOf } from "../../model/view.ts";
 import type { Applied, View } from "../../model/view.ts";
 import type { Backend, ManagerState } from "../backend.ts";
 import { toleranceSentence } from "../../model/tolerance.ts";
+import type { ReplicaCount } from "../../model/service_status.ts";
+import { ReplicaCounter } from "./replica_counter.ts";
 import { ROW_TABLES, rowOf } from "./rows.ts";
-import type { Batch, ClusterRow, Rows, RowTable } from "./rows.ts";
+import type { Batch, ClusterRow, Counts, Rows, RowTable } from "./rows.ts";
 import type { DashboardFeature } from "./dashboard_feature.ts";
 
 /**
@@ -34,6 +36,7 @@ export interface Snapshot {
   readonly at: string;
   readonly rows: { readonly [T in RowTable]: readonly Rows[T][] };
   readonly cluster: ClusterRow;
+  readonly counts: Counts;
 }
 
 /**
@@ -71,6 +74,9 @@ export class LiveFeed {
   readonly #readers = new Set<FeedReader>();
   readonly #batches: { seq: number; text: string }[] = [];
   readonly #history = new Map<string, ReplicaPoint[]>();
+  #counter = new ReplicaCounter();
+  /** The services whose counts may have changed since the last batch. */
+  readonly #touched = new Set<string>();
   #seq = 0;
   #changed = new Map<string, RowTable>();
   #flushPlanned = false;
@@ -112,11 +118,11 @@ export class LiveFeed {
       this.#fill(view);
       this.#takeCluster(this.#clusterRow(clusterOf(view)?.ID ?? "", heard));
     });
-    this.#notePoints(this.#rows.service.keys());
+    const counts = this.#notePoints(this.#rows.service.keys());
     const rows = Object.fromEntries(
       this.#tables.map((table) => [table, [...this.#rows[table].values()]]),
     ) as unknown as Snapshot["rows"];
-    return { at: this.#at(this.#seq), rows, cluster: this.#cluster! };
+    return { at: this.#at(this.#seq), rows, cluster: this.#cluster!, counts };
   }
 
   #fill(view: View): void {
@@ -129,6 +135,7 @@ export class LiveFeed {
       }
     }
     Object.assign(this.#rows, fresh);
+    this.#counter = new ReplicaCounter(view);
     this.#isFilled = true;
   }
 
@@ -165,22 +172,16 @@ export class LiveFeed {
   }
 
   #onChanges(changes: readonly Applied[]): void {
-    for (const { op, table, object } of changes) {
+    for (const change of changes) {
+      const { op, table, object } = change;
       if (!this.#tables.includes(table)) continue;
       const rows = this.#rows[table] as Map<string, unknown>;
       if (op === "remove") rows.delete(object.ID);
       else rows.set(object.ID, rowOf(table, object as never));
       this.#changed.set(object.ID, table);
-      if (table === "task") this.#touchHistory(object.ServiceID);
-      if (table === "service") this.#touchHistory(object.ID);
+      for (const id of this.#counter.apply(change)) this.#touched.add(id);
     }
     if (this.#changed.size > 0) this.#planFlush();
-  }
-
-  readonly #touched = new Set<string>();
-
-  #touchHistory(serviceId: string | undefined): void {
-    if (serviceId) this.#touched.add(serviceId);
   }
 
   #planFlush(): void {
@@ -201,10 +202,10 @@ export class LiveFeed {
       else (gone[table] ??= []).push(id);
     }
     this.#changed = new Map();
-    if (this.#isFilled) this.#notePoints(this.#touched);
-    else void this.#beginHistory();
+    const counts = this.#isFilled ? this.#notePoints(this.#touched) : {};
+    if (!this.#isFilled) void this.#beginHistory();
     this.#touched.clear();
-    this.#publish({ put, gone } as Batch);
+    this.#publish({ put, gone, counts } as Batch);
   }
 
   /**
@@ -294,25 +295,20 @@ export class LiveFeed {
     };
   }
 
-  /** Records the task counts of these services in a single pass over the tasks. */
-  #notePoints(serviceIds: Iterable<string>): void {
-    const counts = new Map<string, { running: number; wanted: number }>();
-    for (const id of serviceIds) counts.set(id, { running: 0, wanted: 0 });
-    if (counts.size === 0) return;
-    for (const { service, state, desired } of this.#rows.task.values()) {
-      const count = counts.get(service);
-      if (!count) continue;
-      if (state === "running") count.running++;
-      const isOpenJob = desired === "complete" && state !== "complete";
-      if (desired === "running" || desired === "ready" || isOpenJob) count.wanted++;
+  /** Counts the tasks of these services, and adds the counts to their histories. */
+  #notePoints(serviceIds: Iterable<string>): Counts {
+    const counts: Record<string, ReplicaCount> = {};
+    for (const id of serviceIds) {
+      const count = this.#counter.count(id);
+      if (count) {
+        counts[id] = count;
+        this.#notePoint(id, count);
+      } else this.#history.delete(id);
     }
-    for (const [id, { running, wanted }] of counts) this.#notePoint(id, running, wanted);
+    return counts;
   }
 
-  #notePoint(serviceId: string, running: number, tasksWanted: number): void {
-    const service = this.#rows.service.get(serviceId);
-    if (!service) return void this.#history.delete(serviceId);
-    const wanted = service.mode === "replicated" ? service.replicas : tasksWanted;
+  #notePoint(serviceId: string, { running, wanted }: ReplicaCount): void {
     const points = this.#history.get(serviceId) ?? [];
     const last = points.at(-1);
     if (last && last[1] === running && last[2] === wanted) return;

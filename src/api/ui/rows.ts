@@ -5,14 +5,18 @@ import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
 import type { Objects } from "../../model/objects.ts";
 import { restartWait } from "../../model/restart_wait.ts";
-import { modeOf, replicasOf } from "../../model/service.ts";
+import { isJobMode, modeOf, replicasOf } from "../../model/service.ts";
 import type { ModeName, Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { withoutLogins } from "../../model/hidden_values.ts";
 import { PARTS_LABEL } from "../../model/stack_parts.ts";
 import { REASON_LABEL } from "../../model/stack_version.ts";
-import { portHosts } from "../../model/port_addresses.ts";
+import { portAddresses, portHosts } from "../../model/port_addresses.ts";
+import type { PortConfig } from "../../model/service_spec.ts";
+import type { ReplicaCount } from "../../model/service_status.ts";
+import { isStopped } from "../../model/stopped.ts";
+import { mayFinish } from "../../model/task_endings.ts";
 
 /**
  * A node as the dashboard shows it. The dashboard receives one small row for each object in the
@@ -57,6 +61,13 @@ export interface ServiceRow {
   readonly image: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly ports: readonly string[];
+  /** The first of the ports. `hosts` is set if a port answers only at these addresses. */
+  readonly published: readonly (PortConfig & { readonly hosts?: readonly string[] | undefined })[];
+  /** The URLs of its domains, without those that only redirect. */
+  readonly urls: readonly string[];
+  readonly stopped: boolean;
+  /** Whether its tasks start at set times, and end by themselves. */
+  readonly scheduled: boolean;
   readonly networks: readonly string[];
   readonly secrets: readonly string[];
   readonly configs: readonly string[];
@@ -93,6 +104,8 @@ export interface TaskRow {
   readonly spec: number;
   readonly container: string;
   readonly exit: number | null;
+  /** The first of the ports that it has published on its node. */
+  readonly ports?: readonly PortConfig[];
   readonly cpus: number;
   readonly memory: number;
   readonly addresses: readonly { readonly network: string; readonly address: string }[];
@@ -165,16 +178,22 @@ export interface ClusterRow {
   }[];
 }
 
+/** By service id. The page shows these figures, and counts no replicas itself. */
+export type Counts = Readonly<Record<string, ReplicaCount>>;
+
 /** Changed rows, and the ids of removed ones. */
 export interface Batch {
   readonly put: { readonly [T in RowTable]?: readonly Rows[T][] };
   readonly gone: { readonly [T in RowTable]?: readonly string[] };
   readonly cluster?: ClusterRow;
+  readonly counts?: Counts;
 }
 
 const STACK_LABEL = "com.docker.stack.namespace";
 /** Engine messages are truncated to this length, to keep rows small. */
 const MAX_SENTENCE = 1_000;
+/** A range of ports would make rows large. */
+const MAX_PORTS = 16;
 
 export function rowOf<T extends RowTable>(table: T, object: Objects[T]): Rows[T] {
   return (ROW[table]?.(object) ?? { id: object.ID, v: object.Version.Index }) as Rows[T];
@@ -222,6 +241,7 @@ function serviceRow(service: Service): ServiceRow {
   const [updateWarning] = startFirstWarnings(spec);
   const [rollbackWarning] = startFirstWarnings(service.PreviousSpec ?? {}, ["rollback"]);
   const hostOf = portHosts(spec);
+  const boundTo = portAddresses(spec);
   return {
     id: service.ID,
     v: service.Version.Index,
@@ -238,6 +258,14 @@ function serviceRow(service: Service): ServiceRow {
         hostOf(port) === "*" ? "" : ` at ${hostOf(port)}`
       }${port.PublishMode === "host" ? " on its node" : ""}`
     ),
+    published: (service.Endpoint?.Ports ?? []).slice(0, MAX_PORTS).map((port) => ({
+      ...port,
+      hosts: boundTo(port),
+    })),
+    urls: (service.Domains ?? []).filter(({ To }) => To === undefined)
+      .map(({ Plain, Host, Path = "" }) => `${Plain ? "http" : "https"}://${Host}${Path}`),
+    stopped: isStopped(spec),
+    scheduled: service.Schedule !== undefined && (mayFinish(spec) || isJobMode(modeOf(spec))),
     networks: (template?.Networks ?? []).map(({ Target }) => Target ?? ""),
     secrets: (template?.ContainerSpec?.Secrets ?? []).map(({ SecretID }) => SecretID ?? ""),
     configs: (template?.ContainerSpec?.Configs ?? []).map(({ ConfigID }) => ConfigID ?? ""),
@@ -273,6 +301,9 @@ function taskRow(task: Task): TaskRow {
     image: imageName(task.Spec.ContainerSpec?.Image),
     spec: task.SpecVersion?.Index ?? 0,
     container: status.ContainerStatus?.ContainerID?.slice(0, 12) ?? "",
+    ...(status.PortStatus?.Ports?.length
+      ? { ports: status.PortStatus.Ports.slice(0, MAX_PORTS) }
+      : {}),
     exit: status.ContainerStatus?.ExitCode ?? null,
     cpus: task.Spec.Resources?.Reservations?.NanoCPUs ?? 0,
     memory: task.Spec.Resources?.Reservations?.MemoryBytes ?? 0,

@@ -7,11 +7,10 @@ import type { Service } from "../../model/service.ts";
 import { isStopped } from "../../model/stopped.ts";
 import { restartPolicyOf } from "../../model/defaults.ts";
 import { dataAdvice } from "../../model/data_waits.ts";
-import { serviceStatus } from "../../model/service_status.ts";
+import { replicaCount } from "../../model/service_status.ts";
 import { STACK_LABEL } from "../data/task_data.ts";
 import { action, fine } from "../../model/problem.ts";
 import type { Action, Check, Problem } from "../../model/problem.ts";
-import { finishedTasks } from "../../model/task_endings.ts";
 import { poorHealth } from "../../model/task_health.ts";
 
 /** A longer wait for a node is an error. */
@@ -60,7 +59,7 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   }
   // A scheduled job has no tasks between its runs, so it is judged by its last run.
   if (service.Schedule && (isStopped(Spec) || restartPolicyOf(Spec).Condition !== "any")) return;
-  const [running, wanted] = counts(view, service, tasks);
+  const { running, wanted, finished } = replicaCount(view, service);
   const count = `${running} of ${wanted} run`;
   const last = failed[0] ?? tasks.filter(({ Status }) => Status.Err).sort(newestFirst)[0];
   const ago = last && humanDuration(Math.max(0, nowMs - sinceMs(last)));
@@ -102,7 +101,6 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   if (isStopped(Spec) && running === 0) {
     return yield fine(Subject, `stopped until: fleet start ${shellWord(Subject)}`);
   }
-  const finished = finishedTasks(Spec, tasks).length;
   if (finished > 0 && running + finished >= wanted) {
     return yield fine(Subject, `${count}, ${finished} finished`);
   }
@@ -131,16 +129,4 @@ function waiting(tasks: readonly Task[], change: Action): Omit<Problem, "Subject
       Tasks: tasks.length,
       Actions: [action("Nodes", "#/nodes", "viewer"), change],
     };
-}
-
-/**
- * The tasks that run, and that should run now. Docker's `DesiredTasks` is too high for a finished
- * job, and omits the nodes where the task of a global service waits for its restart.
- */
-function counts(view: View, service: Service, tasks: readonly Task[]): [number, number] {
-  const { RunningTasks, DesiredTasks, CompletedTasks } = serviceStatus(view, service);
-  const { Global, ReplicatedJob: job } = service.Spec.Mode ?? {};
-  const left = job ? (job.TotalCompletions ?? job.MaxConcurrent ?? 1) - CompletedTasks : Infinity;
-  const nodes = Global ? new Set(tasks.filter(isWanted).map(({ NodeID }) => NodeID)).size : 0;
-  return [RunningTasks, Math.max(nodes, Math.min(DesiredTasks, left))];
 }

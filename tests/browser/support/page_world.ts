@@ -231,6 +231,14 @@ export async function openPage(page: Page, world: PageWorld, hash = "#/"): Promi
   await page.waitForSelector("main h1");
 }
 
+/** Like `openPage`, but also waits for the page's data. */
+export async function openLoaded(page: Page, world: PageWorld, hash: string): Promise<void> {
+  await openPage(page, world, hash);
+  await page.waitForFunction(() =>
+    !document.querySelector(".skeleton, .loading, .health .tone-idle")
+  );
+}
+
 /** One day of sample metrics, with a load that rises and falls. */
 function aDay(): DayFigures {
   const wave = (max: number) =>

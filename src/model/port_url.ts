@@ -1,0 +1,34 @@
+import type { PortConfig } from "./service_spec.ts";
+
+/** Well-known container ports that no browser opens: SSH, mail, DNS, databases, brokers. */
+const NOT_WEB = [
+  21,
+  22,
+  25,
+  53,
+  110,
+  143,
+  445,
+  465,
+  587,
+  993,
+  995,
+  1883,
+  3306,
+  5432,
+  5672,
+  6379,
+  27017,
+];
+const SECURE = [443, 8443, 9443];
+
+/** Where a published port answers: a URL, or `HOST:PORT` if no browser opens it. */
+export function portUrl(
+  host: string,
+  { PublishedPort, TargetPort = 0, Protocol = "tcp" }: PortConfig,
+): string {
+  const place = `${host.includes(":") ? `[${host}]` : host}:${PublishedPort}`;
+  if (Protocol !== "tcp") return `${place}/${Protocol}`;
+  if (NOT_WEB.includes(TargetPort)) return place;
+  return `${SECURE.includes(TargetPort) ? "https" : "http"}://${place}`;
+}

@@ -1,0 +1,112 @@
+/** The overview, actions on whole stacks, and the layout of all pages. This test needs no engine. */
+import assert from "node:assert/strict";
+import type { Page } from "playwright-core";
+import { bundleUi } from "../../scripts/bundle_ui.ts";
+import { fromRoot } from "../../scripts/run.ts";
+import { violations } from "./support/accessibility.ts";
+import { launchBrowser, newPage } from "./support/browser.ts";
+import { openLoaded, pageWorld } from "./support/page_world.ts";
+import { breakSamples, deploySamples, samplePages } from "./support/sample_cluster.ts";
+
+const offScreen = (page: Page) =>
+  page.locator("button, a.button, .badge, .card").evaluateAll((all) =>
+    all.filter((one) => one.getBoundingClientRect().right > innerWidth).map((one) =>
+      `off the screen: ${one.textContent}`
+    )
+  );
+
+Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
+  await bundleUi(fromRoot("dist/ui"));
+  const world = await pageWorld();
+  const browser = await launchBrowser();
+  try {
+    await deploySamples(world);
+    const { page, complaints } = await newPage(await browser.newContext());
+    page.setDefaultTimeout(60_000);
+    await page.goto(world.link());
+    const see = (selector: string) => page.waitForSelector(selector);
+    const specs = () =>
+      ["web", "db"].map((name) => world.store.byName("service", `wiki_${name}`)!.Spec);
+    const replicas = () => specs().map(({ Mode }) => Mode?.Replicated?.Replicas);
+    const confirm = () => page.click("dialog[open] .buttons button:last-child");
+    const closed = () => page.waitForSelector("dialog", { state: "detached" });
+
+    await t.step("an app has its state, links, deployment and backup", async () => {
+      await see(".health .tone-ok");
+      await see("[data-app=shop].tone-ok:has-text('version 1'):has(.dot:has-text('2 h ago'))");
+      await see("[data-app=shop] a[href='https://shop.example.com']");
+      await see("[data-app=metrics] a[href='http://10.0.0.1:3000']");
+      assert.equal(await page.locator("a[href$=':2222'], [data-app=fleet-proxy]").count(), 0);
+    });
+
+    await t.step("a whole stack is stopped and started", async () => {
+      for (const [action, expected] of [["Stop", [0, 0]], ["Start", [2, 1]]] as const) {
+        await page.click(`a[aria-label='${action} wiki']`);
+        await confirm();
+        await closed();
+        assert.deepEqual(replicas(), expected);
+      }
+    });
+
+    await t.step("a second try restarts only the service that has failed", async () => {
+      const { ID } = world.store.byName("service", "wiki_db")!;
+      await page.route(`**/${ID}/update*`, (route) => route.abort(), { times: 1 });
+      await page.click("a[aria-label='Restart wiki']");
+      await confirm();
+      await see("dialog .failure:has-text('Cannot restart wiki_db')");
+      await confirm();
+      await closed();
+      assert.deepEqual(specs().map(({ TaskTemplate }) => TaskTemplate?.ForceUpdate), [1, 1]);
+    });
+
+    await t.step("the log of a stack follows all of its services", async () => {
+      await openLoaded(page, world, "#/logs/stack/shop");
+      await see(".log-line:has-text('shop_web'):has-text('basket')");
+      world.say("shop_db", "checkpoint");
+      await see(".log-line:last-child:has-text('shop_db'):has-text('checkpoint')");
+    });
+
+    await t.step("a dead node changes the header, the counts and the topology", async () => {
+      await openLoaded(page, world, "#/services");
+      await see("tr:has-text('shop_web'):has-text('3 of 3')");
+      breakSamples(world);
+      await see("tr:has-text('shop_web'):has-text('2 of 3')");
+      await see(".health .tone-bad");
+      await openLoaded(page, world, "#/?filter=shop_web");
+      await see("[data-node=h3] .box.tone-bad:has-text('node is down')");
+      assert.equal(await page.locator(".box").count(), 3);
+    });
+
+    await t.step("every page is accessible, and no action is off the screen", async () => {
+      // The widest of the usual fonts.
+      await page.evaluate(() => document.body.style.fontFamily = "DejaVu Sans");
+      const found: string[] = [];
+      for (const [name, hash] of Object.entries(samplePages(world))) {
+        await openLoaded(page, world, hash);
+        for (
+          const [width, colorScheme] of [[1440, "light"], [768, "dark"], [360, "light"]] as const
+        ) {
+          await page.setViewportSize({ width, height: 860 });
+          await page.emulateMedia({ colorScheme });
+          const faults = [...await violations(page), ...await offScreen(page)];
+          found.push(...faults.map((fault) => `${name} at ${width}: ${fault}`));
+        }
+      }
+      assert.deepEqual(found, []);
+    });
+
+    await t.step("on a phone, the menu folds away", async () => {
+      await openLoaded(page, world, "#/");
+      assert.ok(await page.isHidden("nav"));
+      await page.click("button:has-text('Menu')");
+      assert.deepEqual(await violations(page), []);
+      await page.click("nav >> text=Nodes");
+      await see("h1:has-text('Nodes')");
+      assert.ok(await page.isHidden("nav"));
+    });
+    assert.deepEqual(complaints, []);
+  } finally {
+    await browser.close();
+    await world.close();
+  }
+});

@@ -1,0 +1,118 @@
+/** Sample apps for an in-memory cluster, and faults that hit them. */
+import { stackVersionOf, withVerdict } from "../../../src/model/stack_version.ts";
+import type { PageWorld } from "./page_world.ts";
+
+const site = (image: string, domain: string, replicas = 1) => ({
+  image,
+  deploy: { replicas, labels: { "fleet.domain": domain } },
+});
+const withData = (image: string) => ({ image, volumes: ["data:/data"] });
+const STACKS = {
+  blog: { ghost: site("ghost:5", "blog.example.com:2368"), db: withData("mysql:8.4") },
+  git: {
+    gitea: { ...site("gitea/gitea:1.23", "git.example.com:3000"), ports: ["2222:22"] },
+    db: withData("postgres:17"),
+  },
+  metrics: {
+    grafana: { image: "grafana/grafana:11", ports: ["3000:3000"] },
+    exporter: { image: "prom/node-exporter:v1", deploy: { mode: "global" } },
+  },
+  photos: {
+    server: site("photoprism/photoprism", "photos.example.com:2342"),
+    db: withData("mariadb:11"),
+  },
+  shop: {
+    web: site("nginx:1.27", "shop.example.com:80", 3),
+    worker: { image: "node:22" },
+    db: withData("postgres:17"),
+  },
+  wiki: { web: site("requarks/wiki:2", "wiki.example.com:3000", 2), db: withData("postgres:17") },
+};
+
+const hoursAgo = (hours: number) => new Date(Date.now() - hours * 3_600_000).toISOString();
+
+export async function deploySamples(world: PageWorld): Promise<void> {
+  for (const [name, services] of Object.entries(STACKS)) {
+    const File = JSON.stringify(
+      { services, ...("db" in services ? { volumes: { data: {} } } : {}) },
+      null,
+      2,
+    );
+    await world.send("POST", `/fleet/stacks/${name}/deploy`, { File });
+  }
+  const { store } = world;
+  [...store.all("config")].filter(({ Spec }) => stackVersionOf(Spec.Labels)).forEach((file, i) => {
+    const object = {
+      ...file,
+      CreatedAt: hoursAgo(3 + i * 19),
+      Spec: withVerdict(file.Spec, { Result: "converged" }),
+    };
+    store.apply(store.index + 1, [{ op: "update", table: "config", object }]);
+  });
+  world.write((tx) => {
+    for (const { ID, Spec: { Name = "" }, Domains = [] } of [...tx.all("service")]) {
+      for (const { Host } of Domains) {
+        tx.create("certificate", {
+          ID: Host,
+          Spec: { Name: Host },
+          Signer: "public",
+          Chain: "C",
+          Key: "K",
+          Until: hoursAgo(-1_500),
+        });
+      }
+      if (!Name.endsWith("_db")) continue;
+      const NodeID = [...tx.tasksOfService(ID)][0]!.NodeID!;
+      tx.create("volume", {
+        ID: Name.replace("_db", "_data"),
+        Places: [{ NodeID, Filled: true, Users: [{ Slot: `${Name}.1`, At: hoursAgo(9) }] }],
+        LastBackup: { ID: Name, NodeID, At: hoursAgo(2) },
+      });
+    }
+  });
+  world.say("shop_db", "database system is ready to accept connections");
+  world.say("shop_web", "GET /basket 200");
+}
+
+/** The third node dies, a worker crashes, and a backup fails. */
+export function breakSamples(world: PageWorld): void {
+  world.say("shop_worker", "Error: DATABASE_URL is not set");
+  world.behave("shop_worker", () => ({ State: "failed", Err: "task: non-zero exit (1)" }));
+  world.write((tx) => {
+    for (const task of [...tx.tasksOfService(tx.byName("service", "shop_worker")!.ID)]) {
+      if (task.Status.State === "running") tx.remove("task", task.ID);
+    }
+    const node = tx.get("node", "node3")!;
+    tx.update("node", {
+      ...node,
+      Status: { ...node.Status, State: "down", Message: "heartbeat failure" },
+    });
+    const volume = tx.get("volume", "photos_data")!;
+    const GoodBackup = volume.LastBackup!;
+    tx.update("volume", {
+      ...volume,
+      GoodBackup,
+      LastBackup: { ...GoodBackup, Problem: "the repository has no space left" },
+    });
+  });
+}
+
+/** The links to all pages that need no engine, by name. */
+export function samplePages({ store }: PageWorld): Record<string, string> {
+  const lists =
+    "stacks services domains volumes images files nodes topology networks logs events audit people";
+  const web = store.byName("service", "shop_web");
+  return {
+    overview: "#/",
+    ...Object.fromEntries(lists.split(" ").map((name) => [name, `#/${name}`])),
+    ...(web &&
+      {
+        stack: "#/stack/shop",
+        editor: "#/stack/shop/edit",
+        log: "#/logs/stack/shop",
+        service: `#/service/${web.ID}`,
+        node: "#/node/node3",
+        stop: "#/stack/metrics/stop",
+      }),
+  };
+}

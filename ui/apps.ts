@@ -1,0 +1,119 @@
+/** What the overview says about an app, which is a stack or a service outside all stacks. */
+import type { ServiceRow } from "../src/api/ui/rows.ts";
+import type { ListedVolume } from "../src/features/volumes/model/volume_list.ts";
+import { portUrl } from "../src/model/port_url.ts";
+import type { Problem } from "../src/model/problem.ts";
+import { PROXY_NAME } from "../src/model/proxy_folder.ts";
+import { ago } from "./format.ts";
+import { stackRows } from "./stack_rows.ts";
+import type { StackRow } from "./stack_rows.ts";
+import { isAbout, serviceState, state } from "./states.ts";
+import type { State } from "./states.ts";
+import type { Store } from "./store.ts";
+
+export interface App extends StackRow {
+  /** `stack/NAME` or `service/ID`, as in the links to its page and its logs. */
+  readonly path: string;
+  readonly state: State;
+  readonly volumes: readonly ListedVolume[];
+  readonly problems: readonly Problem[];
+}
+
+export function listApps(
+  store: Store,
+  allProblems: readonly Problem[],
+  allVolumes: readonly ListedVolume[],
+): App[] {
+  const stacks = stackRows(store).map((stack) => ({ ...stack, path: `stack/${stack.name}` }));
+  const single = store.list("service").filter(({ stack, name }) => !stack && name !== PROXY_NAME)
+    .map((one) => ({ name: one.name, services: [one], files: [], path: `service/${one.id}` }));
+  const serious = allProblems.filter(({ Severity }) => Severity !== "notice");
+  return [...stacks, ...single].map((app) => {
+    const volumes = allVolumes.filter(({ Slots = [], Tasks }) =>
+      [...Slots, ...Tasks].some((slot) =>
+        app.services.some(({ name }) => name === slot.slice(0, slot.lastIndexOf(".")))
+      )
+    );
+    const subjects = new Set([
+      ...volumes.flatMap(({ Name }) => [`volume ${Name}`, `folder ${Name}`]),
+      ...app.services.flatMap(({ urls }) => urls.map((url) => `domain ${withoutScheme(url)}`)),
+    ]);
+    const problems = serious.filter((problem) =>
+      subjects.has(problem.Subject) || `${problem.Page}/`.startsWith(`#/${app.path}/`) ||
+      app.services.some((service) => isAbout(problem, service))
+    );
+    const states = app.services.map((one) => serviceState(one, store.count(one.id), problems));
+    return { ...app, volumes, problems, state: appState(states, problems, volumes) };
+  });
+}
+
+export function appState(
+  services: readonly State[],
+  problems: readonly Problem[],
+  volumes: readonly ListedVolume[],
+): State {
+  if (
+    volumes.some(({ Missing }) => Missing) || problems.some(({ Kind }) => Kind === "volume-data")
+  ) return state("bad", "Data missing");
+  const first = (wanted: State["tone"]) => services.find(({ tone }) => tone === wanted);
+  const worst = first("bad") ?? first("busy");
+  if (worst) {
+    return worst.label === "Not running" && first("ok") ? state("busy", "Degraded") : worst;
+  }
+  if (problems.length > 0) return state("busy", "Warning");
+  const stopped = services.find(({ label }) => label === "Stopped");
+  if (stopped && first("ok")) return state("idle", "Partly stopped");
+  return first("ok") ?? stopped ?? services[0] ?? state("idle", "No services");
+}
+
+/** An app is only as safe as the volume with the oldest backup. */
+export function backupState(volumes: readonly ListedVolume[], now: number): State {
+  if (volumes.length === 0) return state("idle", "no volumes");
+  const times = volumes.flatMap(({ BackupAt }) => BackupAt ? Date.parse(BackupAt) : []);
+  const share = times.length < volumes.length
+    ? `, ${times.length} of ${volumes.length} volumes`
+    : "";
+  const age = times.length === 0 ? "never" : `${ago(Math.min(...times), now)} ago${share}`;
+  if (volumes.some(({ BackupProblem }) => BackupProblem)) {
+    return state("bad", `${age}; failed or overdue`);
+  }
+  return state(share ? "busy" : "ok", age);
+}
+
+export const withoutScheme = (url: string): string => url.replace(/^https?:\/\//, "");
+
+/** Whether a host, with or without a port, is the machine of whoever opens it. */
+export const isLocal = (host: string): boolean => /^(127\.|\[::1\]|localhost(:|$))/.test(host);
+
+/**
+ * The domains of services, then their ports. On this manager, ports get the page's own host,
+ * because a node's address may be private.
+ */
+export function appAddresses(
+  store: Store,
+  services: readonly ServiceRow[],
+  pageHost: string,
+): string[] {
+  const self = store.cluster?.self ?? "";
+  const hostOf = (node: string) =>
+    node === self && !isLocal(pageHost)
+      ? pageHost.replace(/^\[|\]$/g, "")
+      : store.tables.node.get(node)?.addr ?? "";
+  const ports = services.flatMap(({ id, published }) =>
+    published.flatMap((port) => {
+      const at = (node: string, real = port) =>
+        (port.hosts ?? [hostOf(node)]).map((host) => portUrl(host, real));
+      if (port.PublishMode !== "host") return port.PublishedPort ? at(self) : [];
+      return (store.tasksByService.get(id) ?? [])
+        .filter(({ state, desired }) => state === "running" && desired === "running")
+        .flatMap(({ node, ports = [] }) =>
+          port.PublishedPort
+            ? at(node)
+            : ports.filter((real) => real.TargetPort === port.TargetPort).flatMap((real) =>
+              at(node, real)
+            )
+        );
+    })
+  );
+  return [...new Set([...services.flatMap(({ urls }) => urls), ...ports])];
+}

@@ -1,0 +1,220 @@
+import { Boxes, Database, GitBranch, Layers, Plus, Server } from "lucide";
+import type { IconNode } from "lucide";
+import { isOperator, mayDeploy } from "../api.ts";
+import type { App } from "../apps.ts";
+import { counted } from "../format.ts";
+import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
+import { NeedsAttention } from "../parts/attention.tsx";
+import { Badge, Dot, Empty, Facts } from "../parts/basics.tsx";
+import { Icon } from "../parts/icon.tsx";
+import { useProblems } from "../problems.ts";
+import { nodeState, serviceState } from "../states.ts";
+import type { Tone } from "../states.ts";
+import { store } from "../store.ts";
+
+const MAX_APPS = 60;
+/** The most services and addresses on an app's card. */
+const MAX_SERVICES = 8;
+const MAX_ADDRESSES = 3;
+
+/** The first page: what is wrong, and the person's apps, with the failing ones first. */
+export function Overview() {
+  const { apps, knowsData } = useApps();
+  const sorted = apps.toSorted((a, b) => +(b.state.tone === "bad") - +(a.state.tone === "bad"));
+  const deploy = mayDeploy() && (
+    <a class="button primary" href="#/stacks/new">
+      <Icon of={Plus} />Deploy a stack…
+    </a>
+  );
+  return (
+    <>
+      <div class="page-head">
+        <h1>Overview</h1>
+        {apps.length > 0 && deploy}
+      </div>
+      {apps.length > 0 && <Figures apps={apps} knowsData={knowsData} />}
+      <NeedsAttention>
+        <h2 class="hidden-text">Apps</h2>
+        {apps.length === 0 && (
+          <Empty title="Nothing runs here yet" action={deploy}>
+            {deploy
+              ? (
+                <>
+                  Paste a compose file, or run <code>fleet up</code> in your project's folder.
+                </>
+              )
+              : "Apps appear here when an administrator or a deployer has deployed them."}
+          </Empty>
+        )}
+        {apps.length === 0 && isOperator() && <FirstSteps />}
+        <div class="apps">
+          {sorted.slice(0, MAX_APPS).map((app) => (
+            <AppCard key={app.path} app={app} knowsData={knowsData} />
+          ))}
+        </div>
+        {apps.length > MAX_APPS && (
+          <p>
+            {apps.length - MAX_APPS} more are in <a href="#/stacks">Stacks</a> and{" "}
+            <a href="#/services">Services</a>.
+          </p>
+        )}
+      </NeedsAttention>
+    </>
+  );
+}
+
+function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
+  const { name, path, services, state, problems } = app;
+  return (
+    <article class={`card app tone-${state.tone}`} data-app={name}>
+      <header>
+        <span class="initial" aria-hidden="true">{name[0]}</span>
+        <div>
+          <h3>
+            <a href={`#/${path}`}>{name}</a>
+          </h3>
+          <p class="soft">{counted(services.length, "service")}</p>
+        </div>
+        <Badge {...state} />
+      </header>
+      <Addresses of={services} most={MAX_ADDRESSES} />
+      <span class="chips">
+        {services.slice(0, MAX_SERVICES).map((service) => {
+          const count = store.count(service.id);
+          const { tone, label } = serviceState(service, count, problems);
+          return (
+            <a
+              key={service.id}
+              class={`chip dot tone-${tone}`}
+              href={`#/service/${service.id}`}
+              title={label}
+            >
+              {service.name.replace(`${name}_`, "")}{" "}
+              <span class="soft number">
+                {tone === "idle" ? label.toLowerCase() : `${count.running}/${count.wanted}`}
+              </span>
+            </a>
+          );
+        })}
+        {services.length > MAX_SERVICES && (
+          <a class="chip" href={`#/${path}`}>{services.length - MAX_SERVICES} more</a>
+        )}
+      </span>
+      <Facts rows={appFacts(app, knowsData)} />
+      <footer>
+        <AppActions app={app} quiet />
+      </footer>
+    </article>
+  );
+}
+
+function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean }) {
+  const problems = useProblems();
+  const services = store.list("service").map((one) =>
+    serviceState(one, store.count(one.id), problems).tone
+  );
+  const nodes = store.list("node").map((node) =>
+    nodeState(node, store.cluster?.silent.includes(node.id)).tone
+  );
+  const backups = [...new Set(apps.flatMap(({ volumes }) => volumes))].map((
+    { BackupAt, BackupProblem },
+  ) => BackupProblem ? "bad" : BackupAt ? "ok" : "busy");
+  return (
+    <div class="figures">
+      <Figure
+        name="Apps"
+        page="stacks"
+        icon={Layers}
+        tones={apps.map(({ state }) => state.tone)}
+        words={["running", "not healthy"]}
+      />
+      <Figure
+        name="Services"
+        page="services"
+        icon={Boxes}
+        tones={services}
+        words={["running", "not healthy"]}
+      />
+      <Figure
+        name="Nodes"
+        page="nodes"
+        icon={Server}
+        tones={nodes}
+        words={["ready", "not reachable"]}
+      />
+      <Figure
+        name="Volumes"
+        page="volumes"
+        icon={Database}
+        tones={knowsData ? backups : undefined}
+        words={["backed up", "to back up"]}
+      />
+    </div>
+  );
+}
+
+interface FigureProps {
+  readonly name: string;
+  readonly page: string;
+  readonly icon: IconNode;
+  /** One for each object; undefined while they are not known. */
+  readonly tones: readonly Tone[] | undefined;
+  readonly words: readonly [good: string, poor: string];
+}
+
+function Figure({ name, page, icon, tones, words: [good, poor] }: FigureProps) {
+  const count = (wanted: Tone) => tones?.filter((tone) => tone === wanted).length ?? 0;
+  const wrong = count("bad") + count("busy");
+  return (
+    <a class="card figure" href={`#/${page}`}>
+      <span class="soft">
+        {name}
+        <Icon of={icon} />
+      </span>
+      <strong>{tones?.length ?? "–"}</strong>
+      <Dot
+        tone={(["bad", "busy", "ok"] as const).find(count) ?? "idle"}
+        label={!tones ? "not known" : wrong > 0 ? `${wrong} ${poor}` : `${count("ok")} ${good}`}
+      />
+    </a>
+  );
+}
+
+const STEPS = [
+  [
+    GitBranch,
+    "Deploy from Git",
+    "Each push to your repository updates its stacks.",
+    "#/stacks",
+    "Open the stacks",
+  ],
+  [
+    Database,
+    "Keep your data safe",
+    "Back up volumes to another machine or to S3.",
+    "#/volumes",
+    "Open the volumes",
+  ],
+  [
+    Server,
+    "Grow when you need to",
+    "One machine is a whole cluster. More can join at any time.",
+    "#/nodes/add",
+    "Add a node…",
+  ],
+] as const;
+
+function FirstSteps() {
+  return (
+    <div class="steps">
+      {STEPS.map(([icon, title, text, page, label]) => (
+        <section class="card step" key={page}>
+          <Icon of={icon} />
+          <h3>{title}</h3>
+          <p class="soft">{text}</p>
+          <a class="button" href={page}>{label}</a>
+        </section>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,106 @@
+import { ExternalLink, Play, RotateCw, ScrollText, Square } from "lucide";
+import type { ServiceRow } from "../../src/api/ui/rows.ts";
+import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
+import { getJson, mayMaintain } from "../api.ts";
+import { appAddresses, backupState, isLocal, listApps, withoutScheme } from "../apps.ts";
+import type { App } from "../apps.ts";
+import { ago } from "../format.ts";
+import { useLoaded, useStore } from "../hooks.ts";
+import { useProblems } from "../problems.ts";
+import { UPKEEP, whySpared } from "../stack_upkeep.ts";
+import type { Upkeep } from "../stack_upkeep.ts";
+import { store } from "../store.ts";
+import { Dot } from "./basics.tsx";
+import { Icon } from "./icon.tsx";
+
+const VOLUMES_EVERY_MS = 5_000;
+const ICONS = { start: Play, restart: RotateCw, stop: Square };
+
+/** All apps. Their lists of volumes are empty until `knowsData`. */
+export function useApps(): { apps: readonly App[]; knowsData: boolean } {
+  // With `brief`, the manager asks no node, so a dead node does not delay the answer.
+  const load = (signal: AbortSignal) =>
+    getJson<{ Volumes: ListedVolume[] }>("/api/fleet/volumes?brief=1", signal);
+  const data = useLoaded("", load, VOLUMES_EVERY_MS);
+  const knowsData = data.kind === "there";
+  return {
+    apps: listApps(useStore(), useProblems(), knowsData ? data.value.Volumes : []),
+    knowsData,
+  };
+}
+
+export function Addresses({ of, most = 12 }: { of: readonly ServiceRow[]; most?: number }) {
+  const all = appAddresses(store, of, location.hostname);
+  return (
+    <span class="addresses">
+      {all.slice(0, most).map((url) => {
+        const text = withoutScheme(url);
+        return text === url || text.startsWith("*") || isLocal(text)
+          ? <span key={url} class="soft">{text}</span>
+          : (
+            <a key={url} href={url} target="_blank" rel="noreferrer">
+              {text}
+              <Icon of={ExternalLink} />
+            </a>
+          );
+      })}
+      {all.length > most && <span class="soft">and {all.length - most} more</span>}
+      {all.length === 0 && <span class="soft">no domain or open port</span>}
+    </span>
+  );
+}
+
+/** The last deployment and the last backup, as rows for `Facts`. */
+export function appFacts({ files: [file], services, volumes, path }: App, knowsData: boolean) {
+  const backup = backupState(volumes, Date.now());
+  const result = file?.result && file.result !== "converged" ? `: ${file.result}` : "";
+  return {
+    ...(file
+      ? {
+        Deployed: (
+          <a
+            href={`#/${path}/record/${file.version}`}
+            class={/failed|aborted/.test(result) ? "wrong" : ""}
+          >
+            {`${ago(file.time)} ago, version ${file.version}${result}`}
+          </a>
+        ),
+      }
+      : { Changed: `${ago(Math.max(...services.map(({ updated }) => updated)))} ago` }),
+    "Last backup": volumes.length > 0
+      ? (
+        <a href="#/volumes">
+          <Dot {...backup} />
+        </a>
+      )
+      : <span class="soft">{knowsData ? backup.label : "not known"}</span>,
+  };
+}
+
+/** Links to an app's logs, and to the dialogs that apply to it now. */
+export function AppActions(
+  { app: { name, path, services }, quiet }: { app: App; quiet?: boolean },
+) {
+  const look = quiet ? "button quiet" : "button";
+  const actions = (Object.keys(UPKEEP) as Upkeep[]).filter((action) =>
+    services.some((one) => mayMaintain(one.stack) && !whySpared(action, one, store.count(one.id)))
+  );
+  return (
+    <>
+      <a class={look} href={`#/logs/${path}`} aria-label={`Logs of ${name}`}>
+        <Icon of={ScrollText} />Logs
+      </a>
+      {actions.map((action) => (
+        <a
+          key={action}
+          class={look}
+          href={`#/${path}/${action}`}
+          aria-label={`${UPKEEP[action]} ${name}`}
+        >
+          <Icon of={ICONS[action]} />
+          {UPKEEP[action]}…
+        </a>
+      ))}
+    </>
+  );
+}

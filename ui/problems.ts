@@ -1,0 +1,12 @@
+import { createContext } from "preact";
+import { useContext } from "preact/hooks";
+import type { Problem, ProblemList } from "../src/model/problem.ts";
+import type { Loaded } from "./loading.ts";
+
+/** The frame loads the cluster's problems once, for the header and for all pages. */
+export const KnownProblems = createContext<Loaded<ProblemList>>({ kind: "loading" });
+
+export function useProblems(): readonly Problem[] {
+  const list = useContext(KnownProblems);
+  return list.kind === "there" ? list.value.Problems : [];
+}

@@ -1,0 +1,59 @@
+/** The colour and the word for the state of a task, service or node. All pages use these. */
+import type { NodeRow, ServiceRow, TaskRow } from "../src/api/ui/rows.ts";
+import type { Problem } from "../src/model/problem.ts";
+import type { ReplicaCount } from "../src/model/service_status.ts";
+
+export type Tone = "ok" | "busy" | "bad" | "idle";
+
+export interface State {
+  readonly tone: Tone;
+  readonly label: string;
+}
+
+export const state = (tone: Tone, label: string): State => ({ tone, label });
+
+export function taskState(
+  task: Pick<TaskRow, "state" | "desired" | "message" | "error">,
+  isNodeDown: boolean,
+): State {
+  const { state: now, desired, message, error } = task;
+  if (["failed", "rejected", "orphaned"].includes(now)) return state("bad", now);
+  if (["complete", "shutdown", "remove"].includes(now)) return state("idle", now);
+  if (isNodeDown) return state("bad", "node is down");
+  // Docker's `ready` means that the task does not run yet, usually after a crash.
+  if (now === "ready") return state("busy", "waits to start");
+  if (now !== "running") return state(error ? "bad" : "busy", now);
+  if (desired !== "running" && desired !== "complete") return state("busy", "stopping");
+  if (message === "unhealthy") return state("bad", message);
+  return message === "health: starting" ? state("busy", "starting") : state("ok", now);
+}
+
+export function nodeState(node: Pick<NodeRow, "state" | "availability">, isSilent = false): State {
+  if (node.state !== "ready") return state("bad", node.state);
+  if (isSilent) return state("bad", "not connected");
+  if (node.availability === "active") return state("ok", "ready");
+  return state("idle", node.availability === "drain" ? "drained" : "paused");
+}
+
+export const isAbout = ({ Page, Severity }: Problem, service: Pick<ServiceRow, "id">): boolean =>
+  Page === `#/service/${service.id}` && Severity !== "notice";
+
+export function serviceState(
+  service: Pick<ServiceRow, "id" | "mode" | "stopped" | "scheduled" | "update">,
+  { running, wanted, finished }: ReplicaCount,
+  problems: readonly Problem[],
+): State {
+  if (service.stopped) return running > 0 ? state("busy", "Stopping") : state("idle", "Stopped");
+  const own = problems.filter((problem) => isAbout(problem, service));
+  if (own.some(({ Kind }) => Kind === "tasks-fail")) return state("bad", "Failing");
+  if (own.length > 0) return running > 0 ? state("busy", "Degraded") : state("bad", "Failing");
+  if (service.scheduled && running === 0) return state("idle", "Scheduled");
+  if (["updating", "rollback_started"].includes(service.update)) return state("busy", "Updating");
+  if (running + finished < wanted) return state("busy", running > 0 ? "Degraded" : "Not running");
+  if (running > 0) return state("ok", "Running");
+  return state("idle", finished > 0 || service.mode.endsWith("job") ? "Finished" : "No replicas");
+}
+
+/** Amber only if nothing is an error and no task is lost. */
+export const toneOfProblems = (problems: readonly Problem[]): Tone =>
+  problems.some(({ Severity, Tasks }) => Severity === "error" || Tasks) ? "bad" : "busy";
