@@ -1,4 +1,5 @@
 import type { Entry } from "./verb.ts";
+import { NOTIFY } from "./notify/verbs.ts";
 import { REPO } from "./repo/verbs.ts";
 
 type Entries = Readonly<Record<string, Entry>>;
@@ -463,6 +464,7 @@ export const COMMANDS: Entries = {
   service: { summary: "Manage services", verbs: SERVICE },
   schedule: { summary: "Show what runs on a schedule", verbs: SCHEDULE },
   stack: { summary: "Manage stacks", verbs: STACK },
+  notify: { summary: "Get a message when something breaks", verbs: NOTIFY },
   repo: { summary: "Deploy stacks from Git", verbs: REPO },
   domain: { summary: "Reach services by name, over HTTPS", verbs: DOMAIN },
   image: { summary: "Manage images without a registry", verbs: IMAGE },

@@ -16,8 +16,9 @@ export function findingOf(check: Check): Finding {
 export async function listedFindings(client: ApiClient): Promise<Finding[]> {
   try {
     const { Problems, Fine } = await client.get<ProblemList>("/fleet/problems");
-    // The doctor asks each node about its networks, which tells more.
-    return [...Problems.filter(({ Kind }) => Kind !== "node-network"), ...Fine].map(findingOf);
+    // The doctor asks each node about its networks and disks, which tells more.
+    const asked = ["node-network", "disk-low", "disk-full"];
+    return [...Problems.filter(({ Kind }) => !asked.includes(Kind)), ...Fine].map(findingOf);
   } catch (error) {
     // An older manager refuses an unknown route to people with limited rights.
     if (!(error instanceof ApiError) || ![403, 404].includes(error.status)) throw error;

@@ -2,6 +2,7 @@ import { humanDuration } from "../../src/base/duration.ts";
 import { gigabytes } from "../../src/base/quantities.ts";
 import { isInstallCommand, notInstalled } from "../../src/base/programs.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
+import { FULL_DISK, LOW_DISK } from "../../src/model/disk_limits.ts";
 import type { Finding } from "./findings.ts";
 import { ok, trouble, warning } from "./findings.ts";
 
@@ -74,8 +75,6 @@ export interface Health {
   readonly RolledBack: string;
 }
 
-const LOW_DISK = 0.1;
-const FULL_DISK = 0.02;
 /**
  * Thresholds for reporting clock skew. Certificates and tokens tolerate a skew of minutes, but a
  * few seconds are enough to put log lines from different nodes out of order.

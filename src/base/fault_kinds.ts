@@ -72,6 +72,16 @@ export const FAULT_KINDS = {
     sentence: "a snapshot of the cluster failed, so its log grows",
     wayOut: "free space on its disk, or mend the disk",
   },
+  "disk-low": {
+    ...LASTING,
+    sentence: "a disk is filling up",
+    wayOut: "remove unused images there (docker image prune --all), or enlarge the disk",
+  },
+  "disk-full": {
+    ...LASTING,
+    sentence: "a disk is nearly full",
+    wayOut: "free space there now, before databases and fleet fail to write",
+  },
   "disk-damage": {
     ...EVENT,
     sentence: "a file of an image was damaged on its disk",

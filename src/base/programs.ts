@@ -210,6 +210,7 @@ export const PROGRAMS: readonly Program[] = [
   ...checked(["unit tests", "tests"], "tests are skipped", [
     ["ps", "procps"],
     ["python3", "python3"],
+    ["aiosmtpd", "python3-aiosmtpd"],
     ["openssl", "openssl"],
     ["tar", "tar"],
     ["gzip", "gzip"],

@@ -58,6 +58,12 @@ export function versionsOfStack(view: View, stack: string): Config[] {
     .sort((a, b) => stackVersionOf(b.Spec.Labels)! - stackVersionOf(a.Spec.Labels)!);
 }
 
+/** The names of the stacks that have stored versions, sorted. */
+export function stacksWithVersions(view: View): string[] {
+  return [...view.keysIn("config")].filter((key) => key.startsWith(`${VERSION_OF} `))
+    .map((key) => key.slice(VERSION_OF.length + 1)).sort();
+}
+
 export function versionsOfSameStack(view: View, config: Config): Config[] {
   return versionsOfStack(view, stackOf(config));
 }

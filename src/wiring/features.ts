@@ -2,6 +2,7 @@ import type { Feature } from "../features/feature.ts";
 import { accounts } from "../features/accounts/feature.ts";
 import { domains } from "../features/domains/feature.ts";
 import { images } from "../features/images/feature.ts";
+import { notifications } from "../features/notifications/feature.ts";
 import { repos } from "../features/repos/feature.ts";
 import { schedules } from "../features/schedules/feature.ts";
 import { volumes } from "../features/volumes/feature.ts";
@@ -14,4 +15,5 @@ export const FEATURES: readonly Feature[] = [
   domains,
   accounts,
   schedules,
+  notifications,
 ];

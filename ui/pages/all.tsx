@@ -18,6 +18,7 @@ import { Volumes } from "./volumes.tsx";
 
 // Load the terminal separately, because it makes up most of the dashboard's code.
 const loadTerminal = () => import("./terminal.tsx");
+const loadNotifications = () => import("./notifications.tsx");
 
 /**
  * Shows any page except the overview and the topology. The code of these pages is in one file,
@@ -52,6 +53,8 @@ export default function Page({ route }: PageProps) {
       return <Domains asked={a} id={b} />;
     case "images":
       return <Images asked={a} id={b} />;
+    case "notifications":
+      return <Lazy key={page} load={loadNotifications} route={route} />;
     case "people":
       return <People asked={a} id={b} />;
     case "account":

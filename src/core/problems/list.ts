@@ -1,4 +1,5 @@
 import type { StoredFeature } from "../../model/objects.ts";
+import { failedDeployments } from "./deployments.ts";
 import { nodeChecks } from "./nodes.ts";
 import { serviceChecks } from "./services.ts";
 import type { View } from "../../model/view.ts";
@@ -24,8 +25,9 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
   ].flatMap((some) =>
     [...some].sort((a, b) => +(a.Subject > b.Subject) - +(a.Subject < b.Subject))
   );
+  const problems = checks.filter((check): check is Problem => "Kind" in check);
   return {
-    Problems: checks.filter((check): check is Problem => "Kind" in check),
+    Problems: [...problems, ...failedDeployments(view, problems)],
     Fine: checks.filter((check) => !("Kind" in check)),
   };
 }

@@ -1,0 +1,38 @@
+import type { ListedChannel } from "../../src/features/notifications/model/channel.ts";
+import { addFormatFlags } from "../list_flags.ts";
+import type { ListFlags } from "../list_flags.ts";
+import { renderList } from "../render/list.ts";
+import type { ListShape } from "../render/list.ts";
+import { ago } from "../render/text.ts";
+import type { Verb } from "../verb.ts";
+
+const SHAPE: ListShape = {
+  headers: {
+    Name: "NAME",
+    Kind: "KIND",
+    State: "STATE",
+    SentAt: "LAST MESSAGE",
+    Waiting: "WAITING",
+    Problem: "PROBLEM",
+  },
+  columns: ["Name", "Kind", "State", "SentAt", "Waiting", "Problem"],
+  id: "Name",
+};
+
+export const verb: Verb<ListFlags> = {
+  define(command) {
+    addFormatFlags(command).examples("fleet notify ls");
+  },
+  async run({ client, env }, _args, flags) {
+    const channels = await client.get<ListedChannel[]>("/fleet/channels");
+    const rows = channels.map(({ Name, Kind, State, SentAt, Waiting, Problem = "" }) => ({
+      Name,
+      Kind,
+      State,
+      SentAt: SentAt ? ago(SentAt, env.now()) : "",
+      Waiting: String(Waiting),
+      Problem,
+    }));
+    env.stdout.write(renderList(SHAPE, rows, flags));
+  },
+};

@@ -1,0 +1,16 @@
+import { segment } from "../query.ts";
+import { forEachReference } from "../several.ts";
+import type { Verb } from "../verb.ts";
+
+export const verb: Verb = {
+  define(command) {
+    command.argument("<channel...>", "Names")
+      .examples("fleet notify rm ntfy");
+  },
+  run: (context, names) =>
+    forEachReference(
+      context,
+      names,
+      (name) => context.client.remove(`/fleet/channels/${segment(name)}`),
+    ),
+};

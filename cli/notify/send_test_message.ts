@@ -1,0 +1,26 @@
+import { FleetError } from "../../src/base/errors.ts";
+import type { ListedChannel } from "../../src/features/notifications/model/channel.ts";
+import { segment } from "../query.ts";
+import type { Verb } from "../verb.ts";
+import { reportDelivery } from "./delivery.ts";
+
+export const verb: Verb = {
+  define(command) {
+    command.argument("[channel...]", "Names (default all)").examples("fleet notify test ntfy");
+  },
+  async run(context, given) {
+    const { client } = context;
+    const names = given.length > 0
+      ? given
+      : (await client.get<ListedChannel[]>("/fleet/channels")).map(({ Name }) => Name);
+    if (names.length === 0) {
+      throw new FleetError("not-found", "there is no channel: add one with fleet notify add");
+    }
+    let code = 0;
+    for (const name of names) {
+      const { ID } = await client.post<{ ID: string }>(`/fleet/channels/${segment(name)}/test`);
+      code = Math.max(code, await reportDelivery(context, ID));
+    }
+    return code;
+  },
+};

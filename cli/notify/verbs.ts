@@ -1,0 +1,8 @@
+import type { Entry } from "../verb.ts";
+
+export const NOTIFY: Readonly<Record<string, Entry>> = {
+  add: { summary: "Add a channel, and send it a test message", load: () => import("./add.ts") },
+  ls: { summary: "List channels", aliases: ["list"], load: () => import("./ls.ts") },
+  test: { summary: "Send a test message", load: () => import("./send_test_message.ts") },
+  rm: { summary: "Remove channels", aliases: ["remove"], load: () => import("./rm.ts") },
+};

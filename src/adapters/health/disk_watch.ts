@@ -1,0 +1,45 @@
+import { untilBeat } from "../../base/clock.ts";
+import type { Faults } from "../../base/faults.ts";
+import { FULL_DISK, LOW_DISK } from "../../model/disk_limits.ts";
+import { engineJson } from "../docker/engine.ts";
+import type { EngineApi } from "../docker/engine.ts";
+import { realClock } from "../host/real_clock.ts";
+import { disk } from "./machine.ts";
+
+const LOOK_MS = 60_000;
+/** A fault ends this far above its limit, so that a disk at the limit is reported once. */
+const MARGIN = 0.01;
+
+/** Notes or ends the faults of filling disks. */
+export function judgeDisks(paths: readonly string[], faults: Faults): void {
+  const [fullest] = paths.flatMap((path) => {
+    try {
+      const { free, total } = disk(path);
+      return total > 0 ? { path, share: free / total } : [];
+    } catch {
+      // The engine's folder can be on another machine.
+      return [];
+    }
+  }).sort((a, b) => a.share - b.share);
+  if (!fullest) return;
+  for (const [kind, limit] of [["disk-low", LOW_DISK], ["disk-full", FULL_DISK]] as const) {
+    if (fullest.share < limit) faults.note(kind, `${fullest.path} fell below ${limit * 100}% free`);
+    else if (fullest.share >= limit + MARGIN) faults.end(kind);
+  }
+}
+
+/** Watches the disks of the agent's and the engine's data. The returned function ends the watch. */
+export function watchDisks(engine: EngineApi, dataDir: string, faults?: Faults): () => void {
+  if (!faults) return () => {};
+  let engineDir: string | undefined;
+  let cancel: () => void;
+  const look = async () => {
+    cancel = realClock.after(untilBeat(realClock, LOOK_MS), () => void look());
+    engineDir ??= await engineJson<{ DockerRootDir?: string }>(engine, "GET", "/info", {
+      signal: AbortSignal.timeout(LOOK_MS / 2),
+    }).then(({ DockerRootDir }) => DockerRootDir, () => undefined);
+    judgeDisks([dataDir, engineDir ?? dataDir], faults);
+  };
+  void look();
+  return () => cancel();
+}

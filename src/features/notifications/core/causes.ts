@@ -1,0 +1,87 @@
+/** Reduces the list of problems to their causes. */
+import { printableSentence } from "../../../base/printable.ts";
+import type { Problem } from "../../../model/problem.ts";
+import type { View } from "../../../model/view.ts";
+import type { Cause, News } from "../model/channel.ts";
+import { shortened } from "./message.ts";
+
+const MAX_NAME_CHARS = 150;
+const MAX_SENTENCE_CHARS = 500;
+const NAMED_EFFECTS = 5;
+
+const LOST = ["node-down", "node-silent", "node-unknown", "manager-unreachable"];
+const FAILING = ["tasks-fail", "image-missing", "update-paused", "tasks-missing"];
+const WAITING = ["data-wait", "node-wait"];
+const RUNS = ["run-failed", "run-missed", "run-skipped"];
+const DEPLOYMENTS = ["deployment-failed", "repo-stack"];
+/** One cause can pass through the kinds of a family. */
+const FAMILIES = [LOST, FAILING, WAITING, RUNS, DEPLOYMENTS];
+/** These follow from a lost node if their sentence names it. */
+const AFTER_LOSS = [...WAITING, ...RUNS, "volume-copy", "volume-backup", "node-network"];
+
+export type Described = Cause & Pick<News, "Text" | "WayOut">;
+
+export interface Findings {
+  readonly causes: readonly Described[];
+  /** Whether an earlier cause is still there, or cannot be judged now. */
+  mayLast(cause: Cause): boolean;
+}
+
+const familyOf = (kind: string) => FAMILIES.find((kinds) => kinds.includes(kind));
+const keyOf = ({ Kind, Subject }: Problem): string => `${familyOf(Kind)?.[0] ?? Kind} ${Subject}`;
+
+export const isCrash = ({ Kind }: Cause): boolean => Kind === "tasks-fail";
+
+export function findCauses(view: View, problems: readonly Problem[]): Findings {
+  const serious = problems.filter(({ Severity }) => Severity !== "notice");
+  const lost = problems.filter(({ Kind }) => LOST.includes(Kind));
+  const failing = serious.filter(({ Kind }) => FAILING.includes(Kind) || WAITING.includes(Kind));
+  const effects = Map.groupBy(serious, (problem) => {
+    if (AFTER_LOSS.includes(problem.Kind)) {
+      return lost.find((node) => names(problem, node) || ranOn(view, problem, node));
+    }
+    const mayFollow = [...DEPLOYMENTS, "domain-unserved"].includes(problem.Kind);
+    return mayFollow ? failing.find((service) => names(problem, service)) : undefined;
+  });
+  const roots = [...Map.groupBy(effects.get(undefined) ?? [], keyOf).values()];
+  const listed = new Set([...serious, ...problems.filter(({ Kind }) => familyOf(Kind))].map(keyOf));
+  return {
+    causes: roots.map(([root]) => described(root!, effects.get(root) ?? [])),
+    mayLast: ({ Key, Kind, Subject }) =>
+      listed.has(Key) ||
+      // The list omits the other problems of a lost node, and a failed run during the next run.
+      lost.some((node) => node.Subject === Subject) ||
+      (RUNS.includes(Kind) &&
+        view.byName("service", Subject)?.Schedule?.Runs.at(-1)?.State === "running"),
+  };
+}
+
+const names = ({ Sentence }: Problem, { Subject }: Problem): boolean =>
+  Sentence.split(/[\s,;:()]+/).includes(Subject);
+
+/** Whether a service that waits for a node had a task on the lost node. */
+function ranOn(view: View, { Kind, Subject }: Problem, lost: Problem): boolean {
+  const service = Kind === "node-wait" && view.byName("service", Subject);
+  if (!service) return false;
+  const ids = [...view.nodesNamed(lost.Subject)].map(({ ID }) => ID);
+  return [...view.tasksOfService(service.ID)].some(({ NodeID = "" }) => ids.includes(NodeID));
+}
+
+function described(problem: Problem, effects: readonly Problem[]): Described {
+  const line = (text: string, most = MAX_SENTENCE_CHARS) =>
+    shortened(printableSentence(text), most);
+  const subjects = [...new Set(effects.map(({ Subject }) => Subject))];
+  const more = subjects.length > NAMED_EFFECTS
+    ? ` and ${subjects.length - NAMED_EFFECTS} more`
+    : "";
+  const affected = `Affected: ${line(subjects.slice(0, NAMED_EFFECTS).join(", "))}${more}`;
+  return {
+    Key: keyOf(problem),
+    Kind: problem.Kind,
+    Severity: problem.Severity,
+    Subject: line(problem.Subject, MAX_NAME_CHARS),
+    Title: problem.Title ?? "Needs attention",
+    Text: line(problem.Sentence) + (subjects.length > 0 ? `\n${affected}` : ""),
+    WayOut: line(problem.WayOut),
+  };
+}

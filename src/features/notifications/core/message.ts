@@ -1,0 +1,68 @@
+import { nodeName } from "../../../model/node.ts";
+import type { View } from "../../../model/view.ts";
+import type { ChannelSpec, News } from "../model/channel.ts";
+
+/** With its title and last lines, a message stays below Discord's 2,000 characters. */
+const MAX_BODY_CHARS = 1_550;
+const MAX_SENDER_CHARS = 64;
+
+export interface Message {
+  readonly title: string;
+  readonly text: string;
+  /** The name of the manager that sends it. */
+  readonly sender: string;
+  readonly news: readonly News[];
+}
+
+/** Why a message was not delivered. `reason` has no part of the channel's settings. */
+export interface Refusal {
+  readonly reason: string;
+  /** The pause that the server has asked for. */
+  readonly waitMs?: number;
+  /** Some recipients have the message, so it is not sent again. */
+  readonly isPartial?: true;
+}
+
+/** Resolves to undefined once the server has accepted the message. Never rejects. */
+export type Send = (
+  spec: ChannelSpec,
+  message: Message,
+  signal: AbortSignal,
+) => Promise<Refusal | undefined>;
+
+export const shortened = (text: string, most: number): string =>
+  text.length > most ? `${text.slice(0, most - 1).toWellFormed()}…` : text;
+
+export function senderName(view: View, nodeId: string): string {
+  const node = view.get("node", nodeId);
+  return shortened(node ? nodeName(node) : nodeId, MAX_SENDER_CHARS);
+}
+
+const titleOf = ({ Type, Subject, Title }: News): string =>
+  Type === "over" ? `Over: ${Subject} (${Title})` : `${Subject}: ${Title}`;
+
+const bodyOf = ({ Text, WayOut }: News): string => WayOut ? `${Text}\nWhat helps: ${WayOut}` : Text;
+
+/** One message for all of `news`, which must not be empty. */
+export function messageFor(news: readonly News[], sender: string): Message {
+  const last = news.at(-1)!;
+  const [title, body] = news.length > 1 ? summary(news) : [titleOf(last), bodyOf(last)];
+  const time = last.At.slice(0, 16).replace("T", " ");
+  return { title, text: `${body}\n\nfleet on ${sender}, ${time} UTC`, sender, news };
+}
+
+/** Tells the last state of each cause, lasting causes first. */
+function summary(news: readonly News[]): [title: string, body: string] {
+  const latest = [...new Map(news.map((one) => [one.Key, one])).values()];
+  const { problem = [], over = [] } = Object.groupBy(latest, ({ Type }) => Type);
+  const count = ({ length }: News[], state: string) =>
+    length === 0 ? [] : [`${length} ${length === 1 ? "problem is" : "problems are"} ${state}`];
+  const parts = [...problem.map((one) => `${titleOf(one)}\n${bodyOf(one)}`), ...over.map(titleOf)];
+  let chars = 0;
+  const shown = parts.map((part) => shortened(part, MAX_BODY_CHARS - 2))
+    .filter((part) => (chars += part.length + 2) <= MAX_BODY_CHARS);
+  const left = parts.length - shown.length;
+  if (left > 0) shown.push(`And ${left} more. fleet doctor lists all that last.`);
+  const title = `fleet: ${[...count(problem, "new"), ...count(over, "over")].join(", ")}`;
+  return [title, shown.join("\n\n")];
+}

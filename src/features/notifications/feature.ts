@@ -1,0 +1,35 @@
+import { realClock } from "../../adapters/host/real_clock.ts";
+import type { Feature } from "../feature.ts";
+import type { Host } from "../node_part.ts";
+import type { Send } from "./core/message.ts";
+import { methods } from "./core/methods.ts";
+import { problems } from "./core/problems.ts";
+import { Notifier } from "./leader/notifier.ts";
+import { Channel } from "./model/channel.ts";
+import { LeaderWatch } from "./node/leader_watch.ts";
+import { channelRoutes } from "./routes/channels.ts";
+
+const send: Send = async (...args) => await (await import("./adapters/send.ts")).send(...args);
+
+function managerOf(node: Host["node"]) {
+  const { manager, identity } = node.running ?? {};
+  if (!manager || !identity || manager.store.count("channel") === 0) return undefined;
+  const hasLeader = node.managerState().leaderId !== "";
+  return { view: manager.store, nodeId: identity.nodeId, hasLeader };
+}
+
+export const notifications: Feature<Pick<Host, "node">> = {
+  name: "notifications",
+  level: 2,
+  tables: { channel: Channel },
+  methods,
+  problems,
+  routes: channelRoutes,
+  liveTables: ["channel"],
+  open({ node }) {
+    const watch = new LeaderWatch({ clock: realClock, send, manager: () => managerOf(node) });
+    return { node, start: () => watch.start(), close: () => watch.close() };
+  },
+  lead: (leader, { node }) =>
+    new Notifier({ ...leader, send, managers: () => node.managerState() }).start(),
+};

@@ -1,0 +1,189 @@
+import { useState } from "preact/hooks";
+import type { ListedChannel } from "../../src/features/notifications/model/channel.ts";
+import { CHANNEL_KINDS, FORMS, SETTINGS } from "../../src/features/notifications/model/kinds.ts";
+import type { ChannelKind, Setting } from "../../src/features/notifications/model/kinds.ts";
+import { getJson, isOperator, send } from "../api.ts";
+import { ago } from "../format.ts";
+import { backTo, showPage, useLoaded, useNow, useStore } from "../hooks.ts";
+import {
+  Command,
+  Dialog,
+  Dot,
+  Empty,
+  Failure,
+  Table,
+  VERBATIM,
+  WhenLoaded,
+} from "../parts/basics.tsx";
+import type { PageProps } from "../parts/lazy.tsx";
+
+const PAGE = "#/notifications";
+const PATH = "/api/fleet/channels";
+const TONES = { testing: "busy", works: "ok", fails: "bad" } as const;
+
+const close = () => backTo(PAGE);
+
+export default function Notifications({ route: [, asked, name = ""] }: PageProps) {
+  if (!isOperator()) return <Empty title="Only administrators manage notifications" />;
+  return (
+    <>
+      <div class="page-head">
+        <h1>Notifications</h1>
+        <button type="button" class="primary" onClick={() => showPage(`${PAGE}/add`)}>
+          Add a channel…
+        </button>
+      </div>
+      <Channels />
+      {asked === "add" && <Add />}
+      {asked === "remove" && (
+        <Dialog
+          title={`Remove ${name}`}
+          confirm="Remove"
+          danger
+          onClose={close}
+          onConfirm={() => send("DELETE", `${PATH}/${encodeURIComponent(name)}`)}
+        >
+          <p class="plan">The channel gets no more messages, and fleet forgets its settings.</p>
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+function Channels() {
+  const versions = useStore().list("channel").map(({ v }) => v).join();
+  const loaded = useLoaded(versions, (signal) => getJson<ListedChannel[]>(PATH, signal));
+  return (
+    <WhenLoaded of={loaded}>
+      {(channels) =>
+        channels.length === 0
+          ? (
+            <Empty title="Nobody is told when something breaks">
+              Add a channel to hear of a lost node, a crash loop, a failed backup or a filling disk.
+            </Empty>
+          )
+          : (
+            <>
+              <Table caption="Channels" head={["Name", "Kind", "State", "Last message", ""]}>
+                {channels.map((channel) => <Row key={channel.ID} {...channel} />)}
+              </Table>
+              {channels.every(({ Kind }) => Kind !== "ping") && (
+                <p class="soft">
+                  A dead cluster sends nothing. Add a regular ping, so that an outside service
+                  notices.
+                </p>
+              )}
+            </>
+          )}
+    </WhenLoaded>
+  );
+}
+
+function Row({ Name, Kind, State, Problem, SentAt, Waiting }: ListedChannel) {
+  const [error, setError] = useState("");
+  useNow();
+  const test = () =>
+    send("POST", `${PATH}/${Name}/test`).then(() => "", ({ message }) => message).then(setError);
+  return (
+    <tr>
+      <td>{Name}</td>
+      <td>{FORMS[Kind].title}</td>
+      <td aria-live="polite">
+        <Dot tone={TONES[State]} label={State} />
+        {State === "fails" && <div>{Problem}</div>}
+        {error && <Failure message={error} />}
+      </td>
+      <td>
+        {SentAt ? `${ago(Date.parse(SentAt))} ago` : Kind === "ping" ? "not recorded" : "none"}
+        {Waiting > 0 && `; ${Waiting} waiting`}
+      </td>
+      <td class="actions">
+        <button type="button" onClick={() => void test()}>
+          Test <span class="hidden-text">{Name}</span>
+        </button>
+        <button type="button" onClick={() => showPage(`${PAGE}/remove/${Name}`)}>
+          Remove… <span class="hidden-text">{Name}</span>
+        </button>
+      </td>
+    </tr>
+  );
+}
+
+function Add() {
+  const [kind, setKind] = useState<ChannelKind>("ntfy");
+  const [name, setName] = useState("");
+  const [values, setValues] = useState<{ [S in Setting]?: string }>({});
+  const [secret, setSecret] = useState("");
+  const fields = SETTINGS.flatMap((key) => FORMS[kind][key] ? { key, ...FORMS[kind][key] } : []);
+  const empty = fields.find(({ key, optional }) => !optional && !values[key]);
+  if (secret) {
+    return (
+      <Dialog
+        key="secret"
+        title="Signing secret"
+        confirm="Done"
+        isResult
+        onClose={close}
+        onConfirm={async () => {}}
+      >
+        <p>The receiver checks signatures with this secret. It is shown only now.</p>
+        <Command text={secret} />
+      </Dialog>
+    );
+  }
+  const add = async () => {
+    const spec = { Name: name || kind, Kind: kind, ...values };
+    setSecret((await send<{ Secret?: string }>("POST", PATH, spec)).Secret ?? "");
+  };
+  return (
+    <Dialog
+      title="Add a channel"
+      confirm="Add"
+      missing={empty ? `Enter the ${empty.label.toLowerCase()}.` : ""}
+      keepOpen={kind === "webhook" && !values.Token}
+      onClose={close}
+      onConfirm={add}
+    >
+      <label class="field">
+        Kind
+        <select
+          value={kind}
+          onChange={({ currentTarget }) => {
+            setKind(currentTarget.value as ChannelKind);
+            setValues({});
+          }}
+        >
+          {CHANNEL_KINDS.map((one) => <option key={one} value={one}>{FORMS[one].title}</option>)}
+        </select>
+      </label>
+      <label class="field">
+        Name
+        <input
+          value={name}
+          placeholder={kind}
+          {...VERBATIM}
+          onInput={({ currentTarget }) => setName(currentTarget.value)}
+        />
+      </label>
+      {fields.map(({ key, label, example, optional }) => (
+        <label class="field" key={key}>
+          {optional ? `${label} (optional)` : label}
+          <input
+            {...key === "Token"
+              ? { type: "password", autocomplete: "new-password" }
+              : { autocomplete: "off" }}
+            value={values[key] ?? ""}
+            placeholder={example}
+            {...VERBATIM}
+            onInput={({ currentTarget }) => setValues({ ...values, [key]: currentTarget.value })}
+          />
+        </label>
+      ))}
+      <p class="plan">
+        {kind === "ping"
+          ? "fleet fetches this address every minute. Let the service alert you when that stops."
+          : "fleet sends a test message now."} The settings are secret, and are not shown again.
+      </p>
+    </Dialog>
+  );
+}
