@@ -157,6 +157,17 @@ Deno.test("accounts have the same rights over TCP, on workers and on all manager
         assert.match(await fleet("dora", "restart", "shop_web"), /^0 /);
         assert.match(await fleet("dora", "restart", "s1"), /may only change the stacks shop/);
         assert.match(await fleet("dora", "node", "drain", "h1"), /dora is a deployer and may not/);
+        const up = async (mount: string) => {
+          const more = `  site: {image: busybox, command: sleep 1000, volumes: ["${mount}"]}\n`;
+          await Deno.writeTextFile(`${folder}/up.yaml`, `services:\n${more}`);
+          return await fleet("dora", "up", "-p", "shop", "-f", `${folder}/up.yaml`);
+        };
+        assert.match(await up("./shop.yaml:/file:ro"), /^0 /);
+        assert.equal(await lab.fleet("h1", "exec", "shop_site", "cat", "/file"), SHOP);
+        for (const mount of ["./data:/data", "/var/run/docker.sock:/socket:ro"]) {
+          assert.match(await up(mount), /^1 [^]*amounts to root/);
+        }
+        await lab.fleet("h1", "service", "rm", "shop_site");
         const FLEET_TOKEN = (await lab.fleet("h1", "user", "token", "create", "dora")).trim();
         const env = { FLEET_CERT_PATH: paths["nobody"]!, FLEET_TOKEN };
         assert.match(await fleetWith(env, "restart", "shop_web"), /^0 /);
