@@ -64,6 +64,8 @@ export interface Health {
    * Older agents omit this field.
    */
   readonly LostAddress?: string;
+  /** When the certificate becomes valid; absent from older agents. */
+  readonly CertificateFromMs?: number;
   /** Expiry of the node's certificate, in milliseconds since 1970; 0 outside a cluster. */
   readonly CertificateUntilMs: number;
   /**
@@ -282,9 +284,18 @@ function certificate(name: string, health: Health, nowMs: number): Finding[] {
   if (!untilMs) return [];
   const left = untilMs - nowMs;
   const log = `"certificate not renewed" in its agent's log`;
+  const earlyMs = (health.CertificateFromMs ?? 0) - health.TimeMs;
+  if (earlyMs > 0) {
+    const text = `certificate is valid only in ${
+      humanDuration(earlyMs)
+    }: its clock is behind, or a manager's clock was ahead`;
+    return [
+      trouble(name, text, `set the clocks of ${name} and the managers: timedatectl set-ntp true`),
+    ];
+  }
   if (left <= 0) {
     const fix =
-      `it is renewed as soon as a manager answers ${name}, within 90 days; look for ${log}`;
+      `it is renewed as soon as a manager answers ${name}, within 90 days; check its clock, and look for ${log}`;
     return [trouble(name, "certificate has expired", fix)];
   }
   if (nowMs <= (dueMs ?? untilMs - CERTIFICATE_WARNING_MS)) {

@@ -1,11 +1,14 @@
 import { FleetError } from "../../src/base/errors.ts";
-import type { ApiInfo, ApiNode, ApiSwarm, FleetInfo } from "../api_types.ts";
+import type { ApiInfo, ApiNode, FleetInfo } from "../api_types.ts";
 import { confirm } from "../confirm.ts";
 import type { Verb } from "../verb.ts";
-import { joinCommand, managerAddress } from "./join_command.ts";
+import { managerAddress } from "./join_command.ts";
+import { shellWord } from "../../src/base/shell_words.ts";
 
 interface Flags {
   readonly listenAddr?: string;
+  readonly dataPathAddr?: string;
+  readonly manager?: boolean;
   readonly yes?: boolean;
 }
 
@@ -13,41 +16,48 @@ export const verb: Verb<Flags> = {
   define(command) {
     command.argument("<address>", "This machine's new address, or an interface")
       .value("--listen-addr <address>", "New address to listen on (default unchanged)")
+      .value("--data-path-addr <address>", "New address for traffic between containers")
+      .flag("--manager", "The address is that of a manager which this node has lost")
       .flag("-y, --yes", "Do not ask for confirmation")
       .addHelpText(
         "after",
-        "\nFor the only manager of a cluster, after its machine's address has changed. Services, secrets and tokens\n" +
-          "stay, and containers keep running. Any other node must leave and join again instead.",
+        "\nA node follows a new address on the same interface by itself. Use this command for another interface,\n" +
+          "or a manager's new public address. Services, secrets and tokens stay, and containers keep running.",
       )
-      .examples("fleet address 192.168.1.20");
+      .examples("fleet address 192.168.1.20", "fleet address --manager 192.168.1.20");
   },
   async run({ client, env, print }, [address = ""], flags) {
     const { Swarm } = await client.get<ApiInfo>("/info");
-    if (Swarm?.LocalNodeState !== "active") {
+    if (!Swarm || Swarm.LocalNodeState === "inactive") {
       throw new FleetError(
         "unavailable",
         "this node is not in a cluster: run fleet init or fleet join",
       );
     }
-    if (!Swarm.ControlAvailable) throw notHere("this node is a worker");
-    const { Managers = 1 } = await client.get<FleetInfo & { Managers?: number }>("/fleet/info");
-    if (Managers > 1) {
-      throw notHere(
-        `this cluster has ${Managers} managers, so demote this one first (fleet node demote, on another manager)`,
+    const { listenAddr = "", dataPathAddr = "", manager = false } = flags;
+    if (manager && (listenAddr || dataPathAddr)) {
+      throw new FleetError(
+        "invalid",
+        "--manager changes no address of this node: omit --listen-addr and --data-path-addr",
       );
     }
+    if (!manager) await confirm(env, "Change this node's address?", flags.yes);
+    const isOnlyManager = !manager && Swarm.ControlAvailable &&
+      ((await client.get<FleetInfo & { Managers?: number }>("/fleet/info")).Managers ?? 1) === 1;
+    if (!isOnlyManager) {
+      const { Address } = await client.post<{ Address: string }>("/fleet/self/address", {
+        query: { address, listenAddr, dataPathAddr, manager: String(manager) },
+      });
+      return print(`This node now ${manager ? "reaches a manager at" : "advertises"} ${Address}.`);
+    }
     const others = (await client.get<ApiNode[]>("/nodes")).filter(({ ID }) => ID !== Swarm.NodeID);
-    const question = others.length === 0
-      ? "Change this node's address?"
-      : `Change this node's address? ${others.length} other node${
-        others.length === 1 ? "" : "s"
-      } must then leave and join again.`;
-    await confirm(env, question, flags.yes);
+    // Agents of all versions know this route.
     await client.post("/swarm/init", {
       body: {
         ForceNewCluster: true,
         AdvertiseAddr: address,
-        ListenAddr: flags.listenAddr ?? "",
+        ListenAddr: listenAddr,
+        ...(dataPathAddr ? { DataPathAddr: dataPathAddr } : {}),
       },
     });
     const { address: reached } = await managerAddress(client);
@@ -56,16 +66,8 @@ export const verb: Verb<Flags> = {
     const names = others.map(({ Spec, Description, ID }) =>
       Spec.Name || Description?.Hostname || ID
     );
-    print(`On ${names.join(", ")}:\n`);
-    print("    fleet leave --force");
-    const { JoinTokens } = await client.get<ApiSwarm>("/swarm");
-    print(`    ${joinCommand(JoinTokens.Worker, reached)}`);
+    print(`If ${names.join(" or ")} is not ready within a minute, run there:\n`);
+    print(`    fleet address --manager ${shellWord(reached)}\n`);
+    print("A node of version 0.1.0 must leave and join again instead.");
   },
 };
-
-function notHere(why: string): FleetError {
-  return new FleetError(
-    "unavailable",
-    `${why}; to change its address, leave (fleet leave) and join again (fleet join)`,
-  );
-}

@@ -12,14 +12,14 @@ function cluster({ managers = 1, control = true } = {}) {
     if (path === "/fleet/info") return { Managers: managers };
     if (path === "/nodes") return [manager, worker];
     if (path === "/nodes/n1") return manager;
-    if (path === "/swarm") return { JoinTokens: { Worker: "SWMTKN-1-x", Manager: "" } };
+    if (path === "/fleet/self/address") return { Address: "10.0.0.9:2377" };
     return "n1";
   });
 }
 
 const run = (host: string, ...args: string[]) => runFleet(["address", ...args], { host });
 
-Deno.test("the only manager changes its address and prints how the others rejoin", async () => {
+Deno.test("the only manager changes its address and prints how the others find it", async () => {
   await using agent = cluster();
   const { code, out, err } = await run(agent.host, "--yes", "eth1");
   assert.equal(code, 0, err);
@@ -29,28 +29,26 @@ Deno.test("the only manager changes its address and prints how the others rejoin
   assert.equal(
     out,
     `Other nodes now reach this manager at 10.0.0.9:2377.
-On h2:
+If h2 is not ready within a minute, run there:
 
-    fleet leave --force
-    fleet join --token SWMTKN-1-x 10.0.0.9:2377
+    fleet address --manager 10.0.0.9:2377
+
+A node of version 0.1.0 must leave and join again instead.
 `,
   );
 });
 
-Deno.test("a worker, or a manager with peers, cannot change its address in place", async () => {
+Deno.test("a worker, or a manager with peers, changes an address without a new cluster", async () => {
   for (
-    const [given, why] of [
-      [{ control: false }, /this node is a worker; to change its address, leave /],
-      [
-        { managers: 3 },
-        /this cluster has 3 managers, so demote this one first \(fleet node demote, on another manager\)/,
-      ],
+    const [given, flag, text] of [
+      [{ control: false }, "--yes", "advertises"],
+      [{ managers: 3 }, "--yes", "advertises"],
+      [{}, "--manager", "reaches a manager at"],
     ] as const
   ) {
     await using agent = cluster(given);
-    const { code, err } = await run(agent.host, "--yes", "10.0.0.9");
-    assert.equal(code, 1);
-    assert.match(err, why);
-    assert.deepEqual(agent.writes, []);
+    const { out } = await run(agent.host, flag, "10.0.0.9");
+    assert.equal(out, `This node now ${text} 10.0.0.9:2377.\n`);
+    assert.deepEqual(agent.writes.map(({ path }) => path), ["/fleet/self/address"]);
   }
 });

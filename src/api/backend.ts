@@ -13,6 +13,8 @@ export interface LocalState {
   readonly nodeId: string;
   /** The advertised address, without port. */
   readonly nodeAddr: string;
+  /** The machine's own address, if `nodeAddr` is the outer address of 1:1 NAT. */
+  readonly innerAddr?: string;
   /** Whether a manager runs here and is ready. */
   readonly manager: boolean;
   readonly error: string;

@@ -1,19 +1,47 @@
-/** What a node tells `fleet doctor` about the paths of container traffic to other nodes. */
+import { ipv4ToInt, isMachineIPv4 } from "../base/cidr.ts";
+import { isMachineAddress, isPrivateAddress, isSameFamily } from "./machine_address.ts";
+import type { Node } from "./node.ts";
 
-/** How a tunnel carries traffic to a peer. Without a tunnel, every path is direct. */
-export interface PeerRoute {
-  readonly NodeID: string;
-  /** The id of the relaying node; absent on a direct path. */
-  readonly Via?: string;
-  /** The tunnel's next hop (the peer or the relay), as `address:port`. */
-  readonly Endpoint?: string;
-  /** Time since the last handshake with the next hop; absent if there was none. */
-  readonly HandshakeAgoMs?: number;
+/** A node's addresses for traffic between containers. */
+export interface DataPath {
+  readonly local: string;
+  /** Set behind 1:1 NAT. */
+  readonly outer?: string;
 }
 
-/** The field `Tunnel` of a node's `health` answer; absent if the node uses no tunnel. */
-export interface TunnelReport {
-  /** The UDP port at which this node's tunnel listens. */
-  readonly Port: number;
-  readonly Routes: readonly PeerRoute[];
+/** Each node on a network needs the addresses of all others. Entries end with their objects. */
+const known = new WeakMap<Node, DataPath | undefined>();
+
+/**
+ * Returns only unicast addresses. Nodes put them into kernel rules, and one invalid address would
+ * make the kernel reject the whole ruleset.
+ */
+export function dataPathOf(node: Node | undefined): DataPath | undefined {
+  if (node && !known.has(node)) known.set(node, reportedPath(node));
+  return node && known.get(node);
 }
+
+function reportedPath({ Description, Status: { Addr: seen = "" } }: Node): DataPath | undefined {
+  const { Addr = "", PublicAddr = "" } = Description?.Overlay ?? {};
+  const local = [Addr, seen].find(isMachineAddress);
+  if (local === undefined) return undefined;
+  if (!isMachineIPv4(local) || !isMachineIPv4(PublicAddr)) return { local };
+  // A machine cannot see that its public address has changed, but the leader can.
+  const isSeenOutside = isMachineIPv4(seen) && seen !== local && !isPrivateAddress(seen);
+  return { local, outer: isSeenOutside ? seen : PublicAddr };
+}
+
+/**
+ * The address to which one node sends frames for another, and from which it accepts them. Undefined
+ * between an IPv4 node and an IPv6 node.
+ */
+export function addressBetween(from: DataPath | undefined, to: DataPath): string | undefined {
+  if (from && !isSameFamily(from.local, to.local)) return undefined;
+  if (to.outer === undefined) return to.local;
+  // A node with only a private address, nearer to the inner address, is on that side of the NAT.
+  const isInside = from && from.outer === undefined && isPrivateAddress(from.local) &&
+    commonBits(from.local, to.local) > Math.max(7, commonBits(from.local, to.outer));
+  return isInside ? to.local : to.outer;
+}
+
+const commonBits = (a: string, b: string): number => Math.clz32(ipv4ToInt(a)! ^ ipv4ToInt(b)!);

@@ -28,6 +28,8 @@ export type TLSInfo = Infer<typeof TLSInfo>;
 export const OverlaySupport = obj({
   /** The address to which other nodes send VXLAN frames for this node's containers. */
   Addr: opt(str),
+  /** The address that 1:1 NAT translates to `Addr`; see `data_path.ts`. */
+  PublicAddr: opt(str),
   /** Why the node cannot have overlay networks; absent when it can. */
   Problem: opt(str),
   /** The load balancer for published ports on the node. */

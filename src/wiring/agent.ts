@@ -116,6 +116,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     ...parts,
     day,
     localState: () => node.localState(),
+    changeAddress: (change) => node.changeAddress(change),
     overlaySupport: () => local.support,
     imageSupport: features.ports.imageSupport,
     networks: () => local.networks?.state(),

@@ -9,7 +9,7 @@ import { stateFiles } from "../adapters/host/data_directory.ts";
 import { DataKeys } from "../adapters/host/data_keys.ts";
 import { SealableFiles } from "../adapters/host/sealable_files.ts";
 import { machineAnswers } from "../adapters/host/machine_answers.ts";
-import { realClock, realInterfaces, realRandom } from "../adapters/host/real_clock.ts";
+import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { connectAnonymously, rpcDialer } from "../adapters/rpc/client.ts";
 import { RaftEndpoint } from "../adapters/rpc/raft_transport.ts";
 import { Routes } from "../adapters/rpc/routes.ts";
@@ -24,6 +24,8 @@ import { raftPath, workerPath } from "./node_parts.ts";
 import type { NodeParts } from "./node_parts.ts";
 import { startAgent } from "./node_agent.ts";
 import { FEATURES } from "./features.ts";
+import { datagrams } from "../adapters/host/datagrams.ts";
+import { realInterfaces } from "../adapters/host/real_interfaces.ts";
 
 /** Time limit for the managers to confirm their leader. The asking node's session then ends. */
 const CONFIRM_LEAD_MS = 10_000;
@@ -59,6 +61,7 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
     },
     network: nodeNetwork(logger),
     interfaces: realInterfaces,
+    datagrams,
     clock: realClock,
     random: realRandom,
     logger,

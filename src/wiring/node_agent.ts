@@ -86,6 +86,7 @@ export async function startAgent(
       dialer: host.dialer,
       bulk: host.bulk,
       managers: () => host.managers(),
+      onUnreached: () => host.onUnreached(),
     }),
     executor,
     store,

@@ -28,6 +28,7 @@ import type { NetworkState } from "../roles/agent/network_sync.ts";
 import { jsonCall } from "../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
 import type { UiLinks } from "../api/routes/parts.ts";
+import type { AddressChange } from "../roles/node/address_change.ts";
 
 type OverlayCheck = (signal: AbortSignal) => Promise<OverlaySupport>;
 
@@ -37,6 +38,7 @@ interface Parts {
   readonly engine: Engine;
   readonly upgrader: Upgrader;
   readonly localState: () => LocalState;
+  readonly changeAddress: (change: AddressChange) => Promise<string>;
   /**
    * Checks whether overlay networks work on this machine; undefined before the node joins a
    * cluster.
@@ -58,7 +60,7 @@ interface Parts {
  */
 export function kernelCalls(parts: Parts): NodeCalls {
   const { options, build, engine, upgrader, localState, overlaySupport, networks, day } = parts;
-  const address = () => localState().nodeAddr;
+  const address = () => localState().innerAddr ?? localState().nodeAddr;
   return {
     about: jsonCall(() => ({
       Version: build.version,
@@ -91,6 +93,14 @@ export function kernelCalls(parts: Parts): NodeCalls {
         RolledBack: upgrader.state().rolledBack,
       };
     }),
+    address: jsonCall(async (query) => ({
+      Address: await parts.changeAddress({
+        address: query.get("address") ?? "",
+        isManagers: query.get("manager") === "true",
+        listenAddr: query.get("listenAddr") ?? "",
+        dataPathAddr: query.get("dataPathAddr") ?? "",
+      }),
+    })),
     day: jsonCall((query) => day.of(query.get("service") ?? undefined)),
     dashboard: jsonCall((query) => ({ URL: dashboardLink(parts.uiLinks(), query) })),
     reach: jsonCall(async (query) => {
@@ -214,7 +224,11 @@ function diskOr(path: string) {
 function certificateLife(path: string) {
   try {
     const life = inspect(Deno.readTextFileSync(path));
-    return { CertificateUntilMs: life.notAfterMs, CertificateDueMs: renewalTime(life, 1) };
+    return {
+      CertificateFromMs: life.notBeforeMs,
+      CertificateUntilMs: life.notAfterMs,
+      CertificateDueMs: renewalTime(life, 1),
+    };
   } catch {
     return { CertificateUntilMs: 0 };
   }

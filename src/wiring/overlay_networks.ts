@@ -83,6 +83,7 @@ export function overlayNetworks(
       .filter((problem) => problem !== support.Problem);
     return {
       ...support,
+      ...(host.publicDataAddr ? { PublicAddr: host.publicDataAddr } : {}),
       ...(mesh ? { Mesh: mesh } : {}),
       ...(Problems.length > 0 ? { Problems } : {}),
     };

@@ -59,6 +59,8 @@ export class OneMachine {
   /** The `AgentHost` that was passed to the most recently started agent. */
   agentHost: AgentHost | undefined;
   role: Role = "worker";
+  /** Delivers a datagram; undefined while the node does not listen. */
+  hear: ((text: string, sender: string) => Promise<void>) | undefined;
   /**
    * If set, authenticated calls go to this node's own manager routes instead of to the other
    * cluster's manager.
@@ -144,6 +146,14 @@ export class OneMachine {
       trust: this.#trust,
       externalCa: () => ({}) as never,
       network: this.#network(),
+      datagrams: {
+        listen: (_at, onText, signal) => {
+          this.hear = onText;
+          signal.addEventListener("abort", () => this.hear = undefined);
+          return new Promise(() => {});
+        },
+        send: () => Promise.resolve(),
+      },
       interfaces: {
         list: () => [
           { name: "eth0", address: this.address },
@@ -205,6 +215,7 @@ export class OneMachine {
       ({
         call: (route: string, body: { csr: string; addr: string }) =>
           Promise.resolve(this.#answer(route, body)),
+        peer: { role: "manager", nodeId: "m9", clusterId: "c9" },
         close: () => {},
       }) as unknown as RpcCaller;
     return {

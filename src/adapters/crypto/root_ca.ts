@@ -4,7 +4,7 @@ import type { X509Certificate } from "node:crypto";
 import { FleetError } from "../../base/errors.ts";
 import { base36 } from "../../base/ids.ts";
 import { DIGEST_LENGTH } from "../../core/pki/join_token.ts";
-import { BACKDATE_MS, CA_NAME } from "../../core/pki/node_certificate.ts";
+import { CA_NAME } from "../../core/pki/node_certificate.ts";
 import { toDer } from "./der.ts";
 import {
   caExtensions,
@@ -22,6 +22,8 @@ import {
 const DAY_MS = 24 * 3_600_000;
 /** 20 years, as in Docker Swarm. */
 const CA_LIFE_MS = 20 * 365 * DAY_MS;
+/** A root must stay valid when a clock that was ahead at its creation is corrected. */
+const ROOT_BACKDATE_MS = 10 * 365 * DAY_MS;
 /** Minimum remaining validity of a root certificate that the user provides. */
 const MIN_CA_LEFT_MS = 365 * DAY_MS;
 /** A root allows one intermediate CA: the cross-signed CA that is used during a root rotation. */
@@ -36,7 +38,7 @@ export function createRootCa(nowMs: number): { certPem: string; keyPem: string }
     issuer: name,
     publicKeyDer,
     issuerKeyDer: publicKeyDer,
-    notBeforeMs: nowMs - BACKDATE_MS,
+    notBeforeMs: nowMs - ROOT_BACKDATE_MS,
     notAfterMs: nowMs + CA_LIFE_MS,
     extensions: caExtensions(ROOT_PATH_LENGTH),
   }, key);

@@ -36,8 +36,8 @@ export class EspHost {
       if (problem !== undefined) throw new FleetError("unavailable", problem);
     }
     const [states, policies] = await Promise.all([
-      this.#run(["ip", "-4", "xfrm", "state"], signal),
-      this.#run(["ip", "-4", "xfrm", "policy"], signal),
+      this.#run(["ip", "xfrm", "state"], signal),
+      this.#run(["ip", "xfrm", "policy"], signal),
     ]);
     const lines = planEsp(desired, {
       associations: parseAssociations(states.stdout),

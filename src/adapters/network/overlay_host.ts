@@ -346,7 +346,7 @@ export class OverlayHost {
 
   /** The MTU of the interface that has `address`, this node's data path address. */
   async dataPathMtu(address: string, signal: AbortSignal): Promise<number> {
-    return mtuAt(address, await this.#show(["ip", "-j", "-4", "addr", "show"], signal));
+    return mtuAt(address, await this.#show(["ip", "-j", "addr", "show"], signal));
   }
 
   /**

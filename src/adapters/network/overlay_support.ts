@@ -71,7 +71,7 @@ export class OverlaySupportCheck {
   async #check(dataPathAddr: string, signal: AbortSignal): Promise<OverlaySupport> {
     try {
       await this.#probe(signal);
-      const addresses = await this.#show(["ip", "-j", "-4", "addr", "show"], signal);
+      const addresses = await this.#show(["ip", "-j", "addr", "show"], signal);
       mtuAt(dataPathAddr, addresses);
       const routes = await this.#show(["ip", "-j", "-4", "route", "show"], signal);
       const { own, routed } = parseRoutes(routes);
@@ -129,7 +129,7 @@ export function mtuAt(address: string, addresses: string): number {
   if (found) return found.mtu;
   throw new FleetError(
     "unavailable",
-    `no interface of this node has the data path's address ${address}: join again with --data-path-addr`,
+    `no interface of this node has the data path's address ${address}: restore it, or run fleet address NEW-ADDRESS`,
   );
 }
 

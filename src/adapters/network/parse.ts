@@ -13,6 +13,7 @@ interface IpLink {
       readonly id?: number;
       readonly port?: number;
       readonly local?: string;
+      readonly local6?: string;
       readonly learning?: boolean;
       readonly proxy?: boolean;
     };
@@ -63,7 +64,7 @@ export function parseLinks(text: string): {
           vxlan: {
             vni: data?.id ?? -1,
             port: data?.port ?? -1,
-            local: data?.local ?? "",
+            local: data?.local ?? data?.local6 ?? "",
             learning: data?.learning ?? false,
             proxy: data?.proxy ?? false,
           },
@@ -174,7 +175,7 @@ export function parseNeighbourhood(addresses: string, routes: string): string[] 
   const found = new Set<string>();
   for (const { ifname, addr_info } of rows<IpAddress>(addresses)) {
     if (isOurs(ifname) || ifname === "lo") continue;
-    for (const { local } of addr_info) if (local) found.add(`${local}/32`);
+    for (const { local } of addr_info) if (local?.includes(".")) found.add(`${local}/32`);
   }
   interface Row {
     readonly dst: string;

@@ -32,9 +32,11 @@ export function identify(
   // Check the certificate's validity period here even though TLS also does. TLS uses its own clock
   // instead of `nowMs`, and skips the check when it resumes a session.
   const end = Date.parse(certificate.valid_to);
-  if (!(nowMs <= end)) return `the certificate of ${nodeId} expired on ${certificate.valid_to}`;
+  if (!(nowMs <= end)) {
+    return `the certificate of ${nodeId} expired on ${certificate.valid_to}, or a clock is wrong`;
+  }
   if (!(nowMs >= Date.parse(certificate.valid_from))) {
-    return `the certificate of ${nodeId} is valid only from ${certificate.valid_from}`;
+    return `the certificate of ${nodeId} is valid only from ${certificate.valid_from}, so a clock is or was wrong`;
   }
   return { role, nodeId, clusterId };
 }

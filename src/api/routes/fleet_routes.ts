@@ -1,5 +1,5 @@
 import type { Route, RouteFeature } from "./route.ts";
-import { nodeRequestRoutes } from "./nodes/node_requests.ts";
+import { addressRoute, nodeRequestRoutes } from "./nodes/node_requests.ts";
 import { infoRoutes } from "./cluster/system.ts";
 import { networkKeyRoutes } from "./networks/networks.ts";
 import { fileDataRoutes } from "./services/file_objects.ts";
@@ -16,6 +16,7 @@ export const fleetRoutes = (
   features: readonly RouteFeature[],
 ): readonly Route[] => [
   ...nodeRequestRoutes("self"),
+  addressRoute,
   ...nodeRequestRoutes("nodes/:id"),
   ...infoRoutes,
   ...networkKeyRoutes,

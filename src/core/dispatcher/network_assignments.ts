@@ -1,4 +1,3 @@
-import { isMachineIPv4 } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
 import { CLUSTER_DEFAULTS, primaryKey } from "../../model/cluster.ts";
 import type { StoredNetworkKey } from "../../model/cluster.ts";
@@ -11,7 +10,7 @@ import {
   withoutLength,
 } from "../../model/network.ts";
 import type { Network } from "../../model/network.ts";
-import type { Node } from "../../model/node.ts";
+import { addressBetween, dataPathOf } from "../../model/data_path.ts";
 import type {
   Assignment,
   EndpointAssignment,
@@ -57,8 +56,6 @@ const cache = new WeakMap<View, OnNetworks>();
  * thus a new key, so a changed task starts with no cached assignments.
  */
 const endpoints = new WeakMap<Task, Map<Phase, Assignment>>();
-/** Caches {@link dataPathAddress}, because each node on a network needs that of all others. */
-const addresses = new WeakMap<Node, string | undefined>();
 type Phase = "serving" | "draining" | "idle";
 
 /**
@@ -207,6 +204,7 @@ function networkAssignment(view: View, network: Network, nodeId: string): Networ
     return engineRange ? { engineRange } : {};
   };
   const encrypted = isEncrypted(network);
+  const own = dataPathOf(view.get("node", nodeId));
   return {
     name: network.Spec.Name ?? network.ID,
     vni: network.VNI ?? 0,
@@ -220,7 +218,8 @@ function networkAssignment(view: View, network: Network, nodeId: string): Networ
     ...(mtu === undefined ? {} : { mtu: Number(mtu) }),
     ...(encrypted ? { encryption: encryptionOf(cluster?.NetworkKeys ?? []) } : {}),
     peers: Object.entries(network.Gateways ?? {}).flatMap(([id, address]) => {
-      const addr = id === nodeId ? undefined : dataPathAddress(view, id);
+      const path = id === nodeId ? undefined : dataPathOf(view.get("node", id));
+      const addr = path && addressBetween(own, path);
       return addr ? [{ nodeId: id, addr, gateway: address, ...rangeOf(id) }] : [];
     }),
   };
@@ -228,21 +227,6 @@ function networkAssignment(view: View, network: Network, nodeId: string): Networ
 
 function encryptionOf(keys: readonly StoredNetworkKey[]): NetworkEncryption {
   return { keys: keys.map(({ ID, Key }) => ({ id: ID, key: Key })), primary: primaryKey(keys) };
-}
-
-/**
- * The address to which other nodes send a node's overlay traffic: its data path address, or else
- * the address that the managers see. Only IPv4 unicast addresses are passed on. Other nodes put
- * them into kernel rules, and one invalid address would make the kernel reject the whole ruleset.
- */
-function dataPathAddress(view: View, nodeId: string): string | undefined {
-  const node = view.get("node", nodeId);
-  if (!node) return undefined;
-  if (!addresses.has(node)) {
-    const reported = [node.Description?.Overlay?.Addr, node.Status.Addr];
-    addresses.set(node, reported.find((one) => one !== undefined && isMachineIPv4(one)));
-  }
-  return addresses.get(node);
 }
 
 function phaseOf(view: View, task: Task): Phase {

@@ -162,6 +162,7 @@ function seenByNodes({ Spec, Endpoint, Domains }: Service): unknown {
 
 function hasSameAddress(before: Node, after: Node): boolean {
   return before.Status.Addr === after.Status.Addr &&
+    before.Description?.Overlay?.PublicAddr === after.Description?.Overlay?.PublicAddr &&
     before.Description?.Overlay?.Addr === after.Description?.Overlay?.Addr;
 }
 

@@ -1,4 +1,4 @@
-import { addressesIn, isMachineIPv4 } from "../../base/cidr.ts";
+import { addressesIn } from "../../base/cidr.ts";
 import { compareText } from "../../base/compare_text.ts";
 import { macOf } from "../../model/network.ts";
 import type { NetworkAssignment } from "../../model/session.ts";
@@ -11,9 +11,13 @@ import type { Picture } from "./picture.ts";
 import { companionsOn, openingsOn } from "./openings.ts";
 import type { Opening } from "./openings.ts";
 import { withOneHolder } from "./one_holder.ts";
+import { isIPv4 } from "../../base/addresses.ts";
+import { isMachineAddress, isSameFamily } from "../../model/machine_address.ts";
 
 /** Bytes that VXLAN over IPv4 adds to each frame: outer Ethernet, IP, UDP and VXLAN headers. */
 const VXLAN_OVERHEAD = 50;
+/** An IPv6 header is 20 bytes longer. */
+const VXLAN6_OVERHEAD = 70;
 
 /** Facts about this node that its overlay networks depend on. */
 export interface NodeFacts {
@@ -50,7 +54,7 @@ const vxlanName = (vni: number): string => `flx-${vni}`;
  * address on it yet.
  */
 export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
-  const picture = { ...withOneHolder(told), networks: withUsablePeers(told.networks) };
+  const picture = { ...withOneHolder(told), networks: withUsablePeers(told.networks, facts) };
   const networks: DesiredNetwork[] = [];
   const peers = new Set<string>();
   const remotes = remotesByNetwork(picture, facts);
@@ -101,18 +105,21 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
 }
 
 /**
- * Leaves out peers whose reported address is not a usable IPv4 address. The address becomes part of
+ * Leaves out peers whose reported address is not usable from this node. The address becomes part of
  * the kernel's rules, and one invalid rule makes the kernel reject them all.
  */
-function withUsablePeers(networks: Picture["networks"]): Picture["networks"] {
+function withUsablePeers(networks: Picture["networks"], facts: NodeFacts): Picture["networks"] {
   return new Map([...networks].map(([id, network]) => {
-    const peers = network.peers.filter(({ addr }) => isMachineIPv4(addr));
+    const peers = network.peers.filter(({ addr }) =>
+      isMachineAddress(addr) && isSameFamily(addr, facts.dataPathAddr)
+    );
     return [id, peers.length === network.peers.length ? network : { ...network, peers }];
   }));
 }
 
 function mtuOf(network: NetworkAssignment, facts: NodeFacts): number {
-  const most = facts.dataPathMtu - VXLAN_OVERHEAD - (network.encryption ? ESP_OVERHEAD : 0);
+  const overhead = isIPv4(facts.dataPathAddr) ? VXLAN_OVERHEAD : VXLAN6_OVERHEAD;
+  const most = facts.dataPathMtu - overhead - (network.encryption ? ESP_OVERHEAD : 0);
   return Math.min(network.mtu ?? most, most);
 }
 

@@ -127,8 +127,9 @@ const addAssociation = ({ src, dst, spi, key }: Association) =>
   } reqid ${REQID} mode transport aead rfc4106(gcm(aes)) ${key} 128`;
 const removeAssociation = ({ src, dst, spi }: Association) =>
   `xfrm state delete src ${src} dst ${dst} proto esp spi ${hex(spi)}`;
+const alone = (address: string) => `${address}/${address.includes(":") ? 128 : 32}`;
 const selector = ({ src, dst, port, dir }: EspPolicy) =>
-  `src ${src}/32 dst ${dst}/32 proto udp dport ${port} dir ${dir}`;
+  `src ${alone(src)} dst ${alone(dst)} proto udp dport ${port} dir ${dir}`;
 const setPolicy = (policy: EspPolicy) =>
   `xfrm policy update ${selector(policy)} tmpl src ${policy.src} dst ${policy.dst} proto esp ${
     policy.spi === 0 ? "" : `spi ${hex(policy.spi)} `
@@ -150,7 +151,7 @@ export function parseAssociations(text: string): Association[] {
 /** Parses fleet's policies from the output of `ip xfrm policy`. */
 export function parsePolicies(text: string): EspPolicy[] {
   return blocks(text).flatMap((block) => {
-    const ends = /^src ([\d.]+)\/32 dst ([\d.]+)\/32 proto udp dport (\d+)/.exec(block);
+    const ends = /^src (\S+)\/(?:32|128) dst (\S+)\/(?:32|128) proto udp dport (\d+)/.exec(block);
     const dir = /\bdir (in|out)\b/.exec(block)?.[1] as EspPolicy["dir"] | undefined;
     const esp = /proto esp (?:spi 0x([0-9a-f]+)\S* )?reqid (\d+)/.exec(block);
     if (!ends || !dir || !esp || Number(esp[2]) !== REQID) return [];
@@ -165,7 +166,7 @@ function blocks(text: string): string[] {
 }
 
 const hex = (value: number) => `0x${value.toString(16)}`;
-const number = (address: string) => String(ipv4ToInt(address) ?? 0).padStart(10, "0");
+const number = (address: string) => String(ipv4ToInt(address) ?? address).padStart(10, "0");
 const idOf = ({ src, dst, spi }: Association) => `${number(src)} ${number(dst)} ${spi}`;
 const selectorOf = ({ src, dst, port, dir }: EspPolicy) =>
   `${dir} ${number(src)} ${number(dst)} ${port}`;

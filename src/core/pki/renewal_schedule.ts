@@ -27,6 +27,14 @@ export interface Life {
   readonly notAfterMs: number;
 }
 
+export const isValidAt = ({ notBeforeMs, notAfterMs }: Life, nowMs: number): boolean =>
+  notBeforeMs <= nowMs && nowMs < notAfterMs;
+
+export function earlySentence({ notBeforeMs }: Life, nowMs: number): string {
+  const [from, now] = [notBeforeMs, nowMs].map((ms) => new Date(ms).toISOString());
+  return `this node's certificate is valid only from ${from}, and the clock says ${now}: this clock is behind, or a manager's clock was ahead`;
+}
+
 /**
  * Picks the time at which to renew a certificate. The time is random, so that the nodes of a
  * cluster do not all renew at once.

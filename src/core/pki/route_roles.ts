@@ -36,6 +36,7 @@ export const ROUTE_ROLES = {
   "node.leave": NODES,
   "tasks.ask": MANAGERS,
   "tasks.answer": NODES,
+  "raft.address": MANAGERS,
   "raft.join": MANAGERS,
   "raft.leave": MANAGERS,
   "raft.members": MANAGERS,

@@ -64,7 +64,8 @@ export function nodeOfExpired(
   const { nodeId, clusterId, keyId } = trust.verify(
     request.certPem,
     roots,
-    nowMs,
+    // A leader whose clock was ahead has issued certificates that are not valid yet.
+    Math.max(nowMs, trust.inspect(request.certPem).notBeforeMs),
     RENEWAL_GRACE_MS,
   );
   const node = view.get("node", nodeId);

@@ -84,6 +84,7 @@ export interface ManagerOptions {
 
 /** How long a read waits for a majority before it is answered from this node's own state. */
 const READ_TIMEOUT_MS = 2_000;
+const REACH_TIMEOUT_MS = 4_000;
 /**
  * A new leader runs a read barrier before it starts work. If the barrier fails, the leader tries
  * again after this delay.
@@ -342,6 +343,20 @@ export class Manager {
   /** The leader's view of the group, or this manager's own view if no leader answers. */
   groupView(): Promise<GroupView> {
     return this.#group.view();
+  }
+
+  /** Dials a member at another address than the stored one, until the stored one changes. */
+  foundAt(member: Address): void {
+    this.#membership.foundAt(member);
+    this.#updatePeers();
+  }
+
+  /** @throws FleetError unless this manager can connect to the other one */
+  async reach({ nodeId, addr }: Address): Promise<void> {
+    (await this.#options.dialer.connect(addr, {
+      expectNodeId: nodeId,
+      timeoutMs: REACH_TIMEOUT_MS,
+    })).close();
   }
 
   addressOf(nodeId: string): string | undefined {

@@ -49,6 +49,8 @@ export class Membership {
   readonly #options: MembershipOptions;
   /** When the last message from each member arrived, in monotonic milliseconds. */
   readonly #heard = new Map<RaftId, number>();
+  /** New addresses that cannot be stored without a quorum; at most one for each member. */
+  readonly #found = new Map<RaftId, { addr: string; replaces: string | undefined }>();
   /** The start of the current period without a known leader, in monotonic milliseconds. */
   #leaderlessSince: number | undefined;
 
@@ -112,9 +114,21 @@ export class Membership {
     return SILENT_ELECTIONS * electionTicks * tickMs;
   }
 
+  foundAt({ nodeId, addr }: Address): void {
+    if (this.includes(nodeId)) {
+      this.#found.set(nodeId, { addr, replaces: this.#storedAddress(nodeId) });
+    }
+  }
+
   addressOf(nodeId: string): string | undefined {
-    const { nodeId: own, addr, view, knownManagers } = this.#options;
-    if (nodeId === own) return addr;
+    if (nodeId === this.#options.nodeId) return this.#options.addr;
+    const stored = this.#storedAddress(nodeId);
+    if (this.#found.get(nodeId)?.replaces !== stored) this.#found.delete(nodeId);
+    return this.#found.get(nodeId)?.addr ?? stored;
+  }
+
+  #storedAddress(nodeId: string): string | undefined {
+    const { view, knownManagers } = this.#options;
     return view.get("node", nodeId)?.ManagerAddr ??
       knownManagers.find((known) => known.nodeId === nodeId)?.addr;
   }

@@ -8,6 +8,7 @@ import { followToldRoot } from "./prepare_running.ts";
 import { managerAddresses } from "./running.ts";
 import type { Running } from "./running.ts";
 import { cachedTlsInfo } from "./trust_root.ts";
+import { hostOf } from "./addresses.ts";
 
 /**
  * Creates the agent's interface to the node that it runs on. Through this interface, the agent
@@ -33,6 +34,9 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
   return {
     nodeId: running.identity.nodeId,
     dataPathAddr: running.identity.dataPathAddr,
+    publicDataAddr: running.identity.nat === "all"
+      ? hostOf(running.identity.advertiseAddr)
+      : undefined,
     apiPort: parseHostPort(running.identity.advertiseAddr, 0).port,
     dialer: running.dialer,
     bulk: running.bulk,
@@ -40,7 +44,12 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
     attachments: new Attachments(() => running),
     tlsInfo: () => tlsInfo(running.credentials.current(), clock.now()),
     onTlsChange: (listener) => running.credentials.onChange(listener),
+    onUnreached: () => {
+      running.renewal.checkClock();
+      running.search.begin();
+    },
     onSession: ({ managers, role, renewCertificate, trustRoot }) => {
+      running.search.end();
       if (rememberManagers(running, managers)) isSaved = false;
       keep(() => {
         if (!isSaved) saveIdentity(files, running.identity);
@@ -55,8 +64,12 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
 }
 
 /** Updates the list of known managers. Returns whether it has changed. */
-function rememberManagers(running: Running, managers: Identity["managers"]): boolean {
-  if (managers.length === 0) return false;
+function rememberManagers(running: Running, told: Identity["managers"]): boolean {
+  if (told.length === 0) return false;
+  const managers = told.map(({ nodeId, addr }) => {
+    const via = running.identity.managers.find((known) => known.nodeId === nodeId)?.via ?? addr;
+    return { nodeId, addr, ...(via === addr ? {} : { via }) };
+  });
   if (JSON.stringify(managers) === JSON.stringify(running.identity.managers)) return false;
   running.identity = { ...running.identity, managers };
   return true;

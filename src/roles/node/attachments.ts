@@ -11,6 +11,7 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { Manager } from "../manager/manager.ts";
 import { callLeader } from "./leader_dial.ts";
 import type { Running } from "./running.ts";
+import { storedAddresses } from "./identity.ts";
 
 /**
  * How long to wait until a new attachment has an address and its node has set up the network.
@@ -156,7 +157,7 @@ export class Attachments {
     limits?: { readonly timeoutMs: number; readonly signal?: AbortSignal },
   ): Promise<unknown> {
     const { dialer, identity } = this.#running();
-    const addresses = identity.managers.map(({ addr }) => addr);
+    const addresses = storedAddresses(identity);
     return await callLeader(dialer, addresses, route, body, limits);
   }
 }

@@ -139,7 +139,7 @@ export function restoredIdentity(
   request: RestoreRequest,
   machine: { readonly interfaces: Interfaces; readonly listenAddr: string },
 ): Identity {
-  const { joinedIndex: _, ...before } = head.identity;
+  const { joinedIndex: _, hasMoved: _moved, places: _places, ...before } = head.identity;
   const addresses = restoredAddresses(request, before, machine);
   return {
     ...before,

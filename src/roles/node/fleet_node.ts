@@ -28,6 +28,8 @@ import { LOCKED, NOT_A_MANAGER, WORKER } from "./sentences.ts";
 import { unlockKeys } from "./autolock.ts";
 import type { Running } from "./running.ts";
 import type { FoundPerson, Proof } from "../../model/person.ts";
+import { changeAddress } from "./address_change.ts";
+import type { AddressChange } from "./address_change.ts";
 
 /** The API's backend: represents this machine, whether or not it has joined a cluster. */
 export class FleetNode implements Backend {
@@ -93,6 +95,10 @@ export class FleetNode implements Backend {
 
   join(request: JoinRequest): Promise<void> {
     return membership.join(this.#options, this.#life, request);
+  }
+
+  changeAddress(change: AddressChange): Promise<string> {
+    return changeAddress(this.#options, this.#life, change);
   }
 
   leave(force: boolean): Promise<void> {

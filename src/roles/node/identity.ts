@@ -2,22 +2,48 @@ import { FleetError } from "../../base/errors.ts";
 import type { Role } from "../../model/node.ts";
 import type { CredentialsSource, TlsCredentials } from "../../model/rpc.ts";
 import type { StateFiles, Trust } from "./ports.ts";
+import type { MachineAddress } from "../../model/machine_address.ts";
+
+export interface OwnAddresses {
+  readonly listenAddr: string;
+  readonly advertiseAddr: string;
+  /** Always an address of this machine. */
+  readonly dataPathAddr: string;
+  /**
+   * Set if `advertiseAddr` is the outer address of 1:1 NAT. With `control`, traffic between
+   * containers has a path of its own.
+   */
+  readonly nat?: "all" | "control" | undefined;
+}
+
+interface KnownManager {
+  readonly nodeId: string;
+  readonly addr: string;
+  /** Another address or a host name at which a person said that this manager is reached. */
+  readonly via?: string;
+}
+
+/** The addresses at which a node dials the managers that it has stored. */
+export const storedAddresses = (
+  { managers }: Pick<Identity, "managers">,
+): string[] => [...new Set(managers.flatMap(({ addr, via = addr }) => [via, addr]))];
 
 /** The facts that a node needs before it can reach a manager. */
-export interface Identity {
+export interface Identity extends OwnAddresses {
   readonly nodeId: string;
   readonly clusterId: string;
   readonly role: Role;
-  readonly listenAddr: string;
-  readonly advertiseAddr: string;
-  readonly dataPathAddr: string;
+  /** Where the machine had this node's addresses when they were last seen. */
+  readonly places?: readonly MachineAddress[];
+  /** True if absent nodes may know only an earlier address of this manager. */
+  readonly hasMoved?: boolean;
   /**
    * Index of the log entry that added this manager to the consensus group. The manager neither
    * votes nor leads until its log has reached this index.
    */
   readonly joinedIndex?: number;
   /** The most recent list of managers that this node has received. */
-  readonly managers: readonly { readonly nodeId: string; readonly addr: string }[];
+  readonly managers: readonly KnownManager[];
 }
 
 /** The file with the node's identity. It exists only while the node is in a cluster. */

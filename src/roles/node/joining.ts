@@ -7,19 +7,15 @@ import type { IssueReply } from "../manager/certificate_authority.ts";
 import { DEFAULT_PORT } from "./addresses.ts";
 import type { NodeNetwork, Trust } from "./ports.ts";
 import type { Levels } from "../../model/levels.ts";
+import { skewSentence } from "../../core/pki/clock_skew.ts";
 
 export interface Joined {
   readonly reply: IssueReply;
   readonly credentials: TlsCredentials;
   /** The manager that answered. */
   readonly managerAddr: string;
+  readonly managerId?: string;
 }
-
-/**
- * Largest accepted clock difference. New certificates are back-dated by the same amount, so that
- * they are valid on a node whose clock is behind.
- */
-const MAX_CLOCK_SKEW_MS = 60 * 60 * 1000;
 
 /**
  * Asks the managers one after the other to admit this node. Each attempt fetches the root
@@ -87,6 +83,7 @@ async function joinThrough(
       // them was authenticated against the token's root.
       credentials: { caPem: reply.caPem, certPem: reply.certPem, keyPem },
       managerAddr: address,
+      ...(caller.peer.role === "manager" ? { managerId: caller.peer.nodeId } : {}),
     };
   } finally {
     caller.close();
@@ -100,15 +97,8 @@ async function fetchRoot(address: string, network: NodeNetwork, nowMs: number): 
     if (typeof reply.caPem !== "string") {
       throw new FleetError("unauthorized", `${address} does not answer like a fleet manager`);
     }
-    if (typeof reply.nowMs === "number" && Math.abs(reply.nowMs - nowMs) > MAX_CLOCK_SKEW_MS) {
-      const minutes = Math.round(Math.abs(reply.nowMs - nowMs) / 60_000);
-      throw new FleetError(
-        "invalid",
-        `this machine's clock is ${minutes} minutes ${
-          nowMs > reply.nowMs ? "ahead of" : "behind"
-        } that of ${address}; set it (NTP) and join again`,
-      );
-    }
+    const skew = skewSentence(nowMs, reply.nowMs, address);
+    if (skew) throw new FleetError("invalid", `${skew}; set it (NTP) and join again`);
     return reply.caPem;
   } finally {
     caller.close();

@@ -4,7 +4,7 @@ import type { Logger } from "../../base/log.ts";
 import type { RpcDialer } from "../../model/rpc.ts";
 import type { Task } from "../../model/task.ts";
 import type { Manager } from "../manager/manager.ts";
-import { HeldCredentials } from "./identity.ts";
+import { HeldCredentials, storedAddresses } from "./identity.ts";
 import type { Joined } from "./joining.ts";
 import { callLeader } from "./leader_dial.ts";
 import type { NodeNetwork } from "./ports.ts";
@@ -140,7 +140,7 @@ export function managersToTell({ manager, identity }: Running): string[] {
     ? manager.members().flatMap(({ nodeId, addr, reachable }) =>
       reachable && nodeId !== identity.nodeId ? [addr] : []
     )
-    : identity.managers.map(({ addr }) => addr);
+    : storedAddresses(identity);
 }
 
 /**

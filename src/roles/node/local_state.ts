@@ -16,6 +16,7 @@ export function memberState(running: Running, error: string, trust: Trust): Loca
     state: "active",
     nodeId: running.identity.nodeId,
     nodeAddr: parseHostPort(running.identity.advertiseAddr, 0).host,
+    ...(running.identity.nat ? { innerAddr: running.identity.dataPathAddr } : {}),
     manager: running.manager !== undefined,
     error,
     certificateNotAfterMs: trust.inspect(running.credentials.current().certPem).notAfterMs,

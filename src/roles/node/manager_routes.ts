@@ -1,4 +1,4 @@
-import { FleetError } from "../../base/errors.ts";
+import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Clock } from "../../base/clock.ts";
 import { isControlMethod } from "../../core/control/perform.ts";
 import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
@@ -20,6 +20,7 @@ import { registerAttachmentRoutes } from "./attachments.ts";
 import { JoinDoor } from "./join_door.ts";
 import { registerRetirement } from "./key_retirement.ts";
 import type { Trust } from "./ports.ts";
+import { registerAddressRoute } from "./manager_address.ts";
 
 export interface ManagerRoutesOptions {
   /** The running manager. While it is undefined, calls are refused with an explanation. */
@@ -112,6 +113,7 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
   registerAttachmentRoutes(table, manager);
   options.registerFeatures?.(table, manager);
   registerLeaveRoute(table, manager);
+  registerAddressRoute(table, manager);
 
   table.route("raft.members", rolesOf("raft.members"), (_body, context) => {
     assertManager(manager(), context.peer);
@@ -143,7 +145,7 @@ function registerLeaveRoute(table: RouteTable, manager: () => Manager): void {
  * caught up, `role_manager.ts` promotes it to a voter.
  */
 async function joinRaft(manager: Manager, body: unknown, context: RpcContext): Promise<unknown> {
-  const { addr } = (body ?? {}) as { addr?: unknown };
+  const { addr, isBehindNat } = (body ?? {}) as { addr?: unknown; isBehindNat?: unknown };
   if (context.peer.role === "anonymous" || typeof addr !== "string") {
     throw new FleetError("invalid", "addr: expected the address this manager listens on");
   }
@@ -157,6 +159,15 @@ async function joinRaft(manager: Manager, body: unknown, context: RpcContext): P
       "conflict",
       `${addr} is the address of manager ${taken.nodeId} already; advertise another one or remove that manager first`,
     );
+  }
+  // The node cannot check an outer address, and a voter that nobody can dial endangers the quorum.
+  if (isBehindNat) {
+    await manager.reach({ nodeId, addr }).catch((error: unknown) => {
+      throw new FleetError(
+        "invalid",
+        `${messageOf(error)}; forward this port to the new manager, or advertise another address`,
+      );
+    });
   }
   await manager.write(({ tx }) => {
     const node = tx.get("node", nodeId);

@@ -22,6 +22,8 @@ import { changeRole } from "./role_change.ts";
 import type { StartManager } from "./role_change.ts";
 import { halt, managerAddresses } from "./running.ts";
 import type { Running } from "./running.ts";
+import { followAddresses } from "./address_choice.ts";
+import { followMachine, watchAddresses } from "./address_watch.ts";
 
 /** How long to wait before the node tries again to start as a member. */
 const START_RETRY_MS = 3_000;
@@ -40,6 +42,7 @@ export class MemberLife {
   readonly #watchers = new Set<(changes: readonly Applied[]) => void>();
   #running: Running | undefined;
   #changing = false;
+  #restarting: Promise<void> | undefined;
   /** The reason why this node is not running, even though it is a cluster member. */
   #error = "";
   #cancelStart: () => void = () => {};
@@ -84,6 +87,29 @@ export class MemberLife {
 
   /** Stops everything except the containers. */
   async stop(): Promise<void> {
+    if (this.#restarting) await this.#restarting.catch(() => {});
+    await this.#halt();
+  }
+
+  /**
+   * Starts the agent and the manager again with the machine's present addresses. `prepare` runs in
+   * between. Connections from an old address are dead anyway, and containers keep running.
+   */
+  restart(prepare: () => void = () => {}): Promise<void> {
+    const run = async () => {
+      await this.#halt();
+      try {
+        prepare();
+      } finally {
+        await this.resumeStored();
+      }
+    };
+    return this.exclusively(() =>
+      this.#restarting = run().finally(() => this.#restarting = undefined)
+    );
+  }
+
+  async #halt(): Promise<void> {
     this.#cancelStart();
     const running = this.#running;
     this.#running = undefined;
@@ -144,8 +170,11 @@ export class MemberLife {
     credentials: TlsCredentials,
     begin: (running: Running) => Promise<void>,
   ): Promise<void> {
-    const { files } = this.#options;
-    const running = this.#prepare(identity, new HeldCredentials(credentials));
+    const { files, interfaces } = this.#options;
+    const running = this.#prepare(
+      followAddresses(identity, interfaces.list()),
+      new HeldCredentials(credentials),
+    );
     try {
       await begin(running);
       saveCredentials(files, credentials);
@@ -183,7 +212,7 @@ export class MemberLife {
   async resume(identity: Identity, credentials: HeldCredentials): Promise<void> {
     let running: Running | undefined;
     try {
-      running = this.#prepare(identity, credentials);
+      running = this.#prepare(followMachine(this.#options, identity), credentials);
       if (identity.role === "manager") {
         running.listener = await listenForNodes(this.#options, running);
         const log = this.#options.openLog(false);
@@ -266,6 +295,8 @@ export class MemberLife {
     running.retirement?.goOn();
     running.agent = await this.#options.startAgent(agentHost(this.#options, running));
     if (running.failure !== undefined) throw running.failure;
+    // A start that fails is logged and retried. A refused restart is repeated at the next look.
+    void watchAddresses(this.#options, running, () => void this.restart().catch(() => {}));
   }
 
   /**

@@ -9,9 +9,9 @@ import type { RaftLog } from "../manager/raft_runner.ts";
 import {
   foundersAddresses,
   joinersAddress,
+  ownAddresses,
   recoveredAddresses,
   resolveAdvertiseAddress,
-  resolveDataPathAddress,
   resolveListenAddress,
 } from "./addresses.ts";
 import { checkAvailability } from "./admission.ts";
@@ -67,7 +67,7 @@ export async function init(
     return await found(
       options,
       life,
-      identity,
+      { ...identity, ...addresses },
       credentials,
       (log) => Manager.found(log, identity.nodeId),
       (manager) => manager.bootstrap(foundation),
@@ -153,7 +153,12 @@ async function recover(
     const addresses = recoveredAddresses(request, before, options.interfaces);
     const { nodeId } = before;
     const managers = [{ nodeId, addr: addresses.advertiseAddr }];
-    const alone = { ...before, ...addresses, managers };
+    const alone = {
+      ...before,
+      ...addresses,
+      managers,
+      ...(request.AdvertiseAddr ? { hasMoved: true } : {}),
+    };
     await life.stop();
     const failures: unknown[] = [];
     const rewritten = await rewriteLog(options, alone).catch((error: unknown) => {
@@ -226,10 +231,9 @@ export async function join(
   );
   const availability = checkAvailability(request.Availability);
   const advertised = { given: request.AdvertiseAddr, listen: listenAddr, interfaces };
-  const dataPath = (advertise: string) =>
-    resolveDataPathAddress(request.DataPathAddr, advertise, interfaces);
-  if (request.AdvertiseAddr) resolveAdvertiseAddress(advertised);
-  dataPath(listenAddr);
+  const addressesFor = (advertiseAddr: string) =>
+    ownAddresses({ listenAddr, advertiseAddr }, request.DataPathAddr, interfaces);
+  addressesFor(request.AdvertiseAddr ? resolveAdvertiseAddress(advertised) : listenAddr);
   await options.checkEngine();
   await life.fromOutside(async () => {
     const joined = await joinCluster({
@@ -248,10 +252,8 @@ export async function join(
         nodeId: reply.nodeId,
         clusterId: reply.clusterId,
         role: reply.role,
-        listenAddr,
-        advertiseAddr,
-        dataPathAddr: dataPath(advertiseAddr) || "0.0.0.0",
-        managers: [{ nodeId: "", addr: managerAddr }],
+        ...addressesFor(advertiseAddr),
+        managers: [{ nodeId: joined.managerId ?? "", addr: managerAddr, via: managerAddr }],
       };
       options.wipeLog();
       await life.enter(identity, credentials, async (running) => {

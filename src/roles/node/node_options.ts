@@ -16,7 +16,15 @@ import type { Manager, ManagerTransport, RaftInbox } from "../manager/manager.ts
 import type { MemoryRecordStorage } from "../manager/member_memory.ts";
 import type { RaftLog } from "../manager/raft_runner.ts";
 import type { Attachments } from "./attachments.ts";
-import type { Archive, Interfaces, KeyLock, NodeNetwork, StateFiles, Trust } from "./ports.ts";
+import type {
+  Archive,
+  Datagrams,
+  Interfaces,
+  KeyLock,
+  NodeNetwork,
+  StateFiles,
+  Trust,
+} from "./ports.ts";
 import type { RunningAgent } from "./running.ts";
 import type { View } from "../../model/view.ts";
 
@@ -24,12 +32,16 @@ export interface AgentHost {
   readonly nodeId: string;
   /** This machine's address for traffic between containers. */
   readonly dataPathAddr: string;
+  /** The address that 1:1 NAT translates to `dataPathAddr`. */
+  readonly publicDataAddr: string | undefined;
   /** TCP port on which nodes talk to each other. */
   readonly apiPort: number;
   readonly dialer: RpcDialer;
   readonly bulk: BulkStreams;
   /** Manager addresses to try when opening a session, in order of preference. */
   managers(): readonly string[];
+  /** Called whenever the leader was not reached. */
+  onUnreached(): void;
   /** Called when a session reports the managers and this node's role. */
   onSession(session: {
     managers: readonly { nodeId: string; addr: string }[];
@@ -65,6 +77,7 @@ export interface FleetNodeOptions extends Pick<Backend, "findPerson" | "registry
   readonly answers: OwnAnswers;
   readonly network: NodeNetwork;
   readonly interfaces: Interfaces;
+  readonly datagrams: Datagrams;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -7,6 +7,8 @@ import type {
   RpcDialer,
   RpcListener,
 } from "../../model/rpc.ts";
+import type { HostPort } from "../../base/addresses.ts";
+import type { MachineAddress } from "../../model/machine_address.ts";
 
 /** Interfaces to the node's environment; `src/wiring/node.ts` passes in the adapters. */
 
@@ -113,12 +115,26 @@ export interface CertificateFacts {
 /** Addresses of this machine. */
 export interface Interfaces {
   /** Every address with the name of its interface, loopback included. */
-  list(): readonly { readonly name: string; readonly address: string }[];
+  list(): readonly MachineAddress[];
+  /** The interface of the default route for IPv4. */
+  ofDefaultRoute?(): string | undefined;
   /**
    * The local address that this machine uses to connect to `remote` (`host:port`); undefined if no
    * server answers there.
    */
   towards(remote: string): Promise<string | undefined>;
+}
+
+/** Short texts over UDP. */
+export interface Datagrams {
+  /** Handles one text at a time. Rejects when `signal` aborts, or if the port is in use. */
+  listen(
+    at: HostPort,
+    onText: (text: string, sender: string) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void>;
+  /** Sends from the local address `from`. */
+  send(from: string, targets: readonly HostPort[], text: string): Promise<void>;
 }
 
 export interface NodeNetwork {

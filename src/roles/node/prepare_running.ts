@@ -4,11 +4,12 @@ import { BulkStreams } from "../bulk_streams.ts";
 import { signOwn } from "../manager/certificate_authority.ts";
 import { saveCredentials } from "./identity.ts";
 import type { HeldCredentials, Identity } from "./identity.ts";
-import { refuseOf } from "./key_retirement.ts";
+import { refuseOf, retiredKey } from "./key_retirement.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
 import { Renewal } from "./renewal.ts";
 import type { Running } from "./running.ts";
 import { followTrustRoot } from "./trust_root.ts";
+import { ManagerSearch } from "./manager_search.ts";
 
 /** Builds the `Running` state of a cluster member, without starting anything. */
 export function prepareRunning(
@@ -41,6 +42,8 @@ export function prepareRunning(
     failure: undefined,
     toldTrustRoot: undefined,
     retirement: undefined,
+    lifetime: new AbortController(),
+    search: new ManagerSearch(options, () => running),
     renewal: new Renewal({
       credentials,
       trust,
@@ -53,7 +56,9 @@ export function prepareRunning(
       signHere: (csrPem) => {
         const { nodeId } = identity;
         const store = running.manager?.store;
-        return store && signOwn(store, trust, { nodeId, csrPem, nowMs: clock.now() });
+        const own = store && signOwn(store, trust, { nodeId, csrPem, nowMs: clock.now() });
+        // With a clock that is behind, the certificate could count as retired for its whole life.
+        return own && retiredKey(store, trust, own.certPem) === undefined ? own : undefined;
       },
       onRenewed: async (renewed, role) => {
         saveCredentials(files, renewed);

@@ -1,10 +1,12 @@
 import type { Clock } from "../../base/clock.ts";
-import { messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import {
+  earlySentence,
   expirySentence,
   expiryWarning,
+  isValidAt,
   renewalRetryDelay,
   renewalTime,
 } from "../../core/pki/renewal_schedule.ts";
@@ -14,18 +16,22 @@ import type { IssueReply } from "../manager/certificate_authority.ts";
 import { renewalText } from "../manager/expired_renewal.ts";
 import type { HeldCredentials } from "./identity.ts";
 import type { NodeNetwork, Trust } from "./ports.ts";
+import type { Life } from "../../core/pki/renewal_schedule.ts";
+import { skewSentence } from "../../core/pki/clock_skew.ts";
 
 /**
  * How often the renewal date is compared with the wall clock. A single long timer would not account
  * for clock corrections or for time that the machine spent asleep.
  */
-const LOOK_EVERY_MS = 3_600_000;
+const LOOK_EVERY_MS = 600_000;
 
 /**
  * When all nodes must renew, their requests are spread over this interval, so that the leader does
  * not have to sign them all at once.
  */
 const SOON_MS = 1_000;
+/** The longest pause between attempts of a node that has no valid certificate. */
+const LOCKED_OUT_RETRY_MS = 120_000;
 
 export interface RenewalOptions {
   readonly credentials: HeldCredentials;
@@ -34,7 +40,7 @@ export interface RenewalOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly dialer: RpcDialer;
-  /** Connects without a certificate. Used when this node's certificate has expired. */
+  /** Connects without a certificate. Used when this node's certificate is not valid now. */
   readonly dialAnonymously: NodeNetwork["dialAnonymously"];
   readonly managers: () => readonly string[];
   /** Issues the certificate locally, on a manager whose store contains the root's key. */
@@ -54,6 +60,8 @@ export class Renewal {
   #again = false;
   #stopped = true;
   #failures = 0;
+  /** The certificate's life, and whether the clock was within it at the last check. */
+  #seen: { readonly life: Life; readonly isValid: boolean } | undefined;
   /**
    * The threshold that triggered the last expiry warning, as a number of days before the
    * certificate expires.
@@ -89,12 +97,30 @@ export class Renewal {
     else void this.#renew();
   }
 
+  /** Ends the pause after a failed renewal. */
+  retryNow(): void {
+    if (this.#failures > 0) this.renewNow();
+  }
+
+  /** Plans again if the clock has entered or left the certificate's life since the last plan. */
+  checkClock(): void {
+    if (!this.#seen || this.#running) return;
+    if (isValidAt(this.#seen.life, this.#options.clock.now()) === this.#seen.isValid) return;
+    this.#failures = 0;
+    this.#options.logger.faults?.end("certificate-unrenewed");
+    this.#plan();
+  }
+
   #plan(): void {
     if (this.#stopped) return;
     const { clock, random, trust, credentials } = this.#options;
-    const at = renewalTime(trust.inspect(credentials.current().certPem), random.float());
+    const life = trust.inspect(credentials.current().certPem);
+    const at = renewalTime(life, random.float());
     const look = () => {
-      const leftMs = at - clock.now();
+      this.#seen = { life, isValid: isValidAt(life, clock.now()) };
+      const isEarly = clock.now() < life.notBeforeMs;
+      if (isEarly) this.#options.logger.log("warn", earlySentence(life, clock.now()));
+      const leftMs = isEarly ? 0 : at - clock.now();
       if (leftMs <= LOOK_EVERY_MS) return this.#wait(Math.max(leftMs, 0));
       this.#cancel = clock.after(LOOK_EVERY_MS, look);
     };
@@ -127,7 +153,8 @@ export class Renewal {
       this.#plan();
       noted = signed.noted;
     } catch (error) {
-      const delay = renewalRetryDelay(++this.#failures);
+      const mostMs = this.#seen?.isValid === false ? LOCKED_OUT_RETRY_MS : Infinity;
+      const delay = Math.min(renewalRetryDelay(++this.#failures), mostMs);
       this.#options.logger.faults?.note("certificate-unrenewed", error);
       this.#options.logger.log("warn", "certificate not renewed; trying again", {
         error: messageOf(error),
@@ -154,13 +181,13 @@ export class Renewal {
       const { certPem, caPem } = reply;
       return { reply, noted, credentials: { caPem, certPem, keyPem } };
     };
-    const expired = clock.now() >= trust.inspect(held.current().certPem).notAfterMs;
-    const own = expired ? signHere(csrPem) : undefined;
+    const isInvalid = !isValidAt(trust.inspect(held.current().certPem), clock.now());
+    const own = isInvalid ? signHere(csrPem) : undefined;
     if (own) return accept(own, false);
     let failure: unknown;
     for (const address of managers()) {
       try {
-        return accept(await this.#ask(address, csrPem, expired), true);
+        return accept(await this.#ask(address, csrPem, isInvalid), true);
       } catch (error) {
         failure = error;
       }
@@ -168,13 +195,19 @@ export class Renewal {
     throw failure ?? new Error("no manager is known");
   }
 
-  async #ask(address: string, csrPem: string, expired: boolean): Promise<IssueReply> {
+  async #ask(address: string, csrPem: string, isInvalid: boolean): Promise<IssueReply> {
     const { trust, dialer, dialAnonymously, credentials } = this.#options;
     const { certPem, caPem, keyPem } = credentials.current();
-    const caller = expired ? await dialAnonymously(address, caPem) : await dialer.connect(address);
+    const caller = isInvalid
+      ? await dialAnonymously(address, caPem)
+      : await dialer.connect(address);
     try {
-      if (!expired) return await caller.call("ca.issue", { csr: csrPem }) as IssueReply;
-      // TLS rejects an expired certificate, but its key still proves the node's identity.
+      if (!isInvalid) return await caller.call("ca.issue", { csr: csrPem }) as IssueReply;
+      // Each certificate that this node cannot use would displace a key that the cluster knows.
+      const { nowMs } = await caller.call("ca.root", {}) as { nowMs?: unknown };
+      const skew = skewSentence(this.#options.clock.now(), nowMs, address);
+      if (skew) throw new FleetError("invalid", `${skew}; set the wrong clock (NTP)`);
+      // TLS rejects a certificate outside its life, but its key still proves the node's identity.
       const { nodeId, clusterId } = trust.inspect(certPem);
       const signature = trust.signText(keyPem, renewalText(nodeId, clusterId, csrPem));
       return await caller.call("ca.renew", { csr: csrPem, certPem, signature }) as IssueReply;

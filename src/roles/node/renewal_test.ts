@@ -38,7 +38,7 @@ function world(options: { seed?: number; validityMs?: number; signHere?: boolean
   const root = trust.createRootCa(clock.now());
   const calls: Call[] = [];
   const lines: { level: LogLevel; message: string }[] = [];
-  const state = { refusal: undefined as string | undefined };
+  const state = { refusal: undefined as string | undefined, skewMs: 0 };
   const sign = (csrPem: string): IssueReply => ({
     nodeId: "n1",
     role: "manager",
@@ -57,6 +57,7 @@ function world(options: { seed?: number; validityMs?: number; signHere?: boolean
   });
   const caller = (anonymous: boolean) => ({
     call: (route: string, body: Call["body"]) => {
+      if (route === "ca.root") return Promise.resolve({ nowMs: clock.now() + state.skewMs });
       calls.push({ route, body, atMs: clock.now(), anonymous });
       if (state.refusal) return Promise.reject(new Error(state.refusal));
       return Promise.resolve(sign(body.csr));
@@ -166,11 +167,13 @@ Deno.test("a manager with the root's key signs for itself, then has the cluster 
 });
 
 Deno.test("a certificate is renewed in time although the clock was years behind when the agent started", async () => {
-  const { clock, renewal, calls } = world();
+  const { clock, renewal, calls, state } = world();
   clock.aheadMs = -5 * 365 * DAY;
+  state.skewMs = -clock.aheadMs;
   renewal.start();
   await clock.advance(10_000);
-  clock.aheadMs = 0;
+  clock.aheadMs = state.skewMs = 0;
+  renewal.checkClock();
   await clock.advance(0.8 * 90 * DAY);
   assert.deepEqual(calls.map(({ route }) => route), ["ca.issue"]);
   renewal.stop();
@@ -184,4 +187,23 @@ Deno.test("a machine that slept past its certificate's expiry renews it within a
   await clock.advance(HOUR);
   assert.deepEqual(calls.map(({ route }) => route), ["ca.renew"]);
   renewal.stop();
+});
+
+Deno.test("a certificate from a clock that was ahead is replaced once the clock is right", async () => {
+  for (const signHere of [true, false]) {
+    for (const isRestarted of [true, false]) {
+      const { clock, renewal, credentials } = world({ signHere });
+      const beginMs = () => trust.inspect(credentials.current().certPem).notBeforeMs;
+      clock.aheadMs = 100 * DAY;
+      renewal.start();
+      await clock.advance(2_000);
+      clock.aheadMs = 0;
+      assert(beginMs() > clock.now());
+      if (isRestarted) renewal.start();
+      else renewal.checkClock();
+      await clock.advance(2_000);
+      assert(beginMs() < clock.now());
+      renewal.stop();
+    }
+  }
 });

@@ -22,7 +22,8 @@ export async function becomeManager(
   running.listener ??= await listenForNodes(options, running);
   const addresses = managerAddresses(running);
   const addr = await addressFor(addresses, options, running);
-  const reply = await callLeader(running.dialer, addresses, "raft.join", { addr }) as {
+  const request = { addr, ...(running.identity.nat ? { isBehindNat: true } : {}) };
+  const reply = await callLeader(running.dialer, addresses, "raft.join", request) as {
     managers: { nodeId: string; addr: string }[];
     joinedIndex: number;
   };
@@ -46,10 +47,10 @@ export async function becomeManager(
 async function addressFor(
   managers: readonly string[],
   { interfaces }: FleetNodeOptions,
-  { identity: { advertiseAddr } }: Running,
+  { identity: { advertiseAddr, nat } }: Running,
 ): Promise<string> {
   const { host, port } = parseHostPort(advertiseAddr, DEFAULT_PORT);
-  if (interfaces.list().some(({ address }) => address === host)) return advertiseAddr;
+  if (nat || interfaces.list().some(({ address }) => address === host)) return advertiseAddr;
   for (const manager of managers) {
     const own = await interfaces.towards(manager);
     if (own !== undefined) return formatHostPort({ host: own, port });

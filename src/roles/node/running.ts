@@ -8,6 +8,9 @@ import type { Manager } from "../manager/manager.ts";
 import { DEFAULT_PORT } from "./addresses.ts";
 import type { HeldCredentials, Identity } from "./identity.ts";
 import type { Renewal } from "./renewal.ts";
+import { storedAddresses } from "./identity.ts";
+
+const LOOPBACK: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
 
 /** The parts of the running agent that its node uses. */
 export interface RunningAgent {
@@ -44,6 +47,10 @@ export interface Running {
   /** Why the manager stopped, if it failed. */
   failure: unknown;
   readonly renewal: Renewal;
+  /** Listens for managers with a new address while this node reaches no leader. */
+  readonly search: { begin(): void; end(): void };
+  /** Aborts when the node halts. */
+  readonly lifetime: AbortController;
   /**
    * Only set on managers. Replaces the manager's TLS private key after the unlock key has changed,
    * because an old copy of the data directory could still reveal that private key.
@@ -60,12 +67,15 @@ export interface Running {
 export function managerAddresses(running: Running): string[] {
   const own = running.manager?.members().toSorted((a, b) => Number(b.leader) - Number(a.leader)) ??
     [];
-  const addresses = [...own, ...running.identity.managers].map(({ addr }) => addr);
+  const addresses = [...own.map(({ addr }) => addr), ...storedAddresses(running.identity)];
   if (running.manager) {
     // Also try this node's own manager at its listen address. A local connection works even if the
     // machine's address has changed.
     const { host, port } = parseHostPort(running.identity.listenAddr, DEFAULT_PORT);
-    addresses.push(formatHostPort({ host: host === "0.0.0.0" ? "127.0.0.1" : host, port }));
+    const here = formatHostPort({ host: LOOPBACK[host] ?? host, port });
+    // Many routers do not translate a machine's packets to its own public address.
+    if (running.identity.nat) addresses.unshift(here);
+    else addresses.push(here);
   }
   return [...new Set(addresses.filter((addr) => addr !== ""))];
 }
@@ -77,6 +87,8 @@ export function managerAddresses(running: Running): string[] {
 export async function halt(running: Running, logger: Logger): Promise<void> {
   running.halted = true;
   running.renewal.stop();
+  running.lifetime.abort();
+  running.search.end();
   await toldUnless(logger, () => running.agent?.stop());
   await haltManager(running, logger);
   running.bulk.close();

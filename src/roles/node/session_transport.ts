@@ -24,13 +24,16 @@ export class SessionTransport {
   readonly #dialer: RpcDialer;
   readonly #managers: () => readonly string[];
 
+  readonly #onUnreached: (() => void) | undefined;
   readonly #bulk: BulkStreams;
 
   constructor(options: {
     readonly dialer: RpcDialer;
     readonly bulk: BulkStreams;
     readonly managers: () => readonly string[];
+    readonly onUnreached?: () => void;
   }) {
+    this.#onUnreached = options.onUnreached;
     this.#bulk = options.bulk;
     this.#dialer = options.dialer;
     this.#managers = options.managers;
@@ -43,7 +46,10 @@ export class SessionTransport {
       this.#managers(),
       { signal, timeoutMs: DIAL_TIMEOUT_MS },
       (leader) => this.#session(leader, signal),
-    );
+    ).catch((error: unknown) => {
+      if (!signal.aborted) this.#onUnreached?.();
+      throw error;
+    });
   }
 
   #session(caller: RpcCaller, signal: AbortSignal): OpenSession {

@@ -16,11 +16,11 @@ Deno.test("bad input gets one clear sentence and loses nothing", async (t) => {
     await t.step("commands outside a cluster and invalid addresses are refused", async () => {
       await refused(/not a swarm manager/, "h1", "node", "ls");
       await refused(
-        /10\.9\.9\.9 is not an address of this machine/,
+        / is not an address of this machine/,
         "h1",
         "init",
         "--advertise-addr",
-        "10.9.9.9",
+        lab.lab.layout.gateway,
       );
       await refused(
         /neither an IP address nor an interface/,

@@ -51,6 +51,20 @@ export const nodeRequestRoutes = (who: "self" | "nodes/:id"): readonly Route[] =
   }),
 ];
 
+export const addressRoute: Route = route(
+  "POST /fleet/self/address",
+  "Tell this node its new address, or a manager's",
+  {
+    query: {
+      address: plainText,
+      manager: plainText,
+      listenAddr: plainText,
+      dataPathAddr: plainText,
+    },
+    serve: ask("address"),
+  },
+);
+
 /** Passes the query on as it is, because the node may have another version. */
 function ask(what: string) {
   return async (c: Context, { backend }: { readonly backend: Backend }) => {

@@ -310,11 +310,13 @@ function keptSources(
 
 const hex = (value: number) => `0x${value.toString(16)}`;
 
-function filterChains({ networks, balancers, peers, facts }: DesiredState): string[] {
+function filterChains({ networks, balancers, peers: all, facts }: DesiredState): string[] {
+  // `ipv6.ts` guards a data path over IPv6.
+  const peers = all.filter(isIPv4);
   const idle = balancers.filter(({ reals }) => !reals.some(({ weight }) => weight > 0));
   const bridges = networks.map(({ bridge }) => `"${bridge}"`).join(", ");
   const subnets = networks.map(({ subnet }) => subnet).join(", ");
-  const nodes = [facts.dataPathAddr, ...peers].join(", ");
+  const nodes = [facts.dataPathAddr, ...peers].filter(isIPv4).join(", ");
   const ports = `{ ${[...new Set(networks.map(({ port }) => port))].join(", ")} }`;
   const sealed = new Set(networks.filter(({ encryption }) => encryption).map(({ port }) => port));
   return [
@@ -339,7 +341,9 @@ function filterChains({ networks, balancers, peers, facts }: DesiredState): stri
     // Containers must not reach the managers, neither on this node nor on others. The rules test
     // the port first, so most packets between containers skip the address lookup.
     `    iifname { ${bridges} } tcp dport ${facts.apiPort} fib daddr type local drop`,
-    `    iifname { ${bridges} } tcp dport ${facts.apiPort} ip daddr { ${nodes} } drop`,
+    ...(nodes
+      ? [`    iifname { ${bridges} } tcp dport ${facts.apiPort} ip daddr { ${nodes} } drop`]
+      : []),
     "  }",
     "  chain input {",
     "    type filter hook input priority -10; policy accept;",

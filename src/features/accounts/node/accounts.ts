@@ -7,7 +7,7 @@ import { obj, opt, str } from "../../../model/json.ts";
 import type { RouteTable } from "../../../model/rpc.ts";
 import type { View } from "../../../model/view.ts";
 import type { Manager } from "../../../roles/manager/manager.ts";
-import { NO_ACCOUNTS } from "../../../roles/node/identity.ts";
+import { NO_ACCOUNTS, storedAddresses } from "../../../roles/node/identity.ts";
 import { callLeader } from "../../../roles/node/leader_dial.ts";
 import type { StateFiles } from "../../../roles/node/ports.ts";
 import type { Running } from "../../../roles/node/running.ts";
@@ -119,7 +119,7 @@ export class Accounts {
       () => late.abort(new FleetError("timeout", `no answer within ${TIMEOUT_MS / 1_000} s`)),
     );
     try {
-      const addresses = identity.managers.map(({ addr }) => addr);
+      const addresses = storedAddresses(identity);
       const limits = { signal: late.signal };
       const answer = await callLeader(dialer, addresses, "accounts.find", proof, limits) as Answer;
       this.#remember(identity.nodeId, answer.some);

@@ -1,0 +1,67 @@
+import { Sleeper, untilBeat } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
+import { followAddresses, haveSameAddresses } from "./address_choice.ts";
+import { saveIdentity } from "./identity.ts";
+import type { Identity } from "./identity.ts";
+import { ensureAddressRecorded } from "./manager_address.ts";
+import { announceAddress } from "./manager_search.ts";
+import type { FleetNodeOptions } from "./node_options.ts";
+import type { Running } from "./running.ts";
+
+/** The period of heartbeats, so that an idle agent does not wake more often. */
+const LOOK_EVERY_MS = 5_000;
+/** A manager that has moved announces itself every second for this long, and then at each look. */
+const EAGER_MS = 60_000;
+const EAGER_EVERY_MS = 1_000;
+
+/** Returns the identity with the machine's present addresses, and stores it if possible. */
+export function followMachine(
+  { interfaces, files, logger }: FleetNodeOptions,
+  before: Identity,
+): Identity {
+  const after = followAddresses(before, interfaces.list());
+  if (JSON.stringify(after) === JSON.stringify(before)) return before;
+  if (!haveSameAddresses(before, after)) {
+    logger.log("info", "this node follows its machine's new address", {
+      advertised: after.advertiseAddr,
+      dataPath: after.dataPathAddr,
+    });
+  }
+  try {
+    saveIdentity(files, after);
+  } catch (error) {
+    // The next start finds the same addresses again.
+    logger.log("warn", `this node's address is not stored: ${messageOf(error)}`);
+  }
+  return after;
+}
+
+/** Calls `onChange` while the node has an outdated address. Ends when the node halts. */
+export async function watchAddresses(
+  options: FleetNodeOptions,
+  running: Running,
+  onChange: () => void,
+): Promise<void> {
+  const { clock, interfaces, logger } = options;
+  const { signal } = running.lifetime;
+  const sleeper = new Sleeper(clock, signal);
+  const eagerUntilMs = running.identity.hasMoved ? clock.monotonic() + EAGER_MS : 0;
+  let lastFailure = "";
+  while (!signal.aborted) {
+    try {
+      await sleeper.sleep(
+        untilBeat(clock, clock.monotonic() < eagerUntilMs ? EAGER_EVERY_MS : LOOK_EVERY_MS),
+      );
+      const { identity, manager } = running;
+      if (!haveSameAddresses(identity, followAddresses(identity, interfaces.list()))) onChange();
+      else if (manager) {
+        if (identity.hasMoved) await announceAddress(options, identity, manager);
+        await ensureAddressRecorded(manager, identity.advertiseAddr, signal);
+      }
+    } catch (error) {
+      if (signal.aborted || messageOf(error) === lastFailure) continue;
+      lastFailure = messageOf(error);
+      logger.log("warn", `other nodes may not know this node's address yet: ${lastFailure}`);
+    }
+  }
+}
