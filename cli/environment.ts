@@ -150,6 +150,7 @@ export interface LabUpOptions extends LabLink {
   readonly hosts: number;
   /** Number of managers in the lab's cluster. If absent, no cluster is created. */
   readonly managers?: number;
+  readonly ipv6?: boolean;
   /** NAT routers, each with the hosts behind it. */
   readonly routers?: readonly {
     readonly kind: "nat" | "strict-nat" | "one-to-one";

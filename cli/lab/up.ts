@@ -9,6 +9,7 @@ interface Flags extends LabFlags, LinkFlags {
   readonly managers?: number;
   readonly ui?: boolean;
   readonly engine?: readonly string[];
+  readonly ipv6?: boolean;
   readonly nat?: readonly string[];
   readonly strictNat?: readonly string[];
   readonly oneToOne?: readonly string[];
@@ -30,6 +31,7 @@ export const verb: Verb<Flags> = {
       )
       .list("--strict-nat <hosts>", "Like --nat, with random ports that prevent direct paths")
       .list("--one-to-one <host>", "Put this host behind 1:1 NAT, as in a cloud")
+      .flag("--ipv6", "Give the hosts only IPv6 addresses")
       .list(
         "--engine <dir>",
         "Folder with a Docker Engine in bin; several are assigned to hosts in turn",
@@ -64,6 +66,7 @@ export const verb: Verb<Flags> = {
       hosts,
       ...linkOf(flags),
       ...(routers.length > 0 ? { routers } : {}),
+      ...(flags.ipv6 ? { ipv6: true } : {}),
       ...(managers === undefined ? {} : { managers }),
       ...(flags.ui === false ? {} : { ui: true }),
       ...(flags.engine ? { engines: flags.engine } : {}),

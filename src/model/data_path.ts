@@ -27,7 +27,9 @@ function reportedPath({ Description, Status: { Addr: seen = "" } }: Node): DataP
   if (local === undefined) return undefined;
   if (!isMachineIPv4(local) || !isMachineIPv4(PublicAddr)) return { local };
   // A machine cannot see that its public address has changed, but the leader can.
-  const isSeenOutside = isMachineIPv4(seen) && seen !== local && !isPrivateAddress(seen);
+  const isSeenOutside = isMachineIPv4(seen) && seen !== local &&
+    (!isPrivateAddress(seen) ||
+      commonBits(seen, PublicAddr) > Math.max(15, commonBits(seen, local)));
   return { local, outer: isSeenOutside ? seen : PublicAddr };
 }
 

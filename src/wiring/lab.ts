@@ -83,6 +83,7 @@ async function labUp(options: LabUpOptions, output: LabOutput): Promise<number> 
     name,
     hosts,
     ...(options.engines ? { engines: options.engines.map((folder) => resolve(folder)) } : {}),
+    ipv6: options.ipv6 ?? false,
     routers: options.routers ?? [],
     ...(options.ui ? { agentArgs: UI_ARGS, files: uiFiles } : {}),
     onProgress: (line) => output.stderr.write(`${line}\n`),

@@ -36,7 +36,7 @@ export async function formCluster(lab: Lab, managers: number): Promise<void> {
   const tokens = { manager: await token("manager"), worker: await token("worker") };
   for (const [i, host] of others.entries()) {
     const role = i + 1 < managers ? "manager" : "worker";
-    await wordsOf(lab, host.name, ["join", "--token", tokens[role], `${address}:2377`]);
+    await wordsOf(lab, host.name, ["join", "--token", tokens[role], address]);
   }
   await until("all nodes ready", async () => {
     const list = ["node", "ls", "--format", "{{.Status}}"];

@@ -20,7 +20,7 @@ withOpenssl.test("a new root equals Docker Swarm's: swarm-ca, P-256, 20 years", 
     ]
   ) assert.match(text, pattern);
   assert.match(keyPem, /^-----BEGIN PRIVATE KEY-----/);
-  assert.equal(checkRootCa(certPem, keyPem, NOW).notBeforeMs, NOW - 3_600_000);
+  assert.equal(checkRootCa(certPem, keyPem, NOW).notBeforeMs, NOW - 3650 * 86_400_000);
 });
 
 withOpenssl.test("dates after 2049 have four-digit years", async () => {

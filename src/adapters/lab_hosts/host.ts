@@ -173,7 +173,10 @@ export class LabHost {
       ...["--docker-host", `unix://${engineSocket}`, "--hostname", name],
     ];
     const own = args.map((arg) =>
-      arg.replaceAll("{address}", this.address).replaceAll("{folder}", this.#lab.folder)
+      arg.replaceAll("{address}", this.address.replace(/.*:.*/, "[$&]")).replaceAll(
+        "{folder}",
+        this.#lab.folder,
+      )
     );
     const command = binary[0] === this.#agent.binary[0]
       ? await ownExecutable(this.layout, binary)

@@ -18,8 +18,8 @@ import { requireRoot, requireTools } from "./requirements.ts";
 import { claim, labNames, readState, withLab } from "./state.ts";
 import type { LabState } from "./state.ts";
 import { LabRouter } from "./router.ts";
-import { closeUplink, createSwitch, cuts, impair, separate } from "./switch.ts";
-import { checkRouters, nextAddress, placeHost, routerLayout } from "./topology.ts";
+import { addIpv6Gateway, closeUplink, createSwitch, cuts, impair, separate } from "./switch.ts";
+import { checkRouters, nextAddress, onIpv6, placeHost, routerLayout } from "./topology.ts";
 import type { RouterSpec } from "./topology.ts";
 
 /**
@@ -52,6 +52,8 @@ export interface LabOptions {
   readonly engines?: readonly string[];
   /** The routers `r1`, `r2` …, each with the hosts behind it. */
   readonly routers?: readonly RouterSpec[];
+  /** Whether the hosts have only IPv6. */
+  readonly ipv6?: boolean;
   readonly onProgress?: (line: string) => void;
   /** Aborting this signal cancels the creation of the lab and removes everything created so far. */
   readonly signal?: AbortSignal;
@@ -75,7 +77,7 @@ export class Lab {
     const layouts = Array.from(
       { length: state.hosts },
       (_, i) => placeHost(hostLayout(this.layout, state.slot, i + 1, state.engines), routers),
-    );
+    ).map((host) => state.ipv6 ? onIpv6(host, this.layout) : host);
     const agent = { binary: state.binary, args: state.agentArgs };
     this.hosts = layouts.map((layout) => new LabHost(this.layout, layout, layouts, agent));
   }
@@ -127,6 +129,12 @@ export class Lab {
     checkFolder(name);
     if (!Number.isInteger(hosts) || hosts < 1 || hosts > MAX_HOSTS) {
       throw new FleetError("invalid", `a lab has 1 to ${MAX_HOSTS} hosts, not ${hosts}`);
+    }
+    if (options.ipv6 && options.routers?.length) {
+      throw new FleetError(
+        "invalid",
+        "the routers of a lab translate only IPv4: omit them or --ipv6",
+      );
     }
     checkRouters(options.routers ?? [], hosts);
     const engines = options.engines ?? defaultEngines();
@@ -221,10 +229,18 @@ export class Lab {
       options;
     const state = await claim(
       name,
-      { hosts, binary, agentArgs, engines, routers: options.routers ?? [] },
+      {
+        hosts,
+        binary,
+        agentArgs,
+        engines,
+        routers: options.routers ?? [],
+        ipv6: options.ipv6 ?? false,
+      },
       ({ slot }) => createSwitch(labLayout(name, slot)),
     );
     const lab = new Lab(name, state);
+    if (options.ipv6) await addIpv6Gateway(lab.layout);
     if (lab.routers.length > 0) await closeUplink(lab.layout);
     for (const router of lab.routers) {
       await router.create();

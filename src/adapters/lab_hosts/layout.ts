@@ -51,6 +51,7 @@ export interface LabLayout {
   readonly uplink: string;
   /** The machine's own address on the lab's network. The hosts use it as their default gateway. */
   readonly gateway: string;
+  readonly gateway6: string;
   readonly subnet: string;
   readonly cgroup: string;
 }
@@ -108,6 +109,7 @@ export function labLayout(name: string, slot: number): LabLayout {
     switchNamespace: `${namespacePrefix(id)}switch`,
     uplink: uplinkName(id),
     gateway: `10.77.${slot}.254`,
+    gateway6: `fd77:${slot + 1}::254`,
     subnet: `10.77.${slot}.0/24`,
     cgroup: labCgroup(id),
   };

@@ -19,6 +19,7 @@ export interface LabState {
    */
   readonly engines?: readonly string[];
   readonly routers?: readonly RouterSpec[];
+  readonly ipv6?: boolean;
 }
 
 /**

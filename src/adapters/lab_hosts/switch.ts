@@ -22,6 +22,15 @@ export async function createSwitch(lab: LabLayout): Promise<void> {
   );
 }
 
+const onDevice = (address: string, device = "eth0"): string =>
+  address.includes(":") ? `${address}/64 dev ${device} nodad` : `${address}/24 dev ${device}`;
+
+/** Lets the machine reach hosts that have only IPv6. */
+export async function addIpv6Gateway({ uplink, gateway6 }: LabLayout): Promise<void> {
+  await Deno.writeTextFile(`/proc/sys/net/ipv6/conf/${uplink}/disable_ipv6`, "0");
+  await batch([`addr add ${onDevice(gateway6, uplink)}`]);
+}
+
 /** Creates a host's network namespace and connects it to the switch. */
 export async function plugIn(lab: LabLayout, host: HostLayout): Promise<void> {
   await batch([
@@ -34,21 +43,21 @@ export async function plugIn(lab: LabLayout, host: HostLayout): Promise<void> {
   );
   await batch([
     "link set lo up",
-    `addr add ${host.address}/24 dev eth0`,
+    `addr add ${onDevice(host.address)}`,
     "link set eth0 up",
     `route add default via ${(host.lan ?? lab).gateway}`,
   ], host.namespace);
 }
 
-/** Replaces the IPv4 address of `eth0` in a namespace, as a DHCP client does. */
+/** Replaces the address of `eth0` in a namespace, as a DHCP client does. */
 export async function replaceAddress(
   namespace: string,
   address: string,
   gateway: string,
 ): Promise<void> {
-  await must(["ip", "-n", namespace, "-4", "addr", "flush", "dev", "eth0"]);
+  await must(["ip", "-n", namespace, "addr", "flush", "dev", "eth0", "scope", "global"]);
   await batch(
-    [`addr add ${address}/24 dev eth0`, `route replace default via ${gateway}`],
+    [`addr add ${onDevice(address)}`, `route replace default via ${gateway}`],
     namespace,
   );
 }

@@ -62,6 +62,15 @@ export function placeHost(host: HostLayout, routers: readonly RouterLayout[]): H
   return lan ? { ...host, lan, address: inSubnetOf(lan.gateway, host.name.slice(1)) } : host;
 }
 
+/** Gives a host an IPv6 address instead of its IPv4 address. */
+export function onIpv6(host: HostLayout, { gateway6: gateway }: LabLayout): HostLayout {
+  return {
+    ...host,
+    lan: { bridge: "br0", gateway },
+    address: inSubnetOf(gateway, host.name.slice(1)),
+  };
+}
+
 /**
  * Returns `wanted`, or else a free address in the subnet of `current`.
  * @throws FleetError invalid

@@ -89,7 +89,7 @@ Deno.test("a node's networks: frames go to other nodes' data paths, at the clust
 Deno.test("a node's networks: one node's invalid address does not break the rules", () => {
   for (
     const odd of [
-      "fd00::1",
+      "fe80::1",
       ":",
       "0.0.0.0",
       "127.0.0.1",

@@ -22,6 +22,7 @@ function world(managers: Record<string, { nowMs?: number; digest?: string; refus
         );
       }
       const caller = {
+        peer: { role: "anonymous" },
         close: () => {},
         call: (route: string, body: { token?: string }) => {
           calls.push(`${address} ${route} ${caPem === "unverified" ? "unverified" : "verified"}`);

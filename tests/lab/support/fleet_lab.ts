@@ -52,6 +52,7 @@ export class FleetLab {
     name: string,
     hosts: number,
     options: {
+      ipv6?: boolean;
       routers?: readonly RouterSpec[];
       agentArgs?: string[];
       engineSettings?: Record<string, unknown>;
@@ -108,7 +109,7 @@ export class FleetLab {
     for (const [i, host] of others.entries()) {
       const role = i + 1 < (options.managers ?? 1) ? "manager" : "worker";
       const token = (await this.fleet(first!.name, "join-token", "-q", role)).trim();
-      await this.fleet(host.name, "join", "--token", token, `${address}:2377`);
+      await this.fleet(host.name, "join", "--token", token, address);
     }
     await until("all nodes ready", async () => {
       const states = (await this.fleet(first!.name, "node", "ls", "--format", "{{.Status}}"))
