@@ -248,7 +248,7 @@ function refusalText(status: number, text: string): string {
   return text.trim() || `HTTP status ${status}`;
 }
 
-function isPermission(error: unknown): boolean {
+export function isPermission(error: unknown): boolean {
   return /permission denied|os error 13/i.test(causeText(error));
 }
 

@@ -376,7 +376,12 @@ const EVERYDAY: Entries = {
     summary: "Remove this folder's compose project, and keep its data",
     load: () => import("./project/down.ts"),
   },
-  list: { summary: "List the tasks of all nodes", load: () => import("./everyday/list.ts") },
+  ps: { summary: "List the tasks of all nodes", load: () => import("./everyday/list.ts") },
+  list: { summary: "The same as ps", load: () => import("./everyday/list.ts") },
+  logs: {
+    summary: "Show the logs of services, stacks or this folder's project",
+    load: () => import("./everyday/logs.ts"),
+  },
   run: {
     summary: "Run an image as a service with one task",
     load: () => import("./everyday/run.ts"),
@@ -403,6 +408,7 @@ const EVERYDAY: Entries = {
     load: () => import("./everyday/diagnose.ts"),
   },
   promote: { summary: "Make nodes managers", load: () => import("./node/promote.ts") },
+  demote: { summary: "Make managers workers", load: () => import("./node/demote.ts") },
 };
 
 const RECOVERY: Entries = {

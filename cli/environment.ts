@@ -103,8 +103,11 @@ export interface BackgroundAgent {
 /** The verbs of `fleet lab`; each writes to `output` and resolves to the exit code. */
 export interface LabCommands {
   labUp(options: LabUpOptions, output: LabOutput): Promise<number>;
-  labStatus(options: { name: string }, output: LabOutput): Promise<number>;
-  labEnv(options: { name: string; host: string }, output: LabOutput): Promise<number>;
+  labStatus(options: { name: string; format?: string }, output: LabOutput): Promise<number>;
+  labEnv(
+    options: { name: string; host: string; format?: string },
+    output: LabOutput,
+  ): Promise<number>;
   labExec(
     options: { name: string; host: string; command: readonly string[] },
     output: LabOutput,

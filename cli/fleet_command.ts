@@ -10,6 +10,7 @@ export class FleetCommand extends Command {
   #endsAtArgument = false;
   /** Which flags may directly follow the first argument: none, this command's own, or all. */
   #flagsAfterArgument: "none" | "own" | "all" = "none";
+  #isForeign: (word: string, next: string) => boolean = () => false;
   /** The allowed values of each flag that accepts only a fixed set of values. */
   readonly words = new Map<string, readonly string[]>();
 
@@ -77,9 +78,11 @@ export class FleetCommand extends Command {
   /**
    * Like {@link endFlagsAfterFirstArgument}, but only this command's own flags may follow the first
    * argument. Any other word, or `--`, starts the container's command. In
-   * `IMAGE -r NAME --maxmemory 1gb`, the container gets `--maxmemory 1gb`.
+   * `IMAGE -r NAME --maxmemory 1gb`, the container gets `--maxmemory 1gb`. `isForeign` can give a
+   * word to the container although it looks like an own flag.
    */
-  endFlagsAfterOwn(): this {
+  endFlagsAfterOwn(isForeign: (word: string, next: string) => boolean): this {
+    this.#isForeign = isForeign;
     this.#flagsAfterArgument = "own";
     return this.endFlagsAtFirstArgument();
   }
@@ -108,7 +111,9 @@ export class FleetCommand extends Command {
     const afterFlags = (start: number, ownOnly: boolean) => {
       let i = start;
       while (i < argv.length && /^-(?!-?$)/.test(argv[i]!)) {
-        if (ownOnly && !this.#isOwn(argv[i]!)) break;
+        if (ownOnly && (!this.#isOwn(argv[i]!) || this.#isForeign(argv[i]!, argv[i + 1] ?? ""))) {
+          break;
+        }
         i += this.#find(argv[i]!)?.required ? 2 : 1;
       }
       return Math.min(i, argv.length);

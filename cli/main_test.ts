@@ -5,6 +5,7 @@ import { runFleet } from "./testing/fake_environment.ts";
 import { answerFixture } from "./testing/fixture.ts";
 import { assertGolden, OWN_GOLDEN } from "./testing/golden.ts";
 import type { Entry } from "./verb.ts";
+import { HELP_GROUPS } from "./help_groups.ts";
 
 function paths(entries: Readonly<Record<string, Entry>>, before: string[] = []): string[][] {
   return Object.entries(entries).flatMap((
@@ -266,4 +267,13 @@ Deno.test("restore --dry-run on a cluster member says that a restore is refused"
     out,
     /Nothing was changed\.\nA restore is refused because this node is in a cluster/,
   );
+});
+
+Deno.test("the help has each command under one heading, everyday ones first", async () => {
+  assert.deepEqual(
+    Object.values(HELP_GROUPS).flat().sort(),
+    Object.keys(COMMANDS).sort(),
+    "list each command once in cli/help_groups.ts",
+  );
+  assert.match((await runFleet(["--help"])).out, /\nOptions:\n(.+\n)+\nEveryday:\n {2}up /);
 });

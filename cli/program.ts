@@ -9,6 +9,7 @@ import { FleetCommand } from "./fleet_command.ts";
 import { clientTls } from "./client_tls.ts";
 import type { Entry, Verb, VerbContext } from "./verb.ts";
 import { versionText } from "./version_text.ts";
+import { withHeadings } from "./help_groups.ts";
 
 /**
  * The warning shown when a response may be stale. This can happen because a manager still serves
@@ -114,9 +115,16 @@ function addEntries(
   entries: Entries,
   run: Run,
 ): void {
-  for (const [name, entry] of Object.entries(entries)) {
+  const names = Object.keys(entries);
+  for (
+    const { name, heading } of parent.parent
+      ? names.map((name) => ({ name, heading: "" }))
+      : withHeadings(names)
+  ) {
+    const entry = entries[name]!;
     const command = parent.command(name, { hidden: entry.hidden ?? false }) as FleetCommand;
     command.summary(entry.summary).description(`${entry.summary}.`).helpCommand(false);
+    if (heading) command.helpGroup(`${heading}:`);
     if (entry.aliases) command.aliases([...entry.aliases]);
     if (entry.verbs) command.usage(entry.load ? "[options] [COMMAND]" : "COMMAND");
   }

@@ -16,6 +16,7 @@ import { paths } from "./paths.ts";
 import { quorumCheck } from "../../src/model/tolerance.ts";
 import type { ManagerCounts } from "../../src/model/tolerance.ts";
 import { hostname } from "../upgrade/nodes.ts";
+import { unreached } from "./unreached.ts";
 
 interface Flags {
   readonly format?: string;
@@ -65,15 +66,7 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     if (error instanceof ConnectError) return error;
     return {} as ApiInfo;
   });
-  if (answer instanceof ConnectError) {
-    return [
-      trouble(
-        "this node",
-        messageOf(answer),
-        "systemctl start fleet; its log: journalctl -u fleet",
-      ),
-    ];
-  }
+  if (answer instanceof ConnectError) return [unreached(client.host, answer)];
   const { Swarm, Name } = answer;
   const state = Swarm?.LocalNodeState ?? "inactive";
   const here = Name ?? "this node";

@@ -1,6 +1,8 @@
 import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { Blocks } from "../render/blocks.ts";
 import type { Verb, VerbContext } from "../verb.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
 interface Flags {
   readonly authority?: string;
@@ -19,9 +21,9 @@ interface Settings {
   readonly TrustedProxies?: readonly string[];
 }
 
-export const verb: Verb<Flags> = {
+export const verb: Verb<Flags & JsonFlag> = {
   define(command) {
-    command
+    addJsonFlag(command)
       .value("--email <address>", "Address for the authority's warnings about certificates")
       .value("--authority <url>", 'ACME directory (default Let\'s Encrypt), or "cluster" for none')
       .value("--authority-root <path>", "File with the root of a private authority")
@@ -39,7 +41,7 @@ export const verb: Verb<Flags> = {
         "fleet domain set --config more.cfg",
       );
   },
-  async run(context, _args, flags) {
+  async run(context, _args, { format, ...flags }) {
     const { client } = context;
     const trusted = flags.trustedProxies?.split(/[,\s]+/).filter(Boolean);
     if (Object.keys(flags).length > 0) {
@@ -61,6 +63,7 @@ export const verb: Verb<Flags> = {
         "a manager has a version of fleet that does not know trusted proxies: upgrade it first (fleet upgrade --all)",
       );
     }
+    if (format === "json") return printJson(context, settings);
     context.env.stdout.write(
       new Blocks().line("Email", settings.Email || "none")
         .line("Authority", settings.Authority)

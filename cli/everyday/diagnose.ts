@@ -12,6 +12,8 @@ import type { Verb, VerbContext } from "../verb.ts";
 import { masked } from "./list.ts";
 import { chosenServices } from "./services.ts";
 import { portHosts } from "../../src/model/port_addresses.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
 const DEFAULT_LINES = 20;
 
@@ -27,9 +29,9 @@ interface ContainerJson {
   };
 }
 
-export const verb: Verb<{ readonly lines?: number }> = {
+export const verb: Verb<{ readonly lines?: number } & JsonFlag> = {
   define(command) {
-    command.argument("<service>", "Name or id")
+    addJsonFlag(command).argument("<service>", "Name or id")
       .value("-n, --lines <uint>", `Show this many log lines (default ${DEFAULT_LINES})`, parseUint)
       .addHelpText(
         "after",
@@ -38,7 +40,7 @@ export const verb: Verb<{ readonly lines?: number }> = {
       )
       .examples("fleet diagnose web");
   },
-  async run(context, [reference = ""], { lines = DEFAULT_LINES }) {
+  async run(context, [reference = ""], { lines = DEFAULT_LINES, format }) {
     const { client, env, print } = context;
     const [service] = await chosenServices(client, [reference], false);
     const { ID, Spec, Endpoint } = service!;
@@ -50,6 +52,25 @@ export const verb: Verb<{ readonly lines?: number }> = {
     const ports = (Endpoint?.Ports ?? []).map((port) =>
       `${hostOf(port)}:${port.PublishedPort ?? ""}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
     );
+    if (format === "json") {
+      return printJson(context, {
+        Service: Spec.Name,
+        Image: Spec.TaskTemplate?.ContainerSpec?.Image,
+        Update: service!.UpdateStatus?.Message,
+        Ports: ports,
+        Environment: (Spec.TaskTemplate?.ContainerSpec?.Env ?? []).map(masked),
+        Tasks: tasks.map(({ ID, Slot, NodeID = "", DesiredState, Status }) => ({
+          ID,
+          Slot,
+          Node: names.node(NodeID),
+          DesiredState,
+          Status,
+        })),
+        Reasons: reasonsOf(tasks).map((reason) => reason.trim()),
+        Health: (await health(client, tasks)).filter(Boolean),
+        LastLines: lines > 0 ? await lastLines(context, service!, lines) : [],
+      });
+    }
     const summary = new Blocks().line("Service", Spec.Name)
       .line("Image", Spec.TaskTemplate?.ContainerSpec?.Image)
       .line("Update", service!.UpdateStatus?.Message)
@@ -62,7 +83,11 @@ export const verb: Verb<{ readonly lines?: number }> = {
     const reasons = reasonsOf(tasks);
     if (reasons.length > 0) env.stdout.write(`\nReasons\n${reasons.join("")}`);
     for (const line of await health(client, tasks)) print(line);
-    if (lines > 0) await showLogs(context, service!, lines);
+    if (lines > 0) {
+      const indent = Spec.TaskTemplate?.ContainerSpec?.TTY ? "" : "  ";
+      const last = await lastLines(context, service!, lines);
+      env.stdout.write(`\nLast lines\n${last.map((line) => indent + line).join("")}`);
+    }
     return EXIT.ok;
   },
 };
@@ -101,27 +126,26 @@ async function health(client: ApiClient, tasks: readonly ApiTask[]): Promise<str
   return found;
 }
 
-async function showLogs(
+async function lastLines(
   { client, env }: VerbContext,
   service: ApiService,
   lines: number,
-): Promise<void> {
+): Promise<string[]> {
   // `tail` applies to each task, so the combined log is cut to `lines` again below.
   const query = { stdout: true, stderr: true, tail: lines };
   const response = await client.request("GET", `/services/${segment(service.ID)}/logs`, { query });
-  env.stdout.write(`\nLast lines\n`);
-  if (!response.body) return;
+  if (!response.body) return [];
   if (service.Spec.TaskTemplate?.ContainerSpec?.TTY) {
     const text = (await response.text()).split(/(?<=\n)/);
-    return env.stdout.write(text.slice(-lines).join(""));
+    return text.slice(-lines);
   }
   const decoder = new TextDecoder();
   const last: string[] = [];
   for await (const { stream, payload } of readLogFrames(response.body)) {
     const text = decoder.decode(payload).trimEnd();
     if (stream === "error") env.stderr.write(`${text}\n`);
-    else last.push(`  ${text}\n`);
+    else last.push(`${text}\n`);
     if (last.length > lines) last.shift();
   }
-  env.stdout.write(last.join(""));
+  return last;
 }

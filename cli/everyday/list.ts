@@ -43,7 +43,7 @@ export const verb: Verb<Flags> = {
       .flag("-a, --all", "Include tasks that have ended")
       .flag("-e, --env", "Show each task's environment, secrets masked")
       .flag("-l, --local", "Show tasks of this node only")
-      .examples("fleet list", "fleet list 'web*'", "fleet list --local --env", "fleet list -q db");
+      .examples("fleet ps", "fleet ps 'web*'", "fleet ps --local --env", "fleet ps -q db");
   },
   async run({ client, env }, [pattern], flags) {
     const wanted = flags.all ? {} : { "desired-state": ["running", "ready", "complete"] };

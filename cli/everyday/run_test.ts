@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
-import { answerFixture, NODES } from "../testing/fixture.ts";
+import { answerFixture, NODES, SELF } from "../testing/fixture.ts";
 
 interface Sent {
   readonly Name: string;
   readonly TaskTemplate: {
-    readonly ContainerSpec: { readonly Args?: readonly string[]; readonly Env?: readonly string[] };
+    readonly ContainerSpec: {
+      readonly Mounts?: unknown;
+      readonly Args?: readonly string[];
+      readonly Env?: readonly string[];
+    };
     readonly Placement?: { readonly Constraints?: readonly string[] };
   };
   readonly EndpointSpec?: { readonly Ports?: readonly { readonly TargetPort: number }[] };
@@ -61,4 +65,33 @@ Deno.test("outside a cluster, run prints only that the node is not a manager", a
     [code, err],
     [1, "Error response from daemon: This node is not a swarm manager.\n"],
   );
+});
+
+Deno.test("run -v mounts a volume, and leaves the container's own -v to it", async () => {
+  const Mounts = [{ Type: "volume", Source: "db", Target: "/a,b", ReadOnly: true }];
+  for (const words of ["-v db:/a,b:ro app", "app -v db:/a,b:ro", "app --volume=db:/a,b:ro"]) {
+    const { ContainerSpec, Placement } = (await sentBy(...words.split(" "))).TaskTemplate;
+    assert.deepEqual([ContainerSpec.Mounts, Placement?.Constraints], [Mounts, undefined]);
+  }
+  for (const args of [["-v"], ["-vv"], ["-v", "2"], ["-v", "https://a.test"], ["--volume", "9"]]) {
+    assert.deepEqual((await sentBy("app", ...args)).TaskTemplate.ContainerSpec.Args, args);
+  }
+});
+
+Deno.test("run -v keeps a service with a path on this node, and refuses unclear mounts", async () => {
+  await using agent = new FakeAgent(answerFixture);
+  const run = (words: string) =>
+    runFleet(`run -d --no-resolve-image ${words} app`.split(" "), { host: agent.host });
+  for (const words of ["-v /data", "-v a:b", "-v a/b:/c", "-v a:/b:r", "--node h2 -v ./a:/b"]) {
+    assert.equal((await run(words)).code, 2, words);
+  }
+  assert.match((await run("-v ./db:/data")).err, /runs only on h1/);
+  const { ContainerSpec, Placement } = (agent.writes[0]!.body as Sent).TaskTemplate;
+  assert.deepEqual(Placement?.Constraints, [`node.id==${SELF}`]);
+  assert.deepEqual(ContainerSpec.Mounts, [{
+    Type: "bind",
+    Source: "/work/db",
+    Target: "/data",
+    BindOptions: { CreateMountpoint: true },
+  }]);
 });

@@ -1,13 +1,21 @@
 import type { Verb } from "../verb.ts";
 import { addNameFlag, labName } from "./shared.ts";
 import type { LabFlags } from "./shared.ts";
+import { addJsonFlag } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
-export const verb: Verb<LabFlags> = {
+export const verb: Verb<LabFlags & JsonFlag> = {
   define(command) {
-    addNameFlag(command.argument("<host>", "h1, h2 …")).examples('eval "$(fleet lab env h1)"');
+    addNameFlag(addJsonFlag(command).argument("<host>", "h1, h2 …")).examples(
+      'eval "$(fleet lab env h1)"',
+    );
   },
   async run({ env }, [host = ""], flags) {
     const name = labName(flags);
-    return await (await env.lab()).labEnv({ name, host }, env);
+    return await (await env.lab()).labEnv({
+      name,
+      host,
+      ...(flags.format ? { format: flags.format } : {}),
+    }, env);
   },
 };

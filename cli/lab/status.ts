@@ -1,13 +1,18 @@
 import type { Verb } from "../verb.ts";
 import { addNameFlag, labName } from "./shared.ts";
 import type { LabFlags } from "./shared.ts";
+import { addJsonFlag } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
-export const verb: Verb<LabFlags> = {
+export const verb: Verb<LabFlags & JsonFlag> = {
   define(command) {
-    addNameFlag(command).examples("fleet lab status");
+    addNameFlag(addJsonFlag(command)).examples("fleet lab status");
   },
   async run({ env }, _args, flags) {
     const name = labName(flags);
-    return await (await env.lab()).labStatus({ name }, env);
+    return await (await env.lab()).labStatus({
+      name,
+      ...(flags.format ? { format: flags.format } : {}),
+    }, env);
   },
 };

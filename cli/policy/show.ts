@@ -1,23 +1,29 @@
 import type { Policy } from "../../src/model/cluster.ts";
 import { Blocks } from "../render/blocks.ts";
 import type { Verb, VerbContext } from "../verb.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
-export const verb: Verb = {
+export const verb: Verb<JsonFlag> = {
   define(command) {
-    command.addHelpText(
+    addJsonFlag(command).addHelpText(
       "after",
       "\nNew clusters have --volumes stay. Clusters that an older version of fleet created have anywhere.",
     ).examples("fleet policy show");
   },
-  run: showPolicy,
+  run: (context, _args, { format }) => showPolicy(context, format),
 };
 
 /**
  * Prints the cluster's policy. The policy is specific to fleet and is not part of Docker's
  * settings.
  */
-export async function showPolicy({ client, env }: VerbContext): Promise<void> {
+export async function showPolicy(
+  { client, env, print }: VerbContext,
+  format?: string,
+): Promise<void> {
   const policy = await client.get<Required<Policy>>("/fleet/policy");
+  if (format === "json") return printJson({ print }, policy);
   const allowed = (on: boolean) => on ? "allowed" : "refused";
   env.stdout.write(
     new Blocks().line("Rebalance", policy.Rebalance)

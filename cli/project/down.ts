@@ -1,16 +1,15 @@
 import { checkStackName, STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { projectName } from "../../src/core/stack/project_name.ts";
 import { mountsOf } from "../../src/core/stack/unnamed_volumes.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { requireManager } from "../stack/observe.ts";
-import { findCompose } from "../stack/read_compose.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import type { Verb } from "../verb.ts";
 import { oldContainers } from "./compose_project.ts";
-import { addProjectFlags, composeFlags } from "./project_flags.ts";
+import { addProjectFlags } from "./project_flags.ts";
 import type { ProjectFlags } from "./project_flags.ts";
 import { removeServices } from "./remove_services.ts";
 import { giveBack } from "./takeover.ts";
 import { readTakeover } from "./takeover_record.ts";
+import { nameOfProject } from "./project_name.ts";
 
 interface Flags extends ProjectFlags {
   readonly volumes?: boolean;
@@ -63,9 +62,3 @@ export const verb: Verb<Flags> = {
     }
   },
 };
-
-/** Reads only the name, so that a mistake in a service does not prevent its removal. */
-async function nameOfProject(context: VerbContext, flags: Flags): Promise<string> {
-  const { texts, folder, lookup } = await findCompose(context, composeFlags(flags));
-  return projectName(texts, folder, lookup);
-}

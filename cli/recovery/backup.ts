@@ -5,6 +5,8 @@ import { factsText, inspectBackup, sizeText } from "./facts.ts";
 import { addPassphraseFlag, passphrase, passphraseHeader } from "./passphrase.ts";
 import type { PassphraseFlags } from "./passphrase.ts";
 import { passphraseWarning } from "../../src/model/passphrase.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
 interface Flags extends PassphraseFlags {
   readonly inspect?: boolean;
@@ -12,9 +14,9 @@ interface Flags extends PassphraseFlags {
   readonly quiet?: boolean;
 }
 
-export const verb: Verb<Flags> = {
+export const verb: Verb<Flags & JsonFlag> = {
   define(command) {
-    addPassphraseFlag(command.argument("<file>", "File to write"))
+    addPassphraseFlag(addJsonFlag(command).argument("<file>", "File to write"))
       .flag("--inspect", "Only show the contents of an existing backup")
       .flag("--force", "Replace an existing file")
       .flag("-q, --quiet", "Print errors only")
@@ -34,6 +36,7 @@ export const verb: Verb<Flags> = {
     if (flags.inspect) {
       const bytes = await env.readFile(file);
       const facts = await inspectBackup(client, bytes, await passphrase(env, flags, "known"));
+      if (flags.format === "json") return printJson({ print }, facts);
       return env.stdout.write(factsText(facts, env.now()));
     }
     if (!flags.force && await exists(env, file)) {
@@ -51,6 +54,7 @@ export const verb: Verb<Flags> = {
     const facts = await inspectBackup(client, await env.readFile(file), word).catch((cause) => {
       throw new FleetError("corrupt", `${file} was written but cannot be read back`, { cause });
     });
+    if (flags.format === "json") return printJson({ print }, facts);
     if (flags.quiet) return;
     env.stdout.write(factsText(facts, env.now()));
     print(`\nWritten to ${file} (${sizeText(bytes.length)}) and read back successfully.`);

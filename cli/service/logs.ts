@@ -15,8 +15,12 @@ import type { Names } from "../render/tasks.ts";
 import { fetchNames } from "../tasks.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { sinceText } from "../since.ts";
+import { addJsonFlag } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
+import type { FleetCommand } from "../fleet_command.ts";
+import { printJsonLog } from "./json_log.ts";
 
-interface Flags {
+export interface LogFlags extends JsonFlag {
   readonly follow?: boolean;
   readonly since?: string;
   readonly tail?: string;
@@ -28,84 +32,112 @@ interface Flags {
   readonly noTaskIds?: boolean;
 }
 
-export const verb: Verb<Flags> = {
+export interface LogSource {
+  readonly path: string;
+  readonly tty: boolean;
+  readonly serviceId: string;
+}
+
+export const addLogFlags = (command: FleetCommand): FleetCommand =>
+  addJsonFlag(command)
+    .flag("-f, --follow", "Follow new lines")
+    .value("--since <time>", "Start at this time (2026-01-02T03:04:05Z) or this long ago (42m)")
+    .value("-n, --tail <lines>", "Last lines of each task (default all)")
+    .flag("-t, --timestamps", "Show the time of each line")
+    .flag("--details", "Show the details that log drivers add")
+    .flag("--raw", "Print the lines without their origin")
+    .flag("--no-trunc", "Show ids in full")
+    .flag("--no-resolve", "Show ids instead of names")
+    .flag("--no-task-ids", "Omit task ids");
+
+export const verb: Verb<LogFlags> = {
   define(command) {
-    command.usage("[options] SERVICE|TASK").argument("<service>", "Service or task")
-      .flag("-f, --follow", "Follow new lines")
-      .value("--since <time>", "Start at this time (2026-01-02T03:04:05Z) or this long ago (42m)")
-      .value("-n, --tail <lines>", "Last lines of each task (default all)")
-      .flag("-t, --timestamps", "Show the time of each line")
-      .flag("--details", "Show the details that log drivers add")
-      .flag("--raw", "Print the lines without their origin")
-      .flag("--no-trunc", "Show ids in full")
-      .flag("--no-resolve", "Show ids instead of names")
-      .flag("--no-task-ids", "Omit task ids")
+    addLogFlags(command.usage("[options] SERVICE|TASK").argument("<service>", "Service or task"))
       .examples("fleet service logs --follow --tail 20 web");
   },
   async run(context, [reference = ""], flags) {
-    const { client, env } = context;
-    const source = await findSource(client, reference);
-    if (source.tty && !flags.raw) {
+    const source = await findSource(context.client, reference);
+    if (!source) throw new FleetError("not-found", `no such task or service: ${reference}`);
+    if (source.tty && !flags.raw && flags.format !== "json") {
       throw new FleetError("invalid", "tasks with a TTY have raw logs only: use --raw");
     }
-    const controller = new AbortController();
-    const stop = env.onInterrupt(() => controller.abort());
-    try {
-      const response = await client.request("GET", `${source.path}/logs`, {
-        query: {
-          stdout: true,
-          stderr: true,
-          follow: flags.follow,
-          since: flags.since === undefined ? undefined : sinceText(flags.since, env.now()),
-          timestamps: flags.timestamps,
-          tail: flags.tail,
-          // Each log line's `details` name the task that wrote the line, so they are requested and
-          // parsed even when they are not shown. TTY output is not parsed: in that case, request
-          // the details only if the user passed `--details`.
-          details: !source.tty || flags.details,
-        },
-        signal: controller.signal,
-      });
-      const body = response.body ?? new ReadableStream<Uint8Array>({ start: (c) => c.close() });
-      if (source.tty) {
-        for await (const chunk of body) env.stdout.writeBytes(chunk);
-        return EXIT.ok;
-      }
-      const names = flags.raw || flags.noResolve ? NO_NAMES : await fetchNames(client);
-      return await printFrames(context, readLogBatches(body), flags, names);
-    } catch (error) {
-      if (controller.signal.aborted) return EXIT.ok;
-      // The service or task is known to exist, so a 404 means that the agent does not support this
-      // endpoint.
-      if (error instanceof ApiError && error.status === 404) {
-        throw new FleetError("unimplemented", `the agent at ${client.host} serves no service logs`);
-      }
-      throw error;
-    } finally {
-      stop();
-    }
+    return await printLog(context, source, flags);
   },
 };
 
+export async function printLog(
+  context: VerbContext,
+  source: LogSource,
+  flags: LogFlags,
+): Promise<number> {
+  const { client, env } = context;
+  const isJson = flags.format === "json";
+  const controller = new AbortController();
+  const stop = env.onInterrupt(() => controller.abort());
+  try {
+    const response = await client.request("GET", `${source.path}/logs`, {
+      query: {
+        stdout: true,
+        stderr: true,
+        follow: flags.follow,
+        since: flags.since === undefined ? undefined : sinceText(flags.since, env.now()),
+        timestamps: isJson || flags.timestamps,
+        tail: flags.tail,
+        // Each log line's `details` name the task that wrote the line, so they are requested and
+        // parsed even when they are not shown. TTY output is not parsed: in that case, request
+        // the details only if the user passed `--details`.
+        details: !source.tty || (!isJson && flags.details),
+      },
+      signal: controller.signal,
+    });
+    const body = response.body ?? new ReadableStream<Uint8Array>({ start: (c) => c.close() });
+    if (source.tty && !isJson) {
+      for await (const chunk of body) env.stdout.writeBytes(chunk);
+      return EXIT.ok;
+    }
+    const names = flags.raw || flags.noResolve ? NO_NAMES : await fetchNames(client);
+    if (isJson) return await printJsonLog(context, body, { ...source, names });
+    return await printFrames(context, readLogBatches(body), flags, names);
+  } catch (error) {
+    if (controller.signal.aborted) return EXIT.ok;
+    // The service or task is known to exist, so a 404 means that the agent does not support this
+    // endpoint.
+    if (error instanceof ApiError && error.status === 404) {
+      throw new FleetError("unimplemented", `the agent at ${client.host} serves no service logs`);
+    }
+    throw error;
+  } finally {
+    stop();
+  }
+}
+
 const NO_NAMES: Names = { service: (id) => id, node: (id) => id };
 
-async function findSource(
+export const sourceOf = ({ ID, Spec }: ApiService): LogSource => ({
+  path: `/services/${segment(ID)}`,
+  tty: Spec.TaskTemplate?.ContainerSpec?.TTY ?? false,
+  serviceId: ID,
+});
+
+export async function findSource(
   client: ApiClient,
   reference: string,
-): Promise<{ path: string; tty: boolean }> {
+): Promise<LogSource | undefined> {
   try {
-    const service = await client.get<ApiService>(`/services/${segment(reference)}`);
-    const tty = service.Spec.TaskTemplate?.ContainerSpec?.TTY ?? false;
-    return { path: `/services/${segment(service.ID)}`, tty };
+    return sourceOf(await client.get<ApiService>(`/services/${segment(reference)}`));
   } catch (error) {
     if (!(error instanceof ApiError) || error.status !== 404) throw error;
   }
   try {
     const task = await client.get<ApiTask>(`/tasks/${segment(reference)}`);
-    return { path: `/tasks/${segment(task.ID)}`, tty: task.Spec.ContainerSpec?.TTY ?? false };
+    return {
+      path: `/tasks/${segment(task.ID)}`,
+      tty: task.Spec.ContainerSpec?.TTY ?? false,
+      serviceId: task.ServiceID ?? "",
+    };
   } catch (error) {
     if (!(error instanceof ApiError) || error.status !== 404) throw error;
-    throw new FleetError("not-found", `no such task or service: ${reference}`);
+    return undefined;
   }
 }
 
@@ -139,7 +171,7 @@ const SPACE = 32;
 async function printFrames(
   { env, client }: VerbContext,
   batches: AsyncIterable<readonly LogFrame[]>,
-  flags: Flags,
+  flags: LogFlags,
   names: Names,
 ): Promise<number> {
   const decoder = new TextDecoder();

@@ -4,7 +4,7 @@ import { needValue, parseFields, parsePair } from "./pairs.ts";
 import { parseBytes, parseFlagValue } from "./values.ts";
 
 const TYPES = ["bind", "volume", "tmpfs", "npipe", "cluster", "image"];
-const PROPAGATIONS = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];
+export const PROPAGATIONS = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 type BindOptions = Writable<NonNullable<Mount["BindOptions"]>>;

@@ -2,20 +2,23 @@ import { configText } from "../../src/core/stack/config_text.ts";
 import type { Verb } from "../verb.ts";
 import { addComposeFlags, readCompose } from "./read_compose.ts";
 import type { ComposeFlags } from "./read_compose.ts";
+import { addJsonFlag } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
+import { printFile } from "./print_file.ts";
 
 interface Flags extends ComposeFlags {
   readonly skipInterpolation?: boolean;
 }
 
-export const verb: Verb<Flags> = {
+export const verb: Verb<Flags & JsonFlag> = {
   define(command) {
-    addComposeFlags(command)
+    addComposeFlags(addJsonFlag(command))
       .flag("--skip-interpolation", "Do not replace ${…}")
       .examples("fleet stack config -c compose.yaml -c production.yaml");
   },
   async run(context, _args, flags) {
     const interpolated = flags.skipInterpolation !== true;
     const { file } = await readCompose(context, flags, { interpolate: interpolated });
-    context.env.stdout.write(configText(file, { interpolated }));
+    printFile(context, configText(file, { interpolated }), flags.format);
   },
 };

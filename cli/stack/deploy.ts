@@ -76,6 +76,8 @@ export interface DeployHooks {
    * @throws FleetError to refuse the plan
    */
   readonly check?: (plan: StackPlan) => void;
+  /** Prints the plan of a dry run, in place of the usual lines. */
+  readonly show?: (plan: StackPlan) => void;
   /** Whether a dry run also lists the services whose images would be built. */
   readonly builds?: boolean;
   /**
@@ -123,8 +125,8 @@ export async function deployStack(
   given: VerbContext,
   name: string | undefined,
   flags: DeployFlags,
-  { check, builds = false, mark, changed, input, runBuild, select = (plan) => plan }: DeployHooks =
-    {},
+  { check, show, builds = false, mark, changed, input, runBuild, select = (plan) => plan }:
+    DeployHooks = {},
 ): Promise<number | void> {
   const once = warningOnce(given);
   const record = new Recorder(once, input ?? await readByItsRules(once, name, flags));
@@ -164,6 +166,7 @@ export async function deployStack(
     for (const line of takeoverLines(stack, takeover, plan)) context.print(line);
   }
   if (flags.dryRun) {
+    if (show) return show(plan);
     const built = Object.keys(file.services).filter((key) => builds && file.services[key]!.build);
     for (const key of built) context.print(`service ${stack}_${key}: its image is built`);
     for (const line of planLines(plan, flags.prune === true)) context.print(line);

@@ -1,18 +1,23 @@
-import type { ResolveImage } from "../../src/core/stack/plan.ts";
+import type { ResolveImage, StackPlan } from "../../src/core/stack/plan.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb } from "../verb.ts";
 import { deployStack } from "./deploy.ts";
 import { addComposeFlags } from "./read_compose.ts";
 import type { ComposeFlags } from "./read_compose.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
 interface Flags extends ComposeFlags {
   readonly prune?: boolean;
   readonly resolveImage?: ResolveImage;
 }
 
-export const verb: Verb<Flags> = {
+export const verb: Verb<Flags & JsonFlag> = {
   define(command) {
-    command.usage("[options] [STACK]").argument("[stack]", "Name (default the file's own name)");
+    addJsonFlag(command).usage("[options] [STACK]").argument(
+      "[stack]",
+      "Name (default the file's own name)",
+    );
     addComposeFlags(command)
       .flag("--prune", "Include the removals of deploy --prune")
       .value(
@@ -22,5 +27,31 @@ export const verb: Verb<Flags> = {
       )
       .examples("fleet stack diff -c compose.yaml shop");
   },
-  run: (context, [name], flags) => deployStack(context, name, { ...flags, dryRun: true }),
+  run(context, [name], { format, ...flags }) {
+    const dry = { ...flags, dryRun: true };
+    if (format !== "json") return deployStack(context, name, dry);
+    return deployStack({ ...context, print: context.warn }, name, dry, {
+      show: (plan) => printJson(context, planJson(plan, flags.prune === true)),
+    });
+  },
 };
+
+function planJson({ createNetworks, files, services, gone }: StackPlan, prune: boolean) {
+  return {
+    Networks: createNetworks.map(({ Name }) => ({ Name, Step: "create" })),
+    Files: files.map(({ kind, name, step }) => ({ Kind: kind, Name: name, Step: step })),
+    Services: [
+      ...services.map(({ name, step, replaces, changes }) => ({
+        Name: name,
+        Step: step,
+        ReplacedTasks: replaces,
+        Changes: changes.map(({ field, before, after }) => ({
+          Field: field,
+          Before: before,
+          After: after,
+        })),
+      })),
+      ...gone.map(({ Spec }) => ({ Name: Spec.Name, Step: prune ? "remove" : "stay" })),
+    ],
+  };
+}

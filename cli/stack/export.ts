@@ -6,12 +6,18 @@ import type { FullNetwork } from "../import/plan.ts";
 import { filtersText } from "../query.ts";
 import type { Verb } from "../verb.ts";
 import { stackFilter, unlistedNetworks } from "./observe.ts";
+import { addJsonFlag } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
+import { printFile } from "./print_file.ts";
 
-export const verb: Verb = {
+export const verb: Verb<JsonFlag> = {
   define(command) {
-    command.argument("<stack>", "Name").examples("fleet stack export shop > shop.yaml");
+    addJsonFlag(command).argument("<stack>", "Name").examples(
+      "fleet stack export shop > shop.yaml",
+    );
   },
-  async run({ client, env, warn }, [stack = ""]) {
+  async run(context, [stack = ""], { format }) {
+    const { client, warn } = context;
     const query = { filters: filtersText([], stackFilter(stack)) };
     const [services, networks, configs] = await Promise.all([
       client.get<ApiService[]>("/services", { query }),
@@ -32,6 +38,6 @@ export const verb: Verb = {
         `The data of secrets cannot be exported: the file needs these secrets to exist (${list})`,
       );
     }
-    env.stdout.write(configText(file));
+    printFile(context, configText(file), format);
   },
 };

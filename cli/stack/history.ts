@@ -7,6 +7,7 @@ import type { Verb } from "../verb.ts";
 import { keptFile, keptVersions } from "./kept_file.ts";
 import type { DeploymentRecord } from "../../src/model/stack_version.ts";
 import { printable } from "../../src/base/printable.ts";
+import { printJson } from "../json_flag.ts";
 
 const SHAPE: ListShape = {
   headers: {
@@ -41,10 +42,14 @@ export const verb: Verb<{ readonly format?: string; readonly log?: boolean }> = 
     }
     if (flags.log) {
       const path = `/fleet/stacks/${segment(stack)}/versions/${version ?? "latest"}/record`;
-      return void env.stdout.write(recordText(await client.get<DeploymentRecord>(path), env.now()));
+      const record = await client.get<DeploymentRecord>(path);
+      if (flags.format === "json") return printJson(context, record);
+      return void env.stdout.write(recordText(record, env.now()));
     }
     if (version !== undefined) {
-      return void env.stdout.write(await keptFile(context, stack, Number(version)));
+      const File = await keptFile(context, stack, Number(version));
+      if (flags.format === "json") return printJson(context, { Version: Number(version), File });
+      return void env.stdout.write(File);
     }
     const versions = await keptVersions(context, stack);
     const rows = versions.map(({ Version, Time, Author, Result = "", WarningCount }) => ({

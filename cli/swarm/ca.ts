@@ -8,6 +8,8 @@ import type { Verb, VerbContext } from "../verb.ts";
 import { rotationLines } from "./ca_progress.ts";
 import { addExternalCaFlag, withCaFiles } from "./settings.ts";
 import type { SettingsFlags } from "./settings.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
 interface Flags extends SettingsFlags {
   readonly rotate?: boolean;
@@ -20,9 +22,9 @@ interface Flags extends SettingsFlags {
 /** Polling interval during a CA rotation, the same as in Docker's client. */
 const POLL_MS = 200;
 
-export const verb: Verb<Flags> = {
+export const verb: Verb<Flags & JsonFlag> = {
   define(command) {
-    command.flag("--rotate", "Change the root CA")
+    addJsonFlag(command).flag("--rotate", "Change the root CA")
       .value("--ca-cert <path>", "PEM file of the new root certificate")
       .value("--ca-key <path>", "PEM file of its key")
       .value("--cert-expiry <duration>", "Lifetime of node certificates", parseNonNegativeDuration)
@@ -35,11 +37,11 @@ export const verb: Verb<Flags> = {
         "fleet ca --rotate --ca-cert ca.pem --ca-key k.pem",
       );
   },
-  async run(context, _args, flags) {
+  async run(context, _args, { format, ...flags }) {
     checkFlags(flags);
     const { client, env } = context;
     const swarm = await client.get<ApiSwarm>("/swarm");
-    if (!flags.rotate) return printRoot(context, swarm);
+    if (!flags.rotate) return printRoot(context, swarm, format);
     const read = async (path: string | undefined) =>
       path === undefined ? undefined : new TextDecoder().decode(await env.readFile(path));
     const files = { cert: await read(flags.caCert), key: await read(flags.caKey) };
@@ -48,8 +50,8 @@ export const verb: Verb<Flags> = {
       body: { ...swarm.Spec, CAConfig: rotatedConfig(swarm.Spec.CAConfig, settings, files) },
     });
     if (flags.detach) return;
-    const finished = await waitForRotation(context, flags.quiet === true);
-    if (finished) printRoot(context, await client.get<ApiSwarm>("/swarm"));
+    const finished = await waitForRotation(context, flags.quiet === true || format === "json");
+    if (finished) printRoot(context, await client.get<ApiSwarm>("/swarm"), format);
   },
 };
 
@@ -93,9 +95,10 @@ export function rotatedConfig(
   };
 }
 
-function printRoot({ env }: VerbContext, swarm: ApiSwarm): void {
+function printRoot({ env, print }: VerbContext, swarm: ApiSwarm, format?: string): void {
   const root = swarm.TLSInfo?.TrustRoot;
   if (!root) throw new FleetError("unavailable", "the cluster has not published its root CA yet");
+  if (format === "json") return printJson({ print }, { Certificate: root });
   env.stdout.write(root.endsWith("\n") ? root : `${root}\n`);
 }
 

@@ -3,20 +3,22 @@ import type { ApiSwarm } from "../api_types.ts";
 import { postUpdate } from "../post_update.ts";
 import type { Verb } from "../verb.ts";
 import { joinInstructions, managerAddress } from "./join_command.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
 interface Flags {
   readonly quiet?: boolean;
   readonly rotate?: boolean;
 }
 
-export const verb: Verb<Flags> = {
+export const verb: Verb<Flags & JsonFlag> = {
   define(command) {
-    command.usage("[options] worker|manager").argument("<role>", "worker or manager")
+    addJsonFlag(command).usage("[options] worker|manager").argument("<role>", "worker or manager")
       .flag("-q, --quiet", "Print the token only")
       .flag("--rotate", "Create a new token; the old one becomes invalid at once")
       .examples("fleet join-token worker", "fleet join-token --quiet manager");
   },
-  async run({ client, env, print }, [role], { quiet, rotate }) {
+  async run({ client, env, print }, [role], { quiet, rotate, format }) {
     if (role !== "worker" && role !== "manager") {
       throw new FleetError("invalid", `the role must be worker or manager, not "${role}"`);
     }
@@ -27,10 +29,17 @@ export const verb: Verb<Flags> = {
         query: { [which]: true },
         body: swarm.Spec,
       });
-      if (!quiet) print(`Successfully rotated ${role} join token.\n`);
+      if (!quiet && format !== "json") print(`Successfully rotated ${role} join token.\n`);
     }
     const { JoinTokens } = await client.get<ApiSwarm>("/swarm");
     const token = role === "worker" ? JoinTokens.Worker : JoinTokens.Manager;
+    if (format === "json") {
+      return printJson({ print }, {
+        Role: role,
+        Token: token,
+        Address: (await managerAddress(client)).address,
+      });
+    }
     if (quiet) return print(token);
     const { address } = await managerAddress(client);
     env.stdout.write(`${joinInstructions(role, token, address)}\n`);

@@ -35,7 +35,7 @@ export function addSettingsFlags(command: FleetCommand, defaults: boolean): Flee
     .value("--election-tick <uint>", `Raft ticks until an election${or("10")}`, parseUint)
     .value(
       "--cert-expiry <duration>",
-      `Lifetime of node certificates${or("2160h")}`,
+      `Lifetime of node certificates${or("90d")}`,
       parseNonNegativeDuration,
     );
 }

@@ -3,18 +3,23 @@ import type { ApiSwarm } from "../api_types.ts";
 import { postUpdate } from "../post_update.ts";
 import type { Verb } from "../verb.ts";
 import { unlockInstructions } from "./join_command.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
 interface Flags {
   readonly quiet?: boolean;
   readonly rotate?: boolean;
 }
 
-export const verb: Verb<Flags> = {
+export const verb: Verb<Flags & JsonFlag> = {
   define(command) {
-    command.flag("-q, --quiet", "Print the key only").flag("--rotate", "Create a new key")
+    addJsonFlag(command).flag("-q, --quiet", "Print the key only").flag(
+      "--rotate",
+      "Create a new key",
+    )
       .examples("fleet unlock-key --quiet");
   },
-  async run({ client, env, print }, _args, { quiet, rotate }) {
+  async run({ client, env, print }, _args, { quiet, rotate, format }) {
     if (rotate) {
       const swarm = await client.get<ApiSwarm>("/swarm");
       if (!swarm.Spec.EncryptionConfig?.AutoLockManagers) {
@@ -27,10 +32,11 @@ export const verb: Verb<Flags> = {
         query: { rotateManagerUnlockKey: true },
         body: swarm.Spec,
       });
-      if (!quiet) print("Successfully rotated manager unlock key.\n");
+      if (!quiet && format !== "json") print("Successfully rotated manager unlock key.\n");
     }
     const { UnlockKey } = await client.get<{ UnlockKey: string }>("/swarm/unlockkey");
     if (!UnlockKey) throw new FleetError("not-found", "no unlock key is set");
+    if (format === "json") return printJson({ print }, { UnlockKey });
     if (quiet) print(UnlockKey);
     else env.stdout.write(unlockInstructions(UnlockKey));
   },

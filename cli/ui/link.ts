@@ -1,13 +1,15 @@
 import type { Verb, VerbContext } from "../verb.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
 interface Flags {
   readonly readOnly?: boolean;
   readonly quiet?: boolean;
 }
 
-export const verb: Verb<Flags> = {
+export const verb: Verb<Flags & JsonFlag> = {
   define(command) {
-    command
+    addJsonFlag(command)
       .flag("--read-only", "Create a link without permission for changes")
       .flag("-q, --quiet", "Print the link only")
       .examples("fleet ui enable", "fleet ui", "fleet ui --read-only");
@@ -17,7 +19,7 @@ export const verb: Verb<Flags> = {
 
 export async function printLink(
   { client, print }: VerbContext,
-  { readOnly, quiet }: Flags,
+  { readOnly, quiet, format }: Flags & JsonFlag,
 ): Promise<void> {
   const link = await client.post<{ URL: string; DirectURL?: string; SecondsLeft: number }>(
     "/fleet/ui/links",
@@ -25,6 +27,7 @@ export async function printLink(
       body: { Role: readOnly ? "read-only" : "operator" },
     },
   );
+  if (format === "json") return printJson({ print }, link);
   print(link.URL);
   if (quiet) return;
   if (link.DirectURL) print(`or, without the domain: ${link.DirectURL}`);

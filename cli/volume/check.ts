@@ -4,14 +4,16 @@ import { bytesText, timeText } from "../render/text.ts";
 import { errorLine } from "../several.ts";
 import type { Verb } from "../verb.ts";
 import { followJob } from "./follow_job.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
 interface Flags {
   readonly snapshot?: string;
 }
 
-export const verb: Verb<Flags> = {
+export const verb: Verb<Flags & JsonFlag> = {
   define(command) {
-    command.argument("<volume...>", "Names of volumes")
+    addJsonFlag(command).argument("<volume...>", "Names of volumes")
       .value("--snapshot <id>", "One of fleet volume snapshots (default the newest)")
       .addHelpText(
         "after",
@@ -19,7 +21,7 @@ export const verb: Verb<Flags> = {
       )
       .examples("fleet volume check db_data");
   },
-  async run(context, args, { snapshot }) {
+  async run(context, args, { snapshot, format }) {
     const { client, print, warn } = context;
     const body = snapshot === undefined ? {} : { Snapshot: snapshot };
     let failures = 0;
@@ -30,6 +32,10 @@ export const verb: Verb<Flags> = {
           { body },
         );
         const { Bytes = 0 } = await followJob(context, name, ID, "check");
+        if (format === "json") {
+          printJson(context, { Volume: name, Snapshot, Bytes });
+          continue;
+        }
         print(
           `The backup of ${[name, ...Snapshot.With ?? []].join(", ")} of ${
             timeText(Snapshot.Time)

@@ -2,6 +2,8 @@ import { FleetError } from "../../src/base/errors.ts";
 import { firstLine } from "../first_line.ts";
 import { toRecord } from "../spec/pairs.ts";
 import type { Verb } from "../verb.ts";
+import { addJsonFlag, printJson } from "../json_flag.ts";
+import type { JsonFlag } from "../json_flag.ts";
 
 interface Flags {
   readonly passwordFile?: string;
@@ -20,9 +22,12 @@ interface Answer {
   readonly Problems: readonly string[];
 }
 
-export const verb: Verb<Flags> = {
+export const verb: Verb<Flags & JsonFlag> = {
   define(command) {
-    command.argument("[url]", "A folder, sftp:USER@HOST:/FOLDER, s3:https://HOST/BUCKET, rest:…")
+    addJsonFlag(command).argument(
+      "[url]",
+      "A folder, sftp:USER@HOST:/FOLDER, s3:https://HOST/BUCKET, rest:…",
+    )
       .value("--password-file <path>", "File with the repository's password (default a new one)")
       .list(
         "-e, --env <KEY=VALUE>",
@@ -41,13 +46,18 @@ export const verb: Verb<Flags> = {
         "fleet volume repository -e AWS_ACCESS_KEY_ID -e AWS_SECRET_ACCESS_KEY s3:https://s3.example.com/backup",
       );
   },
-  async run({ client, env, print, warn }, [url], { passwordFile, env: variables = [], remove }) {
+  async run(
+    { client, env, print, warn },
+    [url],
+    { passwordFile, env: variables = [], remove, format },
+  ) {
     if (remove) return await client.remove("/fleet/repository");
     if (url === undefined) {
       const { URL, Variables = [] } = await client.get<Repository>("/fleet/repository");
       if (URL === undefined) {
         throw new FleetError("not-found", "there is no backup repository: name one");
       }
+      if (format === "json") return printJson({ print }, { URL, Variables });
       return print([URL, ...Variables].join(" "));
     }
     const given = variables.map((pair) => {
@@ -66,6 +76,7 @@ export const verb: Verb<Flags> = {
         ...(password === undefined ? {} : { Password: password }),
       },
     });
+    if (format === "json") return printJson({ print }, { Created, Password, Problems });
     print(Created ? "Created the repository" : "Opened the repository");
     if (Password !== undefined) {
       print(`Its password, without which no backup can be read: ${Password}`);

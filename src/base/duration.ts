@@ -13,17 +13,24 @@ const UNIT_NS: Readonly<Record<string, number>> = {
   s: SECOND_NS,
   m: 60 * SECOND_NS,
   h: 3600 * SECOND_NS,
+  d: 24 * 3600 * SECOND_NS,
 };
 
-/** Parses a Go duration (`1h30m`, `1.5s`, `0`) into nanoseconds. @throws FleetError invalid */
+/**
+ * Parses a Go duration (`1h30m`, `1.5s`, `0`) into nanoseconds. Unlike Go, it knows `d` for 24 hours.
+ * @throws FleetError invalid
+ */
 export function parseDuration(text: string): number {
-  const match = /^([+-]?)((?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+$/.exec(text);
+  const match = /^([+-]?)((?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h|d))+$/.exec(text);
   if (text === "0" || text === "+0" || text === "-0") return 0;
   if (!match) {
-    throw new FleetError("invalid", `invalid duration "${text}": write it like 10s, 1m30s or 2h`);
+    throw new FleetError(
+      "invalid",
+      `invalid duration "${text}": write it like 10s, 1m30s, 2h or 30d`,
+    );
   }
   let total = 0;
-  for (const part of text.matchAll(/(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)/g)) {
+  for (const part of text.matchAll(/(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/g)) {
     total += Number(part[1]) * (UNIT_NS[part[2] ?? ""] ?? 0);
   }
   return Math.round(match[1] === "-" ? -total : total);

@@ -21,7 +21,7 @@ Deno.test("durations read and print as Go does", () => {
 });
 
 Deno.test("an invalid duration is refused with an example", () => {
-  for (const text of ["", "10", "s", "1d", "1h 2m", "--1s", "1.s2"]) {
+  for (const text of ["", "10", "s", "1w", "d", "1h 2m", "--1s", "1.s2"]) {
     assert.throws(() => parseDuration(text), { kind: "invalid", message: /write it like/ });
   }
 });
@@ -46,5 +46,12 @@ Deno.test("ages in tables read as Docker's", () => {
       "2 hours",
       "2 days",
     ],
+  );
+});
+
+Deno.test("a day has 24 hours", () => {
+  assert.deepEqual(
+    ["30d", "1d12h", "0.5d"].map(parseDuration),
+    ["720h", "36h", "12h"].map(parseDuration),
   );
 });

@@ -114,8 +114,28 @@ async function uiFiles(addresses: readonly string[]): Promise<Record<string, str
   return { "ui.pem": certPem, "ui.key": keyPem };
 }
 
-async function labStatus({ name }: { name: string }, output: LabOutput): Promise<number> {
+async function labStatus(
+  { name, format }: { name: string; format?: string },
+  output: LabOutput,
+): Promise<number> {
   const lab = Lab.open(name);
+  if (format === "json") {
+    const Hosts = lab.hosts.map(statusRow).map(([Name, Address, Engine, Agent, Socket]) => ({
+      Name,
+      Address,
+      Engine,
+      Agent,
+      Socket,
+    }));
+    const Routers = lab.routers.map(({ name, address, layout }) => ({
+      Name: name,
+      Address: address,
+      Kind: layout.kind,
+      Hosts: layout.hosts,
+    }));
+    output.stdout.write(`${JSON.stringify({ Hosts, Routers, Cuts: await lab.cuts() })}\n`);
+    return 0;
+  }
   const rows = [["HOST", "ADDRESS", "ENGINE", "AGENT", "SOCKET"], ...lab.hosts.map(statusRow)];
   const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
   for (const row of rows) {
@@ -159,10 +179,13 @@ function statusRow(host: LabHost): string[] {
 }
 
 function labEnv(
-  { name, host }: { name: string; host: string },
+  { name, host, format }: { name: string; host: string; format?: string },
   output: LabOutput,
 ): Promise<number> {
-  output.stdout.write(exportLines(Lab.open(name).host(host).env()));
+  const variables = Lab.open(name).host(host).env();
+  output.stdout.write(
+    format === "json" ? `${JSON.stringify(variables)}\n` : exportLines(variables),
+  );
   return Promise.resolve(0);
 }
 

@@ -1,13 +1,16 @@
 import { Blocks } from "../../render/blocks.ts";
 import type { Verb } from "../../verb.ts";
 import type { SignOn } from "../../../src/model/sign_on.ts";
+import { addJsonFlag, printJson } from "../../json_flag.ts";
+import type { JsonFlag } from "../../json_flag.ts";
 
-export const verb: Verb = {
+export const verb: Verb<JsonFlag> = {
   define(command) {
-    command.examples("fleet user sign-on show");
+    addJsonFlag(command).examples("fleet user sign-on show");
   },
-  async run({ client, env, print }) {
+  async run({ client, env, print }, _args, { format }) {
     const signOn = await client.get<Partial<SignOn>>("/fleet/sign-on");
+    if (format === "json") return printJson({ print }, signOn);
     const { Name, Issuer = "", ClientID = "", Claim = "", Rules = [] } = signOn;
     if (Name === undefined) return print("Single sign-on is not set up: fleet user sign-on set");
     const blocks = new Blocks().line("Name", Name).line("Issuer", Issuer).line("Client", ClientID);

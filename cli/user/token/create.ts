@@ -13,7 +13,7 @@ export const verb: Verb<Flags> = {
   define(command) {
     command.argument("<person>", "Name")
       .value("--name <string>", "Name of the token (default api)")
-      .value("--ttl <duration>", "Time until it expires (default 720h)", parseDuration)
+      .value("--ttl <duration>", "Time until it expires (default 30d)", parseDuration)
       .addHelpText(
         "after",
         "\nPrints the token, which is shown only once. It has the rights of the person.",

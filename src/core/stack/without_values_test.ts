@@ -32,7 +32,7 @@ Deno.test("errors do not quote commands, variables and broken YAML", async () =>
 Deno.test("an error for other readers keeps its place and advice, and loses the value", async () => {
   assert.equal(
     withoutValues(await errorOf(`stop_grace_period: 'a"$A"b'`)),
-    'a.yml:4:5: services.web.stop_grace_period: invalid duration "…": write it like 10s, 1m30s or 2h',
+    'a.yml:4:5: services.web.stop_grace_period: invalid duration "…": write it like 10s, 1m30s, 2h or 30d',
   );
   assert.match(withoutValues(await errorOf("init: $A")), /init: must be true or false$/);
   const unquoted = [

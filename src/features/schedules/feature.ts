@@ -4,12 +4,14 @@ import { judgeRestart } from "./core/scheduled_restart.ts";
 import { endOldRuns } from "./core/restored_runs.ts";
 import { leadScaling } from "./leader/load_scaler.ts";
 import { problems } from "./core/problems.ts";
+import { checkDays } from "./core/days.ts";
 
 export const schedules: Feature = {
   name: "schedules",
   level: 1,
   problems,
   tables: {},
+  settle: checkDays,
   beforeTasks: keepSchedule,
   afterTasks: judgeRestart,
   afterRestore: endOldRuns,

@@ -10,6 +10,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { problems } from "../core/problems.ts";
 import { startDomains } from "./leader_domains.ts";
 import type { DomainTools } from "./tools.ts";
+import { dashboardOf } from "../../../model/dashboard.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -199,5 +200,22 @@ Deno.test("a mail address that the authority refuses is in the list of problems"
   authority.isDown = false;
   await clock.advance(16 * 60_000);
   assert(!isListed());
+  await group.stop();
+});
+
+Deno.test("a manager's certificate for the dashboard follows its address, and is renewed", async () => {
+  const { cluster, clock, group } = world(signAtOnce);
+  const certificate = () => dashboardOf(cluster.store)!.Certificates!["m"]!;
+  cluster.perform("dashboard.enable", {});
+  await clock.settle();
+  cluster.addNode("m", { Role: "manager", ManagerAddr: "10.1.0.1:2377" });
+  await clock.settle();
+  assert.equal(certificate().Names[0], "10.1.0.1");
+  cluster.updateNode("m", (node) => ({ ...node, ManagerAddr: "[fd00::2]:2377" }));
+  await clock.settle();
+  const { Names, RenewAt } = certificate();
+  assert.equal(Names[0], "fd00::2");
+  await clock.advance(61 * DAY_MS);
+  assert.ok(certificate().RenewAt > RenewAt);
   await group.stop();
 });

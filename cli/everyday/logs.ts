@@ -1,0 +1,72 @@
+import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import type { ApiService } from "../api_types.ts";
+import { EXIT } from "../exit_codes.ts";
+import { orDidYouMean } from "../nearest.ts";
+import { addLogFlags, findSource, printLog, sourceOf } from "../service/logs.ts";
+import type { LogFlags, LogSource } from "../service/logs.ts";
+import { errorLine } from "../several.ts";
+import { sinceText } from "../since.ts";
+import type { Verb, VerbContext } from "../verb.ts";
+
+export const verb: Verb<LogFlags> = {
+  define(command) {
+    addLogFlags(
+      command.argument("[service...]", "Services, stacks or tasks (default this folder's project)"),
+    )
+      .examples("fleet logs -f web", "fleet logs --since 1d shop", "fleet logs");
+  },
+  async run(context, names, flags) {
+    if (flags.since !== undefined) sinceText(flags.since, context.env.now());
+    const services = await context.client.get<ApiService[]>("/services");
+    const sources = new Map<string, LogSource>();
+    for (const name of names.length > 0 ? names : [undefined]) {
+      for (const source of await sourcesOf(context, services, name)) {
+        sources.set(source.path, source);
+      }
+    }
+    // A service whose log cannot be read must not hide the others.
+    const show = (source: LogSource) =>
+      printLog(context, source, flags).catch((error) => {
+        context.warn(errorLine(error));
+        return EXIT.failed;
+      });
+    if (flags.follow) return Math.max(...await Promise.all(sources.values().map(show)));
+    let code: number = EXIT.ok;
+    const stop = context.env.onInterrupt(() => sources.clear());
+    for (const source of sources.values()) code = Math.max(code, await show(source));
+    stop();
+    return code;
+  },
+};
+
+/** Tries a service's name, a stack, a service of this folder's project, and then ids. */
+async function sourcesOf(
+  context: VerbContext,
+  services: readonly ApiService[],
+  name: string | undefined,
+): Promise<LogSource[]> {
+  const named = (name: string) => services.filter(({ Spec }) => Spec.Name === name).map(sourceOf);
+  const inStack = (stack: string) =>
+    services.filter(({ Spec }) => Spec.Labels?.[STACK_LABEL] === stack).map(sourceOf);
+  const direct = name && [named(name), inStack(name)].find(({ length }) => length > 0);
+  if (direct) return direct;
+  const { nameOfProject } = await import("../project/project_name.ts");
+  if (name === undefined) {
+    const stack = await nameOfProject(context, {}).catch((error) => {
+      throw new FleetError(
+        "invalid",
+        `name a service or stack, because this folder's project cannot be read (${
+          messageOf(error)
+        })`,
+      );
+    });
+    if (inStack(stack).length > 0) return inStack(stack);
+    throw new FleetError("not-found", `project ${stack} does not run: start it with fleet up`);
+  }
+  const stack = await nameOfProject(context, {}).catch(() => undefined);
+  const found = (stack && named(`${stack}_${name}`)[0]) || await findSource(context.client, name);
+  if (found) return [found];
+  const hint = orDidYouMean(name, services.map(({ Spec }) => Spec.Name ?? ""), "fleet service ls");
+  throw new FleetError("not-found", `no such service, stack or task: ${name}${hint}`);
+}

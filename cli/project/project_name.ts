@@ -1,0 +1,11 @@
+import { projectName } from "../../src/core/stack/project_name.ts";
+import { findCompose } from "../stack/read_compose.ts";
+import type { VerbContext } from "../verb.ts";
+import { composeFlags } from "./project_flags.ts";
+import type { ProjectFlags } from "./project_flags.ts";
+
+/** Reads only the name, so that a mistake in a service does not prevent its removal. */
+export async function nameOfProject(context: VerbContext, flags: ProjectFlags): Promise<string> {
+  const { texts, folder, lookup } = await findCompose(context, composeFlags(flags));
+  return projectName(texts, folder, lookup);
+}

@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import { TestCluster } from "../../../../tests/support/test_cluster.ts";
+import { dashboardOf } from "../../../model/dashboard.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import type { Assignment } from "../../../model/session.ts";
+import type { Task } from "../../../model/task.ts";
+import { clusterOf } from "../../../model/view.ts";
+import { addWeb } from "./web_assignments.ts";
+
+function world() {
+  const cluster = new TestCluster();
+  const RootCA = { CACert: "", JoinTokens: { Worker: "", Manager: "" } };
+  cluster.write((tx) => tx.create("cluster", { ID: "c", Spec: {}, RootCA }));
+  cluster.addNode("m", {
+    Role: "manager",
+    ManagerAddr: "10.1.0.1:2377",
+    Description: { Levels: { domains: 2 } },
+  });
+  cluster.addNode("w");
+  const enable = (args: { port?: number; domain?: string } = {}) =>
+    cluster.perform("dashboard.enable", args);
+  const create = (Name: string, more: ServiceSpec) =>
+    cluster.perform("service.create", {
+      spec: { Name, TaskTemplate: { ContainerSpec: { Image: "app:1" } }, ...more },
+    });
+  return { cluster, enable, create };
+}
+
+const publishing = (PublishedPort: number): ServiceSpec => ({
+  EndpointSpec: { Ports: [{ PublishedPort, TargetPort: 80 }] },
+});
+
+Deno.test("the dashboard shares neither its port nor its name with a service", () => {
+  const { cluster, enable, create } = world();
+  create("etcd", publishing(2380));
+  assert.throws(() => enable(), /published by service etcd/);
+  for (const port of [0, 443, 2377, 30000, 65536]) assert.throws(() => enable({ port }), /--port/);
+  enable({ port: 8443, domain: "Fleet.lan" });
+  assert.throws(() => create("a", publishing(8443)), /is the dashboard's/);
+  assert.throws(() => create("a", publishing(443)), /in use by service 'fleet-proxy'/);
+  assert.throws(() => create("a", { Labels: { "fleet.domain": "fleet.lan/a" } }), /the dashboard/);
+  create("shop", { Labels: { "fleet.domain": "shop.lan/a" } });
+  assert.throws(() => enable({ domain: "shop.lan" }), /service shop/);
+  assert.throws(() => enable({ domain: "*.lan" }), /one name/);
+  enable();
+  assert.deepEqual(dashboardOf(cluster.store), { Port: 8443, Domain: "fleet.lan" });
+  enable({ domain: "" });
+  assert.deepEqual(dashboardOf(cluster.store), { Port: 8443 });
+});
+
+Deno.test("the dashboard is refused while a manager would drop the setting", () => {
+  const { cluster, enable } = world();
+  cluster.addNode("old", { Role: "manager" });
+  assert.throws(() => enable(), /manager old .* upgrade it first/);
+});
+
+Deno.test("a worker gets neither the dashboard's domain nor its key", () => {
+  const { cluster, enable } = world();
+  enable({ domain: "fleet.lan" });
+  cluster.perform("certificate.put", {
+    name: "fleet.lan",
+    signer: "cluster",
+    chain: "C",
+    key: "KEY",
+    until: "",
+  });
+  const sentTo = (NodeID: string) => {
+    const set = new Map<string, Assignment>();
+    const { ServiceID } = clusterOf(cluster.store)!.Web!;
+    addWeb(set, cluster.store, [
+      { NodeID, ServiceID, DesiredState: "running", Status: { State: "running" } } as Task,
+    ]);
+    return JSON.stringify([...set.values()]);
+  };
+  assert.match(sentTo("m"), /fleet\.lan.*KEY/);
+  assert.doesNotMatch(sentTo("w"), /fleet\.lan|KEY/);
+});

@@ -1,0 +1,21 @@
+import type { ControlContext } from "../../../core/control/context.ts";
+import type { Settled } from "../../../core/control/feature.ts";
+import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import { ownLabel } from "../../../model/own_labels.ts";
+import { COOLDOWN_LABEL } from "../../../model/scaling.ts";
+import { LATE_LABEL } from "../../../model/schedule.ts";
+import { CRONJOB, SCHEDULE_LABEL } from "../../../model/schedule_labels.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+
+const WITH_DURATIONS = [SCHEDULE_LABEL, `${CRONJOB}.schedule`, LATE_LABEL, COOLDOWN_LABEL];
+
+/**
+ * Labels store durations as text. An older leader cannot read days, and would skip the schedule.
+ * @throws FleetError unavailable
+ */
+export function checkDays({ tx }: Pick<ControlContext, "tx">, { Labels }: ServiceSpec): Settled {
+  if (WITH_DURATIONS.some((label) => /[\d.]d/.test(ownLabel(Labels, label) ?? ""))) {
+    checkManagersKnow(tx, "kernel", "durations in days", 2);
+  }
+  return { stored: {}, warnings: [] };
+}
