@@ -1,7 +1,7 @@
 /** The headings of `fleet --help` with their commands, in the order shown. */
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Everyday": ["up", "down", "run", "ps", "logs", "exec", "stop", "start", "restart", "ui"],
-  "Finding problems": ["doctor", "diagnose", "info", "list", "events", "audit"],
+  "Finding problems": ["doctor", "diagnose", "notify", "info", "list", "events", "audit"],
   "Apps": ["stack", "service", "task", "repo", "domain", "schedule", "import"],
   "Data, images and networks": ["volume", "secret", "config", "image", "registry", "network"],
   "Machines": ["init", "join", "leave", "node", "machine", "ssh", "promote", "demote", "address"],

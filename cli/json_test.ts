@@ -55,6 +55,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "/fleet/volumes/checked": { LastCheck: { ID: "job", Bytes: 1 } },
   "/fleet/stacks/shop/versions/latest/record": { Version: 1, Warnings: [], Output: "" },
   "/fleet/repos": [],
+  "/fleet/channels": [],
 };
 
 function paths(entries: Readonly<Record<string, Entry>>): string[][] {

@@ -180,6 +180,7 @@ const CASES: readonly (readonly string[])[] = [
     ["cut", "h2", "h3"],
     ["heal", "h2", "h3"],
     ["net", "--loss", "1"],
+    ["address", "h2"],
     ["kill", "h3"],
     ["start", "h3"],
     ["pause", "h3"],

@@ -48,6 +48,7 @@ export const verb: Verb<Flags> = {
         print(
           "\nBrowsers warn of the cluster's certificates: compare the fingerprint, or import fleet domain root.",
         );
+        print("If the page does not load, open its port in the firewall.");
         print(
           "Log in with this link. fleet ui prints a new one, and fleet user add makes an account.\n",
         );

@@ -56,6 +56,8 @@ Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and fir
         const said = await onBoth(({ address }) => outside.curl(...ask, `shop.lan:443:${address}`));
         return said.join("") === "hello\nhello\n";
       }, 120_000);
+      const dashboard = ["--cacert", root, `https://${m1.address}:2380/`];
+      await until("the dashboard", async () => /<title>/.test(await outside.curl(...dashboard)));
     };
     let [holder, other] = machines;
     let files = "";
@@ -82,6 +84,7 @@ Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and fir
 
     await step("init and join", async () => {
       await m1.must(`fleet init --advertise-addr ${m1.address}`);
+      await m1.must("fleet ui enable");
       const token = await m1.must("fleet join-token -q worker");
       await m2.must(`fleet join --token ${token} ${m1.address}:2377`);
       await m1.until(NODES, /^m1 Ready\nm2 Ready$/);

@@ -3,7 +3,7 @@ import { PROBE_PORTS } from "./stack.ts";
 
 /** The ports that the docs tell users to open. Published ports need that only with IPVS. */
 const PORTS = [
-  ...["2377/tcp", "4789/udp", "7946/tcp", "80/tcp", "443/tcp"],
+  ...["2377/tcp", "2380/tcp", "4789/udp", "7946/tcp", "80/tcp", "443/tcp"],
   ...existsSync("/proc/net/ip_vs") ? Object.values(PROBE_PORTS).map((port) => `${port}/tcp`) : [],
 ];
 
